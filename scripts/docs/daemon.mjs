@@ -25,7 +25,7 @@ const ROUTES = [
         ['state', 'Overall state: `ok`, `problem` or `unknown`.'],
         [
           'backup',
-          'State of the backups: `ok`, `stale`, `missing`, `damaged`, `unverified`, `unknown`, `off` (backups are disabled) or `gone` (the guest was deleted).',
+          'State of the backups: `ok`, `stale`, `missing`, `damaged`, `unverified`, `off` (backups are disabled) or `gone` (the guest was deleted).',
         ],
         ['backupTime', 'Time of the latest verified backup.'],
         ['copies', 'State of the latest backup copy at each additional destination.'],

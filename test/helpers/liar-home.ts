@@ -178,7 +178,7 @@ export class LiarHome {
   /** Returns the backups that `backup list` shows as verified. */
   async good(service: Named): Promise<readonly Backup[]> {
     const listed = await listBackups(this.autopilot, this.targetOf(service))
-    return listed.unwrapOr([]).filter(({state}) => state === 'verified')
+    return listed.unwrapOr([]).filter(({state}) => state === 'ok')
   }
 
   /** Restores each verified backup, and returns how it differs from the source files when it was made. */

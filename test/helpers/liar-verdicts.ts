@@ -167,7 +167,7 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   // No scan from here on: the observer alone must have recorded the verdict.
   const status = home.recordedStatus().get(service.name)!
   const findings = (status.findings ?? []).filter(({kind}) => kind !== 'shared-disk')
-  const verified = home.recorded(service, copy).filter(({state}) => state === 'verified')
+  const verified = home.recorded(service, copy).filter(({state}) => state === 'ok')
   const isVerified = ({id}: Backup): boolean => verified.some((backup) => backup.id === id)
   const actual: Verdict = {
     state: status.state,

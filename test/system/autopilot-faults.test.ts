@@ -280,7 +280,7 @@ for (const [service, faults] of [
           expect(again.exitCode, JSON.stringify(again.result)).to.equal(0)
           const {result: listed} = await lab.run('backup', 'list', service)
           const made = listed.filter(
-            (backup: {run: string; state: string}) => backup.run === again.result.run && backup.state === 'verified',
+            (backup: {run: string; state: string}) => backup.run === again.result.run && backup.state === 'ok',
           )
           expect(made).to.have.length(1)
         } finally {

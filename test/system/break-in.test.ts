@@ -177,7 +177,7 @@ describe('a break-in on the machine of the autopilot', function () {
     removeFolder(at('old'))
     const {results} = await run('new', ['backup', 'run'])
     const backups: {id: string; state: string}[] = await run('new', ['backup', 'list', 'photos'])
-    const trusted = backups.filter(({state}) => state === 'verified')
+    const trusted = backups.filter(({state}) => state === 'ok')
     expect(backups.length).to.be.above(2)
     expect(trusted.map(({id}) => id)).to.include(results[0].backup)
     expect(trusted.length).to.be.at.most(2)

@@ -86,7 +86,7 @@ describe('copies', () => {
     expect(await states()).to.deep.equal(['damaged', 'damaged', 'damaged'])
     s3.objects.set(key, data)
     await onDay(4.2, 'backup', 'copy')
-    expect(await states()).to.deep.equal(['verified', 'verified', 'verified'])
+    expect(await states()).to.deep.equal(['ok', 'ok', 'ok'])
   })
 
   it('copies that someone has written to are verified again', async () => {
@@ -119,7 +119,7 @@ describe('copies', () => {
     fs.rmSync(usb, {recursive: true})
     fs.renameSync(removed, usb)
     const states = (await lab.run('backup', 'list')).result.map(({state}: {state: string}) => state)
-    expect(states).to.deep.equal(Array.from({length: 4}, () => 'verified'))
+    expect(states).to.deep.equal(Array.from({length: 4}, () => 'ok'))
   })
 
   it('backups and copies can be restored right after they were moved to another disk', async () => {
@@ -284,7 +284,7 @@ describe('copies', () => {
     await lab.run('backup', 'run')
     for (const name of ['secrets', 'state']) fs.rmSync(lab.at(name), {recursive: true, maxRetries: 10})
     const [{copies}] = (await lab.run('status')).result
-    expect(copies[0]).to.include({state: 'unknown'})
+    expect(copies[0]).to.include({state: 'unverified'})
     expect(copies[0].problem).to.contain('usb are unknown: the newest copy is not signed')
     await lab.run('backup', 'run')
     expect(await lab.copies()).to.deep.equal({usb: 'ok'})
@@ -343,7 +343,7 @@ describe('copies', () => {
     for (const day of [4000, 0, 1, 2]) {
       lab.now = () => now + day * 86_400_000
       // How old a copy from the future is cannot be known.
-      if (day === 0) expect(await lab.copies()).to.deep.equal({usb: 'unknown'})
+      if (day === 0) expect(await lab.copies()).to.deep.equal({usb: 'unverified'})
       expect((await lab.run('backup', 'run')).result.results[0].copies).to.deep.equal(['usb'])
     }
 

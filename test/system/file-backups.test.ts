@@ -337,7 +337,10 @@ describe('file backups', () => {
         await forge((text) => text.replace(/,\s*"signature(?:=[^"]*|":\s*"[^"]*)"/, ''))
         await lab.loseState()
         expect((await failed(lab.verify())).message).to.contain('is not signed')
-        expect((await list()).map(({state}) => state)).to.deep.equal(['unknown'])
+        expect((await list()).map(({state}) => state)).to.deep.equal(['unverified'])
+        expect((await list())[0])
+          .to.have.property('reason')
+          .that.contains('is not signed')
       })
     })
   }

@@ -26,13 +26,13 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
   const {holds, retention, timeZone, until} = rules
   if (keepsAll(retention)) return []
   const counted = replicas.flatMap((replica) => {
-    const {condition, isUncertain} = assess(replica)
-    if (condition === 'missing' || condition === 'changed' || isUncertain || replica.receipt.time > until) return []
+    const {condition, hasChanged, isUncertain} = assess(replica)
+    if (condition === 'missing' || hasChanged || isUncertain || replica.receipt.time > until) return []
     const group = isUsable({condition}) ? 'good' : 'bad'
     return {replica, condition, group, time: replica.receipt.time / 1000, protected: replica.protection === 'user'}
   })
 
-  const newestIntact = newest(counted.flatMap(({condition, replica}) => (condition === 'intact' ? replica : [])))
+  const newestIntact = newest(counted.flatMap(({condition, replica}) => (condition === 'ok' ? replica : [])))
   const kept = new Set([newestIntact, ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
   return decideRetention(counted, retention, timeZone)
     .filter(({item, mark}) => mark === 'remove' && !kept.has(item.replica))

@@ -1,32 +1,28 @@
+import {defined} from '../../domain/defined.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Listed} from './destination.js'
 import type {Receipt, Replica} from './records.js'
-import {assess} from './verdict.js'
+import {assess, type Condition} from './verdict.js'
 
 export const UNSIGNED = 'is not signed by this machine, so it may have been modified'
+const AWAITS_SERVER = {state: 'unverified', reason: 'the backup server has not verified it yet'} as const
 
 /** A stored backup, as users see it in lists and choose it for a restore. */
 export interface Backup extends Receipt {
   readonly service: string
-  /**
-   * Whether the backup can be trusted.
-   * - `unverified`: it has not passed an integrity check.
-   * - `unknown`: someone other than the autopilot may have made it.
-   */
-  readonly state: 'damaged' | 'unknown' | 'unverified' | 'verified'
+  readonly state: Condition
+  /** Why the backup is not ok. */
+  readonly reason?: string
   /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
   readonly from?: string
   /** The name of the destination that stores this backup. Set only if the backup is a copy. */
   readonly place?: string
   /** Set if the backup's repository is damaged, but the backup itself might be intact. */
   readonly mayBeIntact?: true
-  /** Set if the backup's state is `unknown` specifically because it has no valid signature. */
+  /** Set if there is no proof of who made the backup, so it could be forged. Such a backup is never `ok`. */
+  readonly isUnauthenticated?: true
+  /** Set if the backup is unauthenticated specifically because it has no valid signature. */
   readonly isUnsigned?: true
-  /**
-   * Set for a damaged backup that also cannot be proven to come from the autopilot. The `state` field can show only one
-   * of the two problems.
-   */
-  readonly isAlsoUnknown?: true
   /**
    * The reasons why this backup must not be pruned. Each is one of:
    * - the ID of a reported problem, such as lost files
@@ -51,12 +47,10 @@ export function shortBackupId(id: string): string {
  * Converts a catalog record to a `Backup` for display. Returns undefined if the backup is gone from its destination.
  */
 export function recordedBackup(service: string, replica: Replica): Backup | undefined {
-  const {condition, isUncertain} = assess(replica)
-  const backup = {...replica.receipt, service}
+  const {condition, isUncertain, reason} = assess(replica)
   if (condition === 'missing') return undefined
-  if (condition === 'damaged') return {...backup, state: 'damaged', ...(isUncertain && {mayBeIntact: true})}
-  const isVerified = condition === 'intact' && replica.serverVerification !== 'pending'
-  return {...backup, state: isVerified ? 'verified' : 'unverified'}
+  const backup = {...replica.receipt, service, state: condition, ...defined({reason, mayBeIntact: isUncertain})}
+  return condition === 'ok' && replica.serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : backup
 }
 
 /**
@@ -65,12 +59,12 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
  */
 export function foreignBackup(service: string, listed: Listed, from: string): Backup {
   const {damage, isAuthentic, origin, receipt, serverVerification} = listed
-  const backup = {...receipt, service, from}
-  if (damage?.isUncertain === true)
-    return {...backup, state: 'damaged', mayBeIntact: true, ...(!isAuthentic && {isAlsoUnknown: true})}
-  if (damage !== undefined) return {...backup, state: 'damaged'}
-  if (isAuthentic) return {...backup, state: serverVerification === 'pending' ? 'unverified' : 'verified'}
-  return {...backup, state: 'unknown', ...(origin === undefined && {isUnsigned: true})}
+  const backup = {...receipt, service, from, ...(!isAuthentic && {isUnauthenticated: true as const})}
+  if (damage !== undefined)
+    return {...backup, state: 'damaged', reason: damage.message, ...(damage.isUncertain && {mayBeIntact: true})}
+  if (isAuthentic) return serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : {...backup, state: 'ok'}
+  if (origin !== undefined) return {...backup, state: 'unverified', reason: 'it may belong to another guest'}
+  return {...backup, state: 'unverified', reason: `it ${UNSIGNED}`, isUnsigned: true}
 }
 
 /**
@@ -106,14 +100,6 @@ export function isTrusted(backup: Backup): boolean {
 }
 
 /**
- * True if there is no proof that the autopilot made this backup, so it could be forged. This is independent of whether
- * the backup is damaged.
- */
-export function isUnauthenticated({isAlsoUnknown, state}: Backup): boolean {
-  return state === 'unknown' || isAlsoUnknown === true
-}
-
-/**
  * True if `backup` is newer than `other`. Backups from the same run count as equally old, even if their timestamps
  * differ.
  */
@@ -123,9 +109,9 @@ export function isNewer(backup: Receipt, other: Receipt): boolean {
 
 const NEVER_SELECTED_RANK = 4
 
-function distrustRank({from, mayBeIntact, state}: Backup): number {
+function distrustRank({from, isUnauthenticated, mayBeIntact, state}: Backup): number {
   if (state === 'damaged') return mayBeIntact ? 3 : NEVER_SELECTED_RANK
-  if (state === 'unknown') return 2
+  if (isUnauthenticated) return 2
   return from === undefined ? 0 : 1
 }
 
@@ -134,12 +120,12 @@ function distrustRank({from, mayBeIntact, state}: Backup): number {
  * @param askedPlace the destination that the user asked for
  */
 export function backupWarnings(backup: Backup, now: number, askedPlace?: string): string[] {
-  const {from, mayBeIntact, place, state, time} = backup
+  const {from, isUnauthenticated, mayBeIntact, place, state, time} = backup
   const id = shortBackupId(backup.id)
   const doubts: string[] = []
   if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
   if (from !== undefined) doubts.push(`backup ${id} originally came from ${from}`)
-  if (state === 'unknown' && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
+  if (isUnauthenticated && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
   if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
   if (isInFuture(time, now))
     doubts.push(`${id} has a date in the future, so other backups may be newer; to choose one, use --before WHEN`)

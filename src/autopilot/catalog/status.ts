@@ -10,6 +10,7 @@ import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
 import {isPlaceholder, type Finding, type Receipt} from './records.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {testHistory} from './test-outcome.js'
+import type {Condition} from './verdict.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
 export interface Evidence {
@@ -30,7 +31,7 @@ export interface ServiceStatus {
    * The backup state of the service. `off` means that backups are disabled. `gone` means that the guest was deleted,
    * and its backups are kept.
    */
-  readonly backup: TargetStatus['state'] | 'gone' | 'off'
+  readonly backup: Condition | 'gone' | 'off'
   /** Time, age and size of the newest usable backup. */
   readonly backupTime?: string
   readonly backupAgeSeconds?: number
@@ -59,7 +60,7 @@ export interface ServiceStatus {
   readonly checkedAt?: string
   /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: string
-  /** Why the backup's state is unknown. Set only if `problem` already holds a more urgent message. */
+  /** Why the backup is unverified. Set only if `problem` already holds a more urgent message. */
   readonly backupDoubt?: string
   readonly copies?: readonly CopyStatus[]
 }
@@ -67,7 +68,7 @@ export interface ServiceStatus {
 /** The status of a service's newest backup copy at one destination. */
 export interface CopyStatus {
   readonly place: string
-  readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown'
+  readonly state: Condition
   /** Time of the backup that was copied. */
   readonly time?: string
   readonly ageSeconds?: number
@@ -115,21 +116,24 @@ export function serviceStatus(
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {obstacle, tested} = testHistory(state, name)
+    const isDatedAhead = backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
 
     const problems = [
       interruptedRestore(state, name),
       health?.state === 'maintenance' ? undefined : health?.problem,
       stepProblem(failedStep(state, service, catalog.owningJob(primary) && stored.newest?.time)),
-      backup === 'damaged' || backup === 'unverified' ? stored.reason : undefined,
+      backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
       findings.find(({severity}) => severity === 'problem')?.message,
       service.backup && catalog.scan(primary)?.isUnscheduled ? UNSCHEDULED : undefined,
       unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
       backup === 'missing' ? lostPrimary(copies) : undefined,
-      copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unknown')?.problem,
+      copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
     ].filter((problem) => problem !== undefined)
     const backupDoubt =
-      backup === 'unknown' ? `cannot check its backups: ${stored.reason ?? 'they were not scanned yet'}` : undefined
-    const doubt = backupDoubt ?? copies.find((copy) => copy.state === 'unknown')?.problem
+      backup === 'unverified' && !isDatedAhead
+        ? `cannot check its backups: ${stored.reason ?? 'they were not scanned yet'}`
+        : undefined
+    const doubt = backupDoubt ?? copies.find((copy) => copy.state === 'unverified')?.problem
     const isProblem = problems.length > 0 || backup === 'missing' || backup === 'stale'
     const isCertain = doubt === undefined ? 'ok' : 'unknown'
 
@@ -175,7 +179,11 @@ export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
  * Returns the backup state to show to users. Even an intact, recent backup is shown as `problem` if its restore test
  * failed or it has an unresolved problem, such as an unusable database.
  */
-export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatus): string {
+export function backupVerdict({
+  backup,
+  findings = [],
+  restoreTest,
+}: ServiceStatus): ServiceStatus['backup'] | 'problem' {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === undefined)
   return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
 }
@@ -184,7 +192,7 @@ export function backupVerdict({backup, findings = [], restoreTest}: ServiceStatu
  * Returns the state of a backup copy to show to users. Even an intact copy is shown as `problem` while its destination
  * has an open problem.
  */
-export function copyVerdict({findings = []}: ServiceStatus, {place, state}: CopyStatus): string {
+export function copyVerdict({findings = []}: ServiceStatus, {place, state}: CopyStatus): Condition | 'problem' {
   const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === place)
   return state === 'ok' && hasProblem ? 'problem' : state
 }
@@ -286,12 +294,8 @@ function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): 
 }
 
 function copyStatus(records: AutopilotState, {destination, name}: Target, status: TargetStatus): CopyStatus {
-  const {ageSeconds, newest} = status
+  const {ageSeconds, newest, state} = status
   const place = destination.name
-  // If a backup copy is dated in the future, its age is unknown, but its data may be fine. Report it as `unknown`, not
-  // `damaged`.
-  const unverified = newest !== undefined && ageSeconds === undefined ? 'unknown' : 'damaged'
-  const state = status.state === 'unverified' ? unverified : status.state
   const last = records.lastStep(name, 'copy')
   const failed = last !== undefined && last.state === 'done' && last.outcome !== 'ok' ? stepProblem(last) : undefined
   const reason = status.reason ?? (destination.isSynced ? 'check the sync job on its backup server' : failed)
@@ -299,7 +303,7 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
     damaged: `${place} has a damaged copy`,
     missing: `${place} has no copy`,
     stale: `${place} has only an old copy of the backup`,
-    unknown: `the state and age of the backup copies in ${place} are unknown`,
+    unverified: `the state and age of the backup copies in ${place} are unknown`,
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}

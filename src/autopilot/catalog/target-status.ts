@@ -5,14 +5,14 @@ import type {Catalog} from './catalog.js'
 import type {Observation, Receipt} from './records.js'
 import {maxReplicaAge, plannedOfflineMs} from './schedule.js'
 import {UNSIGNED} from './selection.js'
-import {isUsable, verdict, type Verdict} from './verdict.js'
+import {isUsable, verdict, type Condition, type Verdict} from './verdict.js'
 
 /**
  * The backup status of one service at one destination. The same rules apply to the primary destination and to copy
  * destinations.
  */
 export interface TargetStatus {
-  readonly state: 'damaged' | 'missing' | 'ok' | 'stale' | 'unknown' | 'unverified'
+  readonly state: Condition
   /** The newest usable backup. */
   readonly newest?: Receipt | undefined
   /** Age of the newest usable backup. Absent if that backup is dated in the future. */
@@ -51,16 +51,16 @@ export function targetStatus({catalog, settings}: CatalogView, target: Target, n
   if (latest === undefined) {
     if (scan?.failure?.isShared) return {...facts, state: 'missing', reason: scan.failure.message}
     if (scan?.isUnsigned && scan.failure === undefined && !target.destination.isPrimary)
-      return {...facts, state: 'unknown', reason: `the newest copy ${UNSIGNED}`}
+      return {...facts, state: 'unverified', reason: `the newest copy ${UNSIGNED}`}
     // Some destinations receive their copies from a sync job on the backup server. The autopilot cannot see whether
-    // that job has run yet, so until the first copy arrives, report `unknown` instead of `missing`.
+    // that job has run yet, so until the first copy arrives, report `unverified` instead of `missing`.
     const mayExist = scan?.failure !== undefined || target.destination.isSynced === true
-    return {...facts, state: mayExist ? 'unknown' : 'missing', reason: scan?.failure?.message}
+    return {...facts, state: mayExist ? 'unverified' : 'missing', reason: scan?.failure?.message}
   }
 
   if (isAhead && isUsable(latest))
     return {...facts, state: 'unverified', reason: 'the newest backup has a date in the future; check the clocks'}
-  return {...facts, state: stateOf(latest, isOverdue), reason: latest.state === 'ok' ? undefined : latest.reason}
+  return {...facts, state: isOverdue && isUsable(latest) ? 'stale' : latest.condition, reason: latest.reason}
 }
 
 /** Returns the settings with the backup schedule that applies to a service, which may be that of a Proxmox job. */
@@ -69,9 +69,4 @@ export function schedulesOf({catalog, settings}: CatalogView, target: Target): A
   if (job === undefined) return settings
   const {schedule, timeZone = settings.timeZone} = job
   return {...settings, timeZone, backup: {...settings.backup, schedule}}
-}
-
-function stateOf({condition, state}: Verdict, isOverdue: boolean): TargetStatus['state'] {
-  if (state === 'problem') return condition === 'damaged' ? 'damaged' : 'unverified'
-  return isOverdue ? 'stale' : state
 }

@@ -1,18 +1,19 @@
 import type {Damage, Measurement, Observation, Receipt, Replica} from './records.js'
 
 /**
- * The condition of a stored backup, as derived from the results of checking it.
- * - `unread`: found at the destination, but not read since the state database was created.
- * - `changed`: modified or temporarily missing since it was last read.
+ * The condition of a backup or copy, in the words that users see. docs/concepts/what-ok-means.md defines them. Any
+ * further detail belongs in a reason text. Only the newest backup at a destination can be `stale`: see `targetStatus`.
  */
-export type Condition = 'changed' | 'damaged' | 'intact' | 'missing' | 'unread'
+export type Condition = 'damaged' | 'missing' | 'ok' | 'stale' | 'unverified'
 
 export interface Assessment {
-  readonly condition: Condition
-  /** Why the backup is not intact. */
+  readonly condition: Exclude<Condition, 'stale'>
+  /** Why the backup is not ok. */
   readonly reason?: string
   /** Set if the backup is in a damaged repository, but may itself be intact. */
   readonly isUncertain?: true
+  /** Set if the backup was modified or temporarily missing since it was last read. */
+  readonly hasChanged?: true
   /** True if the backup must be read to find out whether it is intact. */
   readonly needsRead: boolean
   /** When the backup was last read, in ms since 1970; 0 for never. */
@@ -22,12 +23,11 @@ export interface Assessment {
 }
 
 export interface Verdict extends Assessment {
-  readonly state: 'ok' | 'problem' | 'unknown'
   readonly evidence: readonly Observation[]
 }
 
 /**
- * If a backup has not been seen at its destination for this long, its state becomes unknown. The daemon lists the
+ * If a backup has not been seen at its destination for this long, it becomes unverified. The daemon lists the
  * destinations four times an hour.
  */
 const MAX_SCAN_AGE_MS = 3_600_000
@@ -43,14 +43,13 @@ export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
   const failed = replica.observations.findLast((observation) => observation.kind === 'scan-failed')
   const evidence = [assessment.cause, seen, failed].filter((observation) => observation !== undefined)
 
-  if (!isUsable(assessment)) return {...assessment, evidence, state: 'problem'}
   const age = now - (seen?.at ?? Number.NEGATIVE_INFINITY)
   const isCurrent = failed === undefined ? age < MAX_SCAN_AGE_MS : failed.isOffline && age < offlineMs
-  if (isCurrent) return {...assessment, evidence, state: assessment.condition === 'intact' ? 'ok' : 'unknown'}
+  if (isCurrent || !isUsable(assessment)) return {...assessment, evidence}
   return {
     ...assessment,
     evidence,
-    state: 'unknown',
+    condition: 'unverified',
     reason: failed?.message ?? 'the autopilot has not recently checked that the backup still exists',
   }
 }
@@ -60,7 +59,7 @@ export function verdict(replica: Replica, now: number, offlineMs = 0): Verdict {
  * because restores and copies verify the data as they read it.
  */
 export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
-  return condition === 'intact' || condition === 'unread' || condition === 'changed'
+  return condition === 'ok' || condition === 'unverified'
 }
 
 /**
@@ -69,7 +68,7 @@ export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
  */
 export function assess({observations, receipt}: Replica): Assessment {
   let data: Assessment = {
-    condition: 'unread',
+    condition: 'unverified',
     reason: `backup ${receipt.id} has not been verified yet`,
     needsRead: true,
     readAt: 0,
@@ -112,7 +111,7 @@ export function assess({observations, receipt}: Replica): Assessment {
 export function intactParent(newestFirst: readonly Replica[]): Receipt | undefined {
   const assessed = newestFirst.map((replica) => ({receipt: replica.receipt, assessment: assess(replica)}))
   const since = Math.max(0, ...assessed.map(({assessment}) => wrongContentsFoundAt(assessment) ?? 0))
-  return assessed.find(({assessment, receipt}) => assessment.condition === 'intact' && receipt.time >= since)?.receipt
+  return assessed.find(({assessment, receipt}) => assessment.condition === 'ok' && receipt.time >= since)?.receipt
 }
 
 function wrongContentsFoundAt({cause}: Assessment): number | undefined {
@@ -130,9 +129,10 @@ function afterListing(before: Assessment, receipt: Receipt, listed: Of<'listed'>
     return {...before, needsRead: before.needsRead || mayBeRepaired}
   }
 
-  if (!isRewritten || before.condition === 'unread') return before
+  const wasNeverRead = before.condition === 'unverified' && !before.hasChanged
+  if (!isRewritten || wasNeverRead) return before
   const reason = `backup ${receipt.id} has changed since it was verified`
-  return {condition: 'changed', reason, needsRead: true, readAt, cause: listed}
+  return {condition: 'unverified', hasChanged: true, reason, needsRead: true, readAt, cause: listed}
 }
 
 function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'read'>): Assessment {
@@ -143,7 +143,7 @@ function afterRead(before: Assessment, receipt: Receipt, read: Of<'damaged' | 'r
   const isPartial = read.kind === 'read' && read.checksum === undefined && receipt.checksum !== undefined
   const isUndecided = isPartial || wrongContentsFoundAt(before) !== undefined
   if (isUndecided && before.condition === 'damaged') return {...before, needsRead: false, readAt: read.at}
-  return {condition: 'intact', needsRead: false, readAt: read.at, cause: read}
+  return {condition: 'ok', needsRead: false, readAt: read.at, cause: read}
 }
 
 function damaged(damage: NonNullable<Of<'listed'>['damage']>, cause: Observation, readAt: number): Assessment {

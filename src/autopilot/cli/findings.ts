@@ -161,7 +161,7 @@ export async function reportUnprotected(
   }
 }
 
-/** Returns the text that describes a service's problem. If the backup status is `unknown`, the text also says why. */
+/** Returns the text that describes a service's problem. If the backup is `unverified`, the text also says why. */
 export function problemText({backupDoubt, problem = ''}: ServiceStatus): string {
   return backupDoubt === undefined ? problem : `${problem}; ${backupDoubt}`
 }

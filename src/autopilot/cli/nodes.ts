@@ -28,7 +28,7 @@ export async function nodeUpgradeService(
   const pve = await autopilot.cluster()
   if (pve.isErr()) return err(pve.error)
   const replicas = primaryTargets(settings).flatMap((target) => autopilot.catalog.replicas(target))
-  const suspects = replicas.filter((replica) => assess(replica).condition !== 'intact')
+  const suspects = replicas.filter((replica) => assess(replica).condition !== 'ok')
   return pve.map(
     (connected) =>
       new NodeUpgradeService(connected, {

@@ -75,7 +75,7 @@ function backupField(autopilot: Autopilot, service: ServiceSettings, chosen: Bac
   const options = [chosen, ...known.filter(({id}) => id !== chosen.id)]
     .sort((a, b) => b.time - a.time)
     .map(({heldBy, id, state, time}) => {
-      const words = [clock.dateAndAge(time), heldBy !== undefined && 'held', state !== 'verified' && state]
+      const words = [clock.dateAndAge(time), heldBy !== undefined && 'held', state !== 'ok' && state]
       return [id, words.filter(Boolean).join(', ')] as const
     })
   return {name: 'backup', label: 'Backup', value: chosen.id, options}

@@ -44,7 +44,7 @@ export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Targ
 export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
   const now = timing.now()
   const newest = catalog.replicas(target).find((replica) => isUsable(assess(replica)))
-  return newest !== undefined && verdict(newest, now, plannedOfflineMs(settings, target, now)).state === 'ok'
+  return newest !== undefined && verdict(newest, now, plannedOfflineMs(settings, target, now)).condition === 'ok'
 }
 
 /**

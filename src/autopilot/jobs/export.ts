@@ -161,7 +161,7 @@ export function ensureBundle(
     if (kept !== undefined) return ok({receipt: kept, isNew: false})
 
     if (!isForced && bundleTargets(settings).some(({name}) => name === target.name)) {
-      const [ofOtherFile] = foreign.filter((backup) => backup.state === 'verified').sort((a, b) => b.time - a.time)
+      const [ofOtherFile] = foreign.filter((backup) => backup.state === 'ok').sort((a, b) => b.time - a.time)
       const previous = newestIntact(autopilot, target) ?? ofOtherFile
       yield* checkNoLostGuests(previous, content, BUNDLE_RUN.get(state, target.name) !== undefined)
     }

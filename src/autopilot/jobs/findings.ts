@@ -176,7 +176,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
   if (damaged[0] !== undefined) {
     const count = damaged.length === 1 ? `damaged ${backupOrCopy}` : `${damaged.length} damaged ${plural(backupOrCopy)}`
     // The usual advice for a damaged backup is to back up again. That is pointless if the newest backup is intact.
-    const isSuperseded = replicas[0]?.condition === 'intact'
+    const isSuperseded = replicas[0]?.condition === 'ok'
     drafts.push({
       kind: 'replica-damaged',
       subject: '',

@@ -88,7 +88,7 @@ export async function reclaimSpace(autopilot: Autopilot, full: Target, destinati
     )
       continue
     if (target.name !== full.name && state.checkUnlocked(target.name).isErr()) continue
-    const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'intact')?.receipt.time
+    const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'ok')?.receipt.time
     if (time === undefined || expiredAt(autopilot, target, time).length === 0) continue
     const other = await drivers.destination(target).unwrapOr(undefined)
     if (other?.folder === destination.folder && other?.isPooled === destination.isPooled) due.push({target, time})

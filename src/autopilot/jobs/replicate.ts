@@ -86,7 +86,7 @@ export class CopyRuns extends Runs<Target, 'copy', StoreOptions> {
       const primary = primaryTarget(settings, target.service)
       if (catalog.owningJob(target) !== undefined || catalog.owningJob(primary)?.isRunning) return false
       const backup = backupToCopy(autopilot, primary)
-      const copies = catalog.replicas(target).filter((copy) => assess(copy).condition === 'intact')
+      const copies = catalog.replicas(target).filter((copy) => assess(copy).condition === 'ok')
       if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
       const last = state.lastStep(target.name, 'copy')
       if (last?.startedAt === undefined) return true
@@ -275,13 +275,13 @@ function ensureCopy(
         .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
     // This backup may already have a copy that is recorded as intact. Run the daily verification before relying on that
     // record, so that a damaged copy is replaced right away.
-    if (ofBackup().some((replica) => assess(replica).condition === 'intact'))
+    if (ofBackup().some((replica) => assess(replica).condition === 'ok'))
       yield* scrubTarget(autopilot, target, destination)
     const present = ofBackup()
     const existing = present.find((replica) => isUsable(assess(replica))) ?? present[0]
     if (existing !== undefined) {
       const {receipt} = existing
-      if (assess(existing).condition === 'intact') return ok({receipt, isNew: false})
+      if (assess(existing).condition === 'ok') return ok({receipt, isNew: false})
       const damage = yield* readReplica(autopilot, target, destination, receipt, 'routine')
       if (damage === undefined) return ok({receipt, isNew: true})
     }

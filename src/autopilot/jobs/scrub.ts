@@ -82,7 +82,7 @@ export function scrubTarget(
     .map((replica) => ({...replica, ...assess(replica)}))
     .filter(({condition}) => condition !== 'missing')
   const urgent = replicas.filter(
-    ({condition, needsRead}, index) => needsRead && (condition !== 'unread' || index === 0),
+    ({condition, hasChanged, needsRead}, index) => needsRead && (condition === 'damaged' || hasChanged || index === 0),
   )
 
   const isRecent = ({readAt}: {readonly readAt: number}): boolean => Math.abs(timing.now() - readAt) < DAILY_MS

@@ -10,7 +10,7 @@ import {BackupInventoryService} from '../../services/backup/find.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {Finding} from '../catalog/records.js'
-import {isNewer, isUnauthenticated, selectBackup, shortBackupId, UNSIGNED, type Backup} from '../catalog/selection.js'
+import {isNewer, selectBackup, shortBackupId, UNSIGNED, type Backup} from '../catalog/selection.js'
 import {isProxmoxStorage} from '../destinations/proxmox-storage/volumes.js'
 import {listBackups} from '../jobs/backups.js'
 import type {BundledGuest} from '../recovery/bundle.js'
@@ -64,7 +64,7 @@ export function findBackups(
       if (listed.isOk()) found.push(...listed.value.filter((backup) => !isOfOtherGuest(target, backup, vmid)))
       else failures.push(`${target.destination.name}: ${listed.error.message}`)
       if (!hasKey || isProxmoxStorage(target)) continue
-      for (const backup of listed.unwrapOr([])) if (isUnauthenticated(backup)) unsigned.add(backup)
+      for (const backup of listed.unwrapOr([])) if (backup.isUnauthenticated) unsigned.add(backup)
     }
 
     // The search of all Proxmox storages covers more than the configured destinations.
@@ -107,14 +107,14 @@ function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined
   return (
     vmid !== undefined &&
     isProxmoxStorage(target) &&
-    isUnauthenticated(backup) &&
+    backup.isUnauthenticated === true &&
     parseBackupVolume(backup.id)?.vmid !== vmid
   )
 }
 
 /** True if a backup on a Proxmox storage is of another guest with the same VMID, such as one of another cluster. */
 async function hasOtherIdentity(autopilot: Autopilot, backup: Backup, guest: BundledGuest): Promise<boolean> {
-  const isProven = !isUnauthenticated(backup) || backup.id === guest.backup?.id
+  const isProven = !backup.isUnauthenticated || backup.id === guest.backup?.id
   if (isProven || guest.savedConfig === '' || parseBackupVolume(backup.id) === undefined) return false
   const saved = await new ResultAsync(autopilot.cluster()).andThen((pve) =>
     pve

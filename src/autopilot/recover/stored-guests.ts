@@ -128,7 +128,7 @@ function namedGuest(guest: StoredGuest): Pick<Guest, 'name' | 'type' | 'vmid'> {
 
 function backupOf({backup: {notes, sizeBytes = 0, time, volume}}: StoredGuest, service: string): Backup {
   const run = runIn(notes, service) ?? volume
-  return {id: volume, run, time: Date.parse(time), sizeBytes, service, state: 'unknown'}
+  return {id: volume, run, time: Date.parse(time), sizeBytes, service, state: 'unverified', isUnauthenticated: true}
 }
 
 /** Returns the guests of the old cluster, such as `vm 100`. Undefined if the export is missing or may lack a guest. */

@@ -137,7 +137,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
       const backup = yield* backupToTest(autopilot, service, number).mapErr((failed) => inPhase('choose', failed))
       // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
       // service.
-      if (backup.state === 'unknown')
+      if (backup.isUnauthenticated)
         return fail('check-failed', `choose: ${backup.id} ${UNSIGNED}`, {details: {phase: 'choose'}})
 
       const warnings: string[] = []

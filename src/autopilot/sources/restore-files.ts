@@ -164,8 +164,8 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
     const roots = await restorableOf(context).unwrapOr([])
     yield* checkDisks(service.host, roots, programs)
     if (part !== undefined) yield* checkPart(context, part.path, yield* restorableOf(context))
-    const {from, id, state} = backup
-    if (isNamed || (from === undefined && state !== 'unknown')) return ok()
+    const {from, id, isUnauthenticated} = backup
+    if (isNamed || (from === undefined && !isUnauthenticated)) return ok()
     return fail(
       'refused',
       from === undefined

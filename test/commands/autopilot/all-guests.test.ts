@@ -107,7 +107,7 @@ describe('an autopilot config file with guests: all', () => {
     cluster.meddle = () => ({drop: 'before'})
     const rows = await status()
     expect([...rows.keys()]).to.have.members(['db', 'git', 'dns', 'proxy'])
-    for (const row of rows.values()) expect(row).to.include({backup: 'unknown', state: 'unknown'})
+    for (const row of rows.values()) expect(row).to.include({backup: 'unverified', state: 'unknown'})
     expect(await backUp()).to.deep.equal(['db failed', 'dns failed', 'git failed', 'proxy failed'])
   })
 

@@ -553,7 +553,7 @@ describe('autopilot', () => {
       run: made.run,
       time: 0,
       sizeBytes: 1,
-      state: 'verified',
+      state: 'ok',
     }
     const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
     for (const [id, kind] of [

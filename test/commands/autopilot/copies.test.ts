@@ -223,7 +223,7 @@ describe('copies at other destinations', () => {
     await backUp(3)
     expect(messages()).to.contain('photos@usb: no recent copy').and.contain(at('usb'))
     const narrow = await cluster.run(['autopilot', 'status'], {configDir: home, terminalWidth: 80})
-    expect(narrow.stdout.replaceAll('\n  ', ' ')).to.match(/usb: unknown\n\nphotos: .*is its disk connected\?\n$/)
+    expect(narrow.stdout.replaceAll('\n  ', ' ')).to.match(/usb: unverified\n\nphotos: .*is its disk connected\?\n$/)
     fs.renameSync(at('drawer'), at('usb'))
     expect((await run('status')).stderr).to.contain('usb lacks the newest backup of photos')
     await backUp(4)
@@ -467,7 +467,7 @@ describe('copies at other destinations', () => {
       await backUp(0)
     })
 
-    it('copies on a backup server are unknown until the first one is listed, and can then be restored', async () => {
+    it('copies on a backup server are unverified until the first one is listed, and can then be restored', async () => {
       const {stderr} = await run('validate')
       expect(stderr)
         .to.contain('proxmox-backup-manager sync-job create')
@@ -475,7 +475,7 @@ describe('copies at other destinations', () => {
       expect(stderr).to.contain('storage add pbs offsite --server pbs.example.org --datastore offsite')
       expect(await status()).to.include({state: 'unknown', backup: 'ok'})
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
-      expect((await status()).copies[0]).to.include({place: 'offsite', state: 'unknown'})
+      expect((await status()).copies[0]).to.include({place: 'offsite', state: 'unverified'})
       expect((await run('backup', 'copy')).exitCode).to.equal(0)
       expect(on('far')).to.deep.equal([])
       sync()

@@ -36,7 +36,7 @@ describe('damage to guest backups', () => {
     expect(await states()).to.deep.equal(['unverified'])
     await run('status')
     await cluster.simulator.faults.add({kind: 'backup-verify', storage: 'pbs'})
-    expect(await states()).to.deep.equal(['verified'])
+    expect(await states()).to.deep.equal(['ok'])
     await run('backup verify')
     await run('backup restore proxy --yes')
 

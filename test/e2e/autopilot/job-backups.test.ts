@@ -96,7 +96,7 @@ describe('the backups of a Proxmox job in the catalog', () => {
 
   it('shows the history without a configured storage, and reads each saved configuration once', async () => {
     await start()
-    expect(backupCalendar(autopilot).rows[0]?.states.slice(-4)).to.eql(['none', 'verified', 'verified', 'verified'])
+    expect(backupCalendar(autopilot).rows[0]?.states.slice(-4)).to.eql(['none', 'ok', 'ok', 'ok'])
     await scanAfter(DAY)
     await scanAfter(60)
     expect([state(), backups().length, configReads(), findings()]).to.deep.equal(['ok', 3, 4, []])
@@ -146,7 +146,7 @@ describe('the backups of a Proxmox job in the catalog', () => {
     store().of('backupJobs').delete('nightly')
     await scanAfter(3 * DAY)
     expect(state()).to.equal('stale')
-    expect((await chooseBackup(autopilot, scratch))._unsafeUnwrap()).to.include({state: 'verified'})
+    expect((await chooseBackup(autopilot, scratch))._unsafeUnwrap()).to.include({state: 'ok'})
   })
 
   for (const [name, count] of [

@@ -26,7 +26,7 @@ const BACKUP: Backup = {
   time: 0,
   sizeBytes: 1,
   service: 'photos',
-  state: 'verified',
+  state: 'ok',
 }
 const NAMES = ['/photos/cat.jpg', '/photos/trip/1.jpg', '/photos/trip/2.jpg']
 const programs = new Programs(process.env)

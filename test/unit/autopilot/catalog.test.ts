@@ -39,13 +39,13 @@ const observations = fc.array(observation, {maxLength: 30, size: 'max'})
 
 const isMatchingRead = (seen: Observation): boolean =>
   seen.kind === 'read' && seen.sizeBytes === RECEIPT.sizeBytes && seen.checksum === RECEIPT.checksum
-const stateAfter = (...seen: readonly Observation[]) => verdict({receipt: RECEIPT, observations: seen}, NOW).state
+const stateAfter = (...seen: readonly Observation[]) => verdict({receipt: RECEIPT, observations: seen}, NOW).condition
 
 describe('the verdict on a replica', () => {
   it('a damaged replica becomes ok only after a read that matches its receipt', () => {
     const property = fc.property(observations, observations, (before, after) => {
       const withoutMatch = after.filter((seen) => !isMatchingRead(seen))
-      expect(stateAfter(...before, DAMAGED, ...withoutMatch, SCANNED)).to.equal('problem')
+      expect(stateAfter(...before, DAMAGED, ...withoutMatch, SCANNED)).to.be.oneOf(['damaged', 'missing'])
       expect(stateAfter(...before, DAMAGED, ...withoutMatch, {...READ, kind: 'listed'}, READ, SCANNED)).to.equal('ok')
     })
     fc.assert(property, SEEDED)
@@ -58,9 +58,9 @@ describe('the verdict on a replica', () => {
     fc.assert(property, SEEDED)
   })
 
-  it('a replica that someone has written to is unknown until it is read again', () => {
+  it('a replica that someone has written to is unverified until it is read again', () => {
     const rewritten: Observation = {...READ, kind: 'listed', fingerprint: 'second'}
-    expect(stateAfter(READ, rewritten, SCANNED)).to.equal('unknown')
+    expect(stateAfter(READ, rewritten, SCANNED)).to.equal('unverified')
     expect(stateAfter(READ, rewritten, {...rewritten, kind: 'read'}, SCANNED)).to.equal('ok')
   })
 
@@ -68,13 +68,13 @@ describe('the verdict on a replica', () => {
     const yesterday: Observation = {kind: 'scanned', at: NOW - DAY_MS}
     const after = (isOffline: boolean, offlineMs: number) => {
       const failed: Observation = {kind: 'scan-failed', at: NOW, message: 'failed', isOffline}
-      return verdict({receipt: RECEIPT, observations: [READ, yesterday, failed]}, NOW, offlineMs).state
+      return verdict({receipt: RECEIPT, observations: [READ, yesterday, failed]}, NOW, offlineMs).condition
     }
-    expect(stateAfter(READ, yesterday)).to.equal('unknown')
+    expect(stateAfter(READ, yesterday)).to.equal('unverified')
     expect([after(true, 7 * DAY_MS), after(true, HOUR_MS), after(false, 7 * DAY_MS)]).to.eql([
       'ok',
-      'unknown',
-      'unknown',
+      'unverified',
+      'unverified',
     ])
   })
 
@@ -124,7 +124,7 @@ describe('retention', () => {
       const held = picks.flatMap((pick) => all[pick % all.length] ?? [])
       const rules = {retention: keep, timeZone: 'UTC', until: NOW, holds: held.map(({receipt}) => receipt)}
       const expired = expiredReplicas(all, rules)
-      const newestIntact = newestOf(all.filter((replica) => assess(replica).condition === 'intact'))
+      const newestIntact = newestOf(all.filter((replica) => assess(replica).condition === 'ok'))
       const newestUsable = newestOf(all.filter((replica) => isUsable(assess(replica))))
       for (const kept of [...held, newestIntact, newestUsable]) expect(expired).not.to.include(kept)
     })
@@ -153,7 +153,7 @@ describe('retention', () => {
 
   it('damaged backups never displace good ones, and a hold costs only one extra backup', () => {
     const property = fc.property(replicas, holds, (all, held) => {
-      const good = all.filter((replica) => assess(replica).condition === 'intact')
+      const good = all.filter((replica) => assess(replica).condition === 'ok')
       const rules = {retention: {last: 2}, timeZone: 'UTC', until: NOW, holds: held}
       const expired = expiredReplicas([...good, ...all.filter((replica) => !isUsable(assess(replica)))], rules)
       const kept = good.filter((replica) => !expired.includes(replica)).length
@@ -200,14 +200,14 @@ describe('findings', () => {
 
 describe('choosing a backup', () => {
   const backup = (id: string, daysAgo: number, more: Partial<Backup> = {}): Backup => {
-    return {id, run: id, time: NOW - daysAgo * DAY_MS, sizeBytes: 1, service: 'photos', state: 'verified', ...more}
+    return {id, run: id, time: NOW - daysAgo * DAY_MS, sizeBytes: 1, service: 'photos', state: 'ok', ...more}
   }
   const chosen = (...backups: readonly Backup[]) => selectBackup(backups, {}, NOW)?.id
 
   it("a service's own backup is preferred to newer foreign, unsigned and future ones", () => {
     const others = [
       backup('foreign', 1, {from: 'attic'}),
-      backup('unsigned', 1, {state: 'unknown'}),
+      backup('unsigned', 1, {state: 'unverified', isUnauthenticated: true}),
       backup('future', -9),
     ]
     expect(chosen(...others, backup('own', 5))).to.equal('own')

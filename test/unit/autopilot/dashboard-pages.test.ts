@@ -252,7 +252,7 @@ describe('pages of the dashboard', () => {
   it('the calendar and the primary destination are not green after a failed restore test', async () => {
     store(NOW - 9 * HOUR_MS)
     recordRun('restore-test', NOW - HOUR_MS, 'failed')
-    expect(backupCalendar(autopilot).rows.map(({states}) => states.at(-1))).to.deep.equal(['problem', 'verified'])
+    expect(backupCalendar(autopilot).rows.map(({states}) => states.at(-1))).to.deep.equal(['problem', 'ok'])
     expect(await get('/backups')).to.contain('1 of 2 services up to date')
   })
 
@@ -289,7 +289,7 @@ describe('pages of the dashboard', () => {
     const night = (daysAgo: number): number => NOW - 9 * HOUR_MS - daysAgo * DAY_MS
     const lastDays = (count: number) => backupCalendar(autopilot).rows[0]?.states.slice(-count).join(' ')
 
-    it('the calendar tells verified, held, damaged, missing and expired backups apart', () => {
+    it('the calendar tells ok, held, damaged, missing and expired backups apart', () => {
       for (const daysAgo of [7, 6, 2, 1, 0]) recordRun('backup', night(daysAgo))
       recordRun('backup', night(4), 'failed')
       recordRun('backup', night(0) - HOUR_MS, 'failed')
@@ -300,28 +300,28 @@ describe('pages of the dashboard', () => {
       const holds = [{run: `run-${night(6)}`, time: night(6)}]
       const finding = {id: 'a', service: 'db', subject: '', message: '', nextStep: '', openedAt: NOW, holds}
       autopilot.catalog.saveFinding({...finding, kind: 'files-lost', severity: 'notice'})
-      expect(lastDays(9)).to.equal('none expired held missing missing missing missing damaged verified')
+      expect(lastDays(9)).to.equal('none expired held missing missing missing missing damaged ok')
     })
 
     it('the calendar does not mark a day as missing if no backup was due, or if the backup may still be running', () => {
       start({...SETTINGS, backup: {...SETTINGS.backup, schedule: 'tue,thu,sat 11:00'}})
       recordRun('backup', NOW - 4 * DAY_MS)
       store(NOW - 4 * DAY_MS)
-      expect(lastDays(5)).to.equal('verified none missing none none')
+      expect(lastDays(5)).to.equal('ok none missing none none')
     })
 
     it('the calendar does not mark the gaps between retained backups as missing after the state database was rebuilt', () => {
       for (const daysAgo of [4, 1]) store(night(daysAgo))
-      expect(lastDays(5)).to.equal('verified none none verified missing')
+      expect(lastDays(5)).to.equal('ok none none ok missing')
     })
 
     it('the calendar uses the days of the configured time zone', () => {
       start({...SETTINGS, timeZone: 'Pacific/Honolulu'})
       store(night(0))
-      expect(lastDays(2)).to.equal('verified none')
+      expect(lastDays(2)).to.equal('ok none')
     })
 
-    it('the calendar shows a backup as not verified while its destination cannot be scanned', () => {
+    it('the calendar shows a backup as unverified while its destination cannot be scanned', () => {
       store(night(0))
       autopilot.catalog.recordScan(primaryTarget(SETTINGS, SETTINGS.services[0]!), {
         message: 'offline',

@@ -20,7 +20,7 @@ import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 
 type Entry = Partial<Header> & Pick<Header, 'name'>
 
-const BACKUP: Backup = {id: 'b1', run: 'r1', time: 0, sizeBytes: 1, service: 'photos', state: 'verified'}
+const BACKUP: Backup = {id: 'b1', run: 'r1', time: 0, sizeBytes: 1, service: 'photos', state: 'ok'}
 const DAMAGE = failure('check-failed', 'b1 has changed since it was written')
 const CONTEXT = {isScheduled: false, progress: {}, onProgress() {}, onTask() {}}
 
@@ -151,7 +151,7 @@ describe('file restorer', () => {
 
   it('overwrites files with an unsigned or foreign backup only if the user named it', async () => {
     for (const backup of [
-      {...BACKUP, state: 'unknown' as const},
+      {...BACKUP, state: 'unverified', isUnauthenticated: true} as const,
       {...BACKUP, from: 'another computer (attic)'},
     ]) {
       expect((await setUp({}, {backup}).plan())._unsafeUnwrapErr().kind).to.equal('refused')

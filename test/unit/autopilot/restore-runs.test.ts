@@ -13,7 +13,7 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 
 const DB: ServiceSettings = {name: 'db', type: 'vm', backup: true, paths: [], exclude: []}
-const BACKUP: Backup = {id: 'b1', run: 'r1', time: 0, sizeBytes: 1, service: 'db', state: 'verified'}
+const BACKUP: Backup = {id: 'b1', run: 'r1', time: 0, sizeBytes: 1, service: 'db', state: 'ok'}
 const BEFORE = {wasRunning: true, tasks: []}
 const CUT: RestoreFailure = {...failure('task-failed', 'no space'), isPartial: true}
 

@@ -9,7 +9,7 @@ import {Autopilot} from '../../autopilot.js'
 import {readTexts} from '../../browse/exports.js'
 import type {Cutoff} from '../../catalog/destination.js'
 import type {Async} from '../../catalog/payload.js'
-import {isUnauthenticated, selectBackup} from '../../catalog/selection.js'
+import {selectBackup} from '../../catalog/selection.js'
 import {passwordFile, variablesFromShell} from '../../destinations/restic/login.js'
 import {forgerySignsAt} from '../../destinations/restic/server/cutoff.js'
 import {loadAutopilot} from '../../file/load.js'
@@ -127,7 +127,7 @@ export function readBundle(
       const index = files.isOk() ? parseIndex(files.value.get(BUNDLE_INDEX)) : undefined
       if (files.isErr() || index === undefined) continue
 
-      if (isUnauthenticated(backup) && !isEncrypted) yield* await requireTrust(host, address)
+      if (backup.isUnauthenticated && !isEncrypted) yield* await requireTrust(host, address)
       const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
       const hasNewer = all.some(({time}) => time > backup.time)
       const skipped = hasNewer

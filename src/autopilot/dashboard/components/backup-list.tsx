@@ -1,14 +1,13 @@
-import {dictionary} from '../../../domain/dictionary.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {BackupRow, ServiceDetails} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import {canAct} from './form.js'
-import {Ago, State, type Tone} from './indicators.js'
+import {Ago, State} from './indicators.js'
 import {actionUrl, filesUrl} from './links.js'
+import {BACKUP_TONES} from './service-states.js'
 
 const MAX_EXPANDED = 5
-const BACKUP_TONES = dictionary<Tone>({verified: 'good', unverified: 'warn'})
 
 interface BackupListProps {
   readonly service: ServiceDetails
@@ -58,7 +57,7 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
         </tr>
       </thead>
       <tbody>
-        {backups.map(({heldBy = [], id, sizeBytes, state, time}) => (
+        {backups.map(({heldBy = [], id, reason, sizeBytes, state, time}) => (
           <tr>
             <th scope="row" title={id}>
               {clock.text(Date.parse(time))}{' '}
@@ -67,7 +66,8 @@ function BackupTable({backups, clock, hasFiles, service}: BackupListProps & {rea
               </small>
             </th>
             <td>
-              <State tone={BACKUP_TONES[state] ?? 'bad'}>{state}</State>
+              <State tone={BACKUP_TONES[state]}>{state}</State>
+              {reason !== undefined && <p class="detail">{reason}</p>}
               {heldBy.map((holder) => (
                 <Hold holder={holder} />
               ))}

@@ -1,16 +1,7 @@
-import type {BackupCalendar, DayState} from '../data/calendar.js'
+import {DAY_STATES, type BackupCalendar, type DayState} from '../data/calendar.js'
 import {servicePath} from './links.js'
 
-const LABELS: Readonly<Record<DayState, string>> = {
-  verified: 'verified',
-  held: 'held',
-  unverified: 'not verified',
-  problem: 'problem',
-  missing: 'missing',
-  damaged: 'damaged',
-  expired: 'expired',
-  none: 'not due',
-}
+const labelOf = (state: DayState): string => (state === 'none' ? 'not due' : state)
 const MONDAY = 1
 
 /**
@@ -40,15 +31,15 @@ export function Calendar({days, rows}: BackupCalendar) {
                 <a href={`${servicePath(service)}#backups`}>{service}</a>
               </th>
               {states.map((state, index) => (
-                <td class={`day-${state}`} title={`${dates[index]}: ${LABELS[state]}`} />
+                <td class={`day-${state}`} title={`${dates[index]}: ${labelOf(state)}`} />
               ))}
             </tr>
           ))}
         </tbody>
       </table>
       <ul class="legend" aria-label="Legend">
-        {Object.entries(LABELS).map(([state, label]) => (
-          <li class={`day-${state}`}>{label}</li>
+        {DAY_STATES.map((state) => (
+          <li class={`day-${state}`}>{labelOf(state)}</li>
         ))}
       </ul>
     </>

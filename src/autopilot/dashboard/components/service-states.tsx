@@ -1,4 +1,3 @@
-import {dictionary} from '../../../domain/dictionary.js'
 import {backupVerdict, copyVerdict, needsAttention, type CopyStatus} from '../../catalog/status.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
@@ -10,18 +9,16 @@ interface StateProps {
   readonly clock: PageClock
 }
 
-/** The visual style and label for each status of a backup or a copy. A backup that is `ok` shows only its age. */
-const VERDICTS = dictionary<readonly [Tone, string]>({
-  damaged: ['bad', 'damaged'],
-  gone: ['idle', 'guest deleted'],
-  missing: ['bad', 'none'],
-  off: ['idle', 'off'],
-  ok: ['good', ''],
-  problem: ['bad', 'problem'],
-  stale: ['warn', 'too old'],
-  unknown: ['warn', 'unknown'],
-  unverified: ['warn', 'not verified'],
-})
+export const BACKUP_TONES: Readonly<Record<VerdictProps['verdict'], Tone>> = {
+  ok: 'good',
+  unverified: 'warn',
+  stale: 'warn',
+  damaged: 'bad',
+  missing: 'bad',
+  problem: 'bad',
+  gone: 'idle',
+  off: 'idle',
+}
 
 /**
  * Returns the visual style for a service's overall status. It is `good` only if `autopilot status` reports the service
@@ -65,17 +62,18 @@ export function CopyState({clock, copy, service}: StateProps & {readonly copy: C
 }
 
 interface VerdictProps {
-  readonly verdict: string
+  readonly verdict: ReturnType<typeof backupVerdict>
   readonly time: string | undefined
   readonly clock: PageClock
 }
 
+/** Shows the condition and age of a backup or copy. One that is `ok` shows only its age. */
 function Verdict({clock, time, verdict}: VerdictProps) {
-  const [tone, label] = VERDICTS[verdict] ?? ['warn', verdict]
+  const label = verdict === 'gone' ? 'guest deleted' : verdict
   return (
-    <State tone={tone}>
-      {label}
-      {label !== '' && time !== undefined && ', '}
+    <State tone={BACKUP_TONES[verdict]}>
+      {verdict !== 'ok' && label}
+      {verdict !== 'ok' && time !== undefined && ', '}
       {time !== undefined && <Ago at={time} clock={clock} />}
     </State>
   )

@@ -16,7 +16,7 @@ import type {BackupAttempt} from '../../state/state.js'
  * The backup states that a day in the calendar can have. If several apply, the calendar shows the one that comes first
  * in this list.
  */
-const DAY_STATES = ['damaged', 'missing', 'problem', 'held', 'verified', 'unverified', 'expired', 'none'] as const
+export const DAY_STATES = ['damaged', 'missing', 'problem', 'held', 'ok', 'unverified', 'expired', 'none'] as const
 export type DayState = (typeof DAY_STATES)[number]
 
 const CALENDAR_DAYS = 30
@@ -103,13 +103,11 @@ function storedStates({catalog, settings, state: records, timing}: Autopilot, se
   // backup.
   const newest = replicas.find((replica) => isUsable(verdict(replica, timing.now())))
   const stateOf = (replica: Replica): DayState => {
-    const {condition, state} = verdict(replica, timing.now())
-    if (condition === 'missing') return 'missing'
-    if (state === 'problem') return 'damaged'
-    if (state !== 'ok') return 'unverified'
+    const {condition} = verdict(replica, timing.now())
+    if (condition !== 'ok') return condition
     if (replica === newest && backupVerdict(status!) === 'problem') return 'problem'
     if (held.has(replica)) return 'held'
-    return replica.serverVerification === 'pending' ? 'unverified' : 'verified'
+    return replica.serverVerification === 'pending' ? 'unverified' : 'ok'
   }
 
   return replicas.map((replica) => ({time: replica.receipt.time, state: stateOf(replica)}))

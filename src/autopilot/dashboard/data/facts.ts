@@ -18,6 +18,7 @@ import {primaryTarget, targetsOf} from '../../settings/target.js'
 import {clusterFindings, failedStep, needsAttention, serviceStatus, type ServiceStatus} from '../../catalog/status.js'
 import type {ServiceStep} from '../../state/state.js'
 import type {Autopilot} from '../../autopilot.js'
+import type {Condition} from '../../catalog/verdict.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS
@@ -44,7 +45,8 @@ export interface BackupRow {
   readonly run: string
   readonly time: string
   readonly sizeBytes: number
-  readonly state: string
+  readonly state: Condition
+  readonly reason?: string
   /**
    * The reasons why the backup must not be pruned: the IDs of unresolved problems, or `baseline` if newer backups are
    * compared with it to detect lost files.
@@ -189,13 +191,13 @@ export class Facts {
     return ok({
       ...row,
       ...(until !== undefined && {muted: until === Infinity ? '' : new Date(until).toISOString()}),
-      backups: backups.map(({heldBy, id, run, sizeBytes, state, time}) => ({
+      backups: backups.map(({heldBy, id, reason, run, sizeBytes, state, time}) => ({
         id,
         run,
         time: new Date(time).toISOString(),
         sizeBytes,
         state,
-        ...defined({heldBy}),
+        ...defined({reason, heldBy}),
       })),
       runs: state.stepsOf(name, SERVICE_RUNS).map((step) => ({run: step.run, kind: step.kind, ...stepRow(step)})),
       restoreTimes: this.restoreTimes(name),

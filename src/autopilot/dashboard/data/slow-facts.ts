@@ -58,10 +58,7 @@ export class SlowFacts {
     const {catalog, settings, timing} = this.autopilot
     const targets = this.#backedUpServices().flatMap((service) => targetsOf(settings, service))
     const replicas = targets.map((target) =>
-      catalog.replicas(target).map((replica) => {
-        const {condition, state} = verdict(replica, timing.now())
-        return [replica.receipt.id, condition, state]
-      }),
+      catalog.replicas(target).map((replica) => [replica.receipt.id, verdict(replica, timing.now()).condition]),
     )
     return JSON.stringify([replicas, catalog.openFindings().map(({id}) => id)])
   }

@@ -49,7 +49,7 @@ export function planRestore(subject: PluginGuest, request: RestoreRequest): Asyn
 
     // If a backup is unsigned or was made elsewhere, restore it only if the user selected it with --backup. It could be
     // forged, and a forged guest configuration could give the guest access to its host.
-    if (!isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
+    if (!isNamed && (backup.from !== undefined || backup.isUnauthenticated)) {
       const reason =
         backup.from === undefined
           ? `${backup.id} ${UNSIGNED}`

@@ -51,14 +51,14 @@ export default class AutopilotBackupList extends AutopilotCommand {
       backups.some((copy) => copy.id === id && copy.place !== undefined && copy.from === undefined)
     const rows = backups
       .filter((backup) => !isListedAsCopy(backup))
-      .map(({from, heldBy, id, notes, place, run, service, sizeBytes, state, time}) => ({
+      .map(({from, heldBy, id, notes, place, reason, run, service, sizeBytes, state, time}) => ({
         service,
         time: new Date(time).toISOString(),
         sizeBytes,
         state,
         id,
         run,
-        ...defined({from, place, heldBy, notes}),
+        ...defined({reason, from, place, heldBy, notes}),
       }))
     for (const hint of primaries.flatMap((target) => formerAddressHint(autopilot, target) ?? [])) this.note(hint)
     return this.present(rows, {
@@ -73,6 +73,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
         {key: 'id', header: 'BACKUP', whole: true, format: (id) => shortBackupId(String(id))},
         {key: 'run', default: false},
         {key: 'notes', default: false},
+        {key: 'reason', isText: true, isFootnote: true, default: rows.some(({reason}) => reason !== undefined)},
       ],
       nameKey: 'id',
       empty: 'no backups found',

@@ -118,7 +118,7 @@ describe('the backup job', () => {
     lab.autopilot.catalog.observe(lab.target(), `db-${first}`, read)
     const {run} = await lab.night()
     expect(lab.primary.runs('db')).to.deep.equal([first, second, run])
-    expect(lab.states()).to.deep.equal(['verified', 'damaged', 'verified'])
+    expect(lab.states()).to.deep.equal(['ok', 'damaged', 'ok'])
   })
 
   it('a failed backup shows in the status even if the clock was ahead before', async () => {

@@ -411,7 +411,7 @@ describe('findings and alerts', () => {
       expect([lab.status().backup, lab.status('photos').backup]).to.deep.equal(['missing', 'off'])
       const {run} = await lab.night()
       lab.clock.advance(2 * DAY_MS + 6 * HOUR_MS - 1000)
-      expect(lab.status()).to.include({backup: 'unknown', state: 'unknown'})
+      expect(lab.status()).to.include({backup: 'unverified', state: 'unknown'})
       expect(await lab.scan(0)).to.include({backup: 'ok', state: 'ok'})
       const scanned = {what: `backup db-${run}`, where: 'nas', at: new Date(lab.clock.now()).toISOString()}
       expect(lab.status().evidence).to.deep.include(scanned)

@@ -122,10 +122,10 @@ describe('the copy job', () => {
     await lab.nights(2)
     for (const copy of lab.usb.replicas) copy.fingerprint = 'touched'
     lab.usb.replicas[0]!.isCorrupt = true
-    expect(await copyState(10 * MIB)).to.equal('unknown')
+    expect(await copyState(10 * MIB)).to.equal('unverified')
     expect(lab.states('db@usb')).to.deep.equal(['unverified', 'unverified'])
     expect(await copyState()).to.equal('ok')
-    expect(lab.states('db@usb')).to.deep.equal(['verified', 'damaged'])
+    expect(lab.states('db@usb')).to.deep.equal(['ok', 'damaged'])
     expect(lab.status()).to.include({state: 'problem'})
   })
 

@@ -62,7 +62,7 @@ describe('scanning a destination', () => {
 
       for (const replica of lab.primary.replicas) delete replica.damage
       expect(await lab.scan()).to.include({state: 'ok'})
-      expect(lab.states()).to.deep.equal(['verified', 'verified'])
+      expect(lab.states()).to.deep.equal(['ok', 'ok'])
     })
 
     it('a backup that someone has written to is not ok until it is read again', async () => {
@@ -76,7 +76,7 @@ describe('scanning a destination', () => {
 
       Object.assign(replica, {isCorrupt: true, fingerprint: 'overwritten'})
       await lab.night()
-      expect(lab.states()).to.deep.equal(['verified', 'damaged'])
+      expect(lab.states()).to.deep.equal(['ok', 'damaged'])
     })
 
     it('a backup that was replaced together with its manifest is damaged', async () => {
@@ -96,7 +96,7 @@ describe('scanning a destination', () => {
       expect((await verify(true))._unsafeUnwrapErr().message).to.equal(`${older} has a wrong checksum`)
       lab.primary.failures = {verify: 'unreachable'}
       expect((await verify(false))._unsafeUnwrapErr().kind).to.equal('unreachable')
-      expect(lab.states()).to.deep.equal(['verified', 'damaged'])
+      expect(lab.states()).to.deep.equal(['ok', 'damaged'])
       lab.primary.failures = {}
       lab.primary.replicas.pop()
       expect((await verify(false))._unsafeUnwrapErr().message).to.equal(`${newest} is gone`)
@@ -231,7 +231,7 @@ describe('scanning a destination', () => {
       await lab.night()
       lab.primary.during('list', () => lab.night())
       await scanTarget(lab.autopilot, lab.target())
-      expect(lab.states()).to.deep.equal(['verified', 'verified'])
+      expect(lab.states()).to.deep.equal(['ok', 'ok'])
       expect(await lab.alerts()).to.deep.equal([])
     })
 
@@ -239,7 +239,7 @@ describe('scanning a destination', () => {
       await lab.nights(2)
       lab.primary.during('list', () => lab.night())
       await scanTarget(lab.autopilot, lab.target())
-      expect(lab.states()).to.deep.equal(['verified', 'verified'])
+      expect(lab.states()).to.deep.equal(['ok', 'ok'])
       expect(await lab.scan()).to.include({state: 'ok'})
       expect(await lab.alerts()).to.deep.equal([])
     })
@@ -253,7 +253,7 @@ describe('scanning a destination', () => {
       })
       await lab.night()
       expect(findings).to.deep.equal(['scanned'])
-      expect(lab.states()).to.deep.equal(['verified', 'verified'])
+      expect(lab.states()).to.deep.equal(['ok', 'ok'])
     })
 
     it('a backup that is pruned while it is being read is not reported as damaged', async () => {

@@ -34,7 +34,7 @@ export function goalOf(
   return safeTry(function* () {
     const original = as === undefined ? yield* selectVm(inventory, settings) : undefined
     const isClone = as !== undefined || (original !== undefined && !inPlace)
-    if (!isClone && !isNamed && (backup.from !== undefined || backup.state === 'unknown')) {
+    if (!isClone && !isNamed && (backup.from !== undefined || backup.isUnauthenticated)) {
       const doubt = backup.from === undefined ? UNSIGNED : `is from ${backup.from}`
       return fail('refused', `${backup.id} ${doubt}`, {hint: `To restore it anyway: --backup ${shellWord(backup.id)}`})
     }

@@ -10,21 +10,46 @@ import type {FindingDraft} from './catalog/records.js'
 import type {BundleContent, Drivers} from './catalog/source.js'
 import type {Programs} from './programs/program.js'
 import type {TransferStatus} from './settings/transfer.js'
-import type {AutopilotSettings, DestinationSettings} from './settings/settings.js'
+import type {AutopilotSettings, DestinationSettings, ServiceSettings} from './settings/settings.js'
 import type {HealthRecords} from './state/health-records.js'
 import type {AutopilotState} from './state/state.js'
+import type {Alert} from './channels/alert.js'
+import type {CheckKind} from './checks/kind.js'
+import type {HealthCheck} from './settings/health-check.js'
+import type {Updater} from './settings/update.js'
 
 /** `create` lets a command create missing backup folders and the backup signing key. `read` only uses existing ones. */
 export type FolderUse = 'create' | 'read'
 
+/** What earlier folders need from later ones. `wiring.ts` has the implementations. */
+export interface Wiring {
+  /** The class that creates backup sources and destinations. Each `Autopilot` has its own instance. */
+  readonly drivers: new (autopilot: Autopilot) => Drivers
+  readonly outbox: new (autopilot: Autopilot) => AlertQueue
+  readonly updaters: new (autopilot: Autopilot) => UpdaterSource
+  readonly checkKind: (check: HealthCheck) => CheckKind
+  /**
+   * Reports each Proxmox privilege that the deployed autopilot needs but lacks. Returns undefined if the autopilot is
+   * not deployed or the cluster is unreachable.
+   */
+  readonly missingGrants?: (autopilot: Autopilot) => Promise<readonly FindingDraft[] | undefined>
+}
+
+export interface AlertQueue {
+  queue(alert: Alert): void
+}
+
+export interface UpdaterSource {
+  /** Returns the updater of a service. Fails with `refused` if the service has no update strategy. */
+  of(service: ServiceSettings): Promise<Result<Updater, Failure>>
+}
+
 /** The settings, databases, programs and connections that an `Autopilot` instance depends on. */
-export interface Installation {
+export interface Installation extends Wiring {
   readonly settings: AutopilotSettings
   readonly state: AutopilotState
   readonly health: HealthRecords
   readonly catalog: Catalog
-  /** The class that creates backup sources and destinations. Each `Autopilot` has its own instance. */
-  readonly drivers: new (autopilot: Autopilot) => Drivers
   /** Folder for data that can be computed again, such as file lists. Absent if nothing may be cached. */
   readonly cacheFolder?: string
   /** Folder that holds the state database and the records needed to undo a restore. */
@@ -52,11 +77,6 @@ export interface Installation {
    * no bundles are stored.
    */
   readonly bundle?: (autopilot: Autopilot, destination: DestinationSettings) => Promise<Result<BundleContent, Failure>>
-  /**
-   * Reports each Proxmox privilege that the deployed autopilot needs but lacks. Returns undefined if the autopilot is
-   * not deployed or the cluster is unreachable.
-   */
-  readonly missingGrants?: (autopilot: Autopilot) => Promise<readonly FindingDraft[] | undefined>
   /** Opens a new connection to the cluster named in the config file. */
   connect(): Promise<Result<Pve, Failure>>
   /** Returns the name of the user or API token that logs in to the cluster. */
@@ -111,6 +131,14 @@ export class Autopilot {
     return this.part(this.installation.drivers)
   }
 
+  get outbox(): AlertQueue {
+    return this.part(this.installation.outbox)
+  }
+
+  get updaters(): UpdaterSource {
+    return this.part(this.installation.updaters)
+  }
+
   get programs(): Programs {
     return this.installation.programs
   }
@@ -121,6 +149,11 @@ export class Autopilot {
 
   get signal(): AbortSignal {
     return this.installation.signal
+  }
+
+  /** Returns the implementation of a health check's type. */
+  checkKind(check: HealthCheck): CheckKind {
+    return this.installation.checkKind(check)
   }
 
   /** Returns the shared instance of a class, creating the instance on first use. */

@@ -9,7 +9,6 @@ import {Catalog} from '../../src/autopilot/catalog/catalog.js'
 import type {Backup} from '../../src/autopilot/catalog/selection.js'
 import {serviceStatus, type ServiceStatus} from '../../src/autopilot/catalog/status.js'
 import {withProblems} from '../../src/autopilot/cli/findings.js'
-import {BuiltInDrivers} from '../../src/autopilot/destinations/list.js'
 import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
 import {heldBackups, knownBackups, listBackups, openBackup} from '../../src/autopilot/jobs/backups.js'
 import {CopyRuns} from '../../src/autopilot/jobs/replicate.js'
@@ -31,6 +30,7 @@ import {removeFolder} from './remove-folder.js'
 import {putQuickRepository, QUICK_PASSWORD} from './copy-lab.js'
 import {fakeSsh} from './fake-ssh.js'
 import {DOCKER, contentsOf, differences, restoredIn, type Contents, type LiarService} from './liar-services.js'
+import {WIRING} from '../../src/autopilot/wiring.js'
 
 const DAY_MS = 86_400_000
 
@@ -97,7 +97,7 @@ export class LiarHome {
       keyFile: this.at('state', 'key'),
       cacheFolder: this.at('cache', 'autopilot'),
       catalog: new Catalog(this.#database, now),
-      drivers: BuiltInDrivers,
+      ...WIRING,
       timing: {now, random: Math.random, sleep: systemClock.sleep},
       programs: new Programs({
         HOME: this.folder,

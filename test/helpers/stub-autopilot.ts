@@ -8,6 +8,7 @@ import type {Timing} from '../../src/repositories/pve.js'
 import {fail} from '../../src/domain/failure.js'
 import {DEFAULTS} from './autopilot-settings.js'
 import {FakeClock} from './fake-clock.js'
+import {WIRING} from '../../src/autopilot/wiring.js'
 
 /** A class of anything; only its instances matter. */
 type Type<T> = abstract new (...args: never[]) => T
@@ -25,6 +26,9 @@ export class StubAutopilot extends Autopilot {
     const timing = (installation.timing ?? new FakeClock()) as Timing
     const now = (): number => timing.now()
     super({
+      outbox: WIRING.outbox,
+      updaters: WIRING.updaters,
+      checkKind: WIRING.checkKind,
       settings,
       timing,
       signal: new AbortController().signal,

@@ -11,12 +11,12 @@ import type {Sighting} from '../../src/autopilot/settings/update.js'
 import {ComposeUpdates} from '../../src/autopilot/updates/compose.js'
 import {servicesOnHosts} from '../../src/autopilot/file/draft.js'
 import {kindOf} from '../../src/autopilot/services/list.js'
-import {probe} from '../../src/autopilot/checks/probe.js'
 import {Programs} from '../../src/autopilot/programs/program.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {describeAsRoot, TestDocker, type TestImage} from '../helpers/docker.js'
 import {StubAutopilot} from '../helpers/stub-autopilot.js'
+import {probe} from '../helpers/autopilot/probe.js'
 
 function valueOf<T>(result: Result<T, Failure>): T {
   return result.match(

@@ -3,9 +3,9 @@ import {execFile} from 'node:child_process'
 import {once} from 'node:events'
 import type {AddressInfo} from 'node:net'
 import {promisify} from 'node:util'
-import {insideCheck} from '../../src/autopilot/checks/probe.js'
 import {REDIRECT_CASES, redirectingServer} from '../helpers/redirect-cases.js'
 import {UpdateLab} from '../helpers/update-lab.js'
+import {insideCheck} from '../../src/autopilot/services/check-kinds.js'
 
 describe('an HTTP check inside a restored guest, with real curl', () => {
   const server = redirectingServer()

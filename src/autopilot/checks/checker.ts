@@ -1,9 +1,10 @@
 import {NodeLimit} from '../../services/operation/node-limit.js'
 import type {Autopilot} from '../autopilot.js'
 import type {HealthCheck} from '../settings/health-check.js'
-import type {Problem} from './kind.js'
-import {kindOf, probe} from './probe.js'
+import type {Problem, Report} from './kind.js'
+import {probe} from './probe.js'
 import {PushReports} from './reports.js'
+import type {GuestCheck} from './guest.js'
 
 const MAX_PROGRAMS = 16
 
@@ -15,8 +16,12 @@ export class Checker {
 
   /** Runs a health check. Returns the problem that it found, or undefined if the check passed. */
   probe(check: HealthCheck): Promise<Problem> {
-    const run = (): Promise<Problem> =>
-      probe(check, this.autopilot.programs, (service) => this.autopilot.part(PushReports).last(service), this.autopilot)
-    return kindOf(check).usesPrograms === true ? this.limit.run('programs', run) : run()
+    const {autopilot} = this
+    const kind = autopilot.checkKind(check)
+    const lastReport = (service: string): Report => autopilot.part(PushReports).last(service)
+    const askHypervisor = (guest: HealthCheck, signal: AbortSignal): Promise<Problem> =>
+      (guest as GuestCheck & HealthCheck).findProblem(autopilot, signal)
+    const run = (): Promise<Problem> => probe(kind, check, autopilot.programs, lastReport, askHypervisor)
+    return kind.usesPrograms === true ? this.limit.run('programs', run) : run()
   }
 }

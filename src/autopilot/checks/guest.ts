@@ -19,6 +19,6 @@ export const guest: CheckKind = {
   description: 'The health check passes if the hypervisor reports that the guest is running.',
   serverOf: ({server}: GuestCheck & HealthCheck) => server,
   targetOf: (check: GuestCheck & HealthCheck) => `${check.guest} on ${check.server}`,
-  find: async ({findProblem}: GuestCheck & HealthCheck, {autopilot, signal}) =>
-    autopilot === undefined ? `${CANNOT_CHECK}no connection to the hypervisor` : findProblem(autopilot, signal),
+  find: async (check, {askHypervisor, signal}) =>
+    askHypervisor === undefined ? `${CANNOT_CHECK}no connection to the hypervisor` : askHypervisor(check, signal),
 }

@@ -1,9 +1,7 @@
 import type * as z from 'zod/mini'
-import type {Autopilot} from '../autopilot.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from '../settings/health-check.js'
-import type {Report} from './reports.js'
 
 /** The reason why a health check failed, or undefined if it passed. */
 export type Problem = string | undefined
@@ -39,8 +37,8 @@ export interface HealthCheckContext {
   /** Runs external programs, and kills them when the health check times out. */
   readonly programs: Programs
   readonly signal: AbortSignal
-  /** Lets the health checks of several guests share one login to their hypervisor. */
-  readonly autopilot?: Autopilot | undefined
+  /** Runs a `guest` check. The checks of several guests share one login to their hypervisor. */
+  readonly askHypervisor?: ((check: HealthCheck, signal: AbortSignal) => Promise<Problem>) | undefined
   /** Returns the last status report that a user's script sent to the service's push (check-in) URL. */
   lastReport(service: string): Report
 }
@@ -97,4 +95,10 @@ export interface CheckKind {
    * support that.
    */
   inside?(check: HealthCheck): InsideCheck
+}
+
+/** The last check-in of a user's script, which it made by requesting a service's push URL. */
+export interface Report {
+  readonly agoMs: number
+  readonly isGood: boolean
 }

@@ -1,29 +1,25 @@
 import {isLoopbackHost} from '../../domain/shell/simulation.js'
 import {CANNOT_CHECK, isPublic, type HealthCheck} from '../settings/health-check.js'
 import type {Programs} from '../programs/program.js'
-import type {CheckKind, HealthCheckContext, InsideCheck, Problem} from './kind.js'
-import {CHECKS} from './list.js'
-
-export function kindOf({type}: Pick<HealthCheck, 'type'>): CheckKind {
-  return CHECKS.find((kind) => kind.type === type || kind.otherTypes?.includes(type))!
-}
+import type {HealthCheckContext, Problem, CheckKind} from './kind.js'
 
 /**
  * Runs one health check. Never throws, so that a broken check cannot abort other checks. On a timeout, the check's
  * processes and connections are closed.
  */
 export async function probe(
+  kind: CheckKind,
   check: HealthCheck,
   programs: Programs,
   lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0, isGood: true}),
-  autopilot?: HealthCheckContext['autopilot'],
+  askHypervisor?: HealthCheckContext['askHypervisor'],
 ): Promise<Problem> {
   return programs.within(check.timeoutMs, (limited, signal) => {
     const late = new Promise<Problem>((resolve) => {
       signal.addEventListener('abort', () => resolve(`no answer within ${check.timeoutMs / 1000} s`), {once: true})
     })
     const found =
-      simulate(check, programs) ?? kindOf(check).find(check, {programs: limited, signal, lastReport, autopilot})
+      simulate(kind, check, programs) ?? kind.find(check, {programs: limited, signal, lastReport, askHypervisor})
     return Promise.race([late, found.catch((error: Error) => CANNOT_CHECK + error.message)])
   })
 }
@@ -32,8 +28,7 @@ export async function probe(
  * When the cluster simulator is in use, asks it for the result of a health check. Returns undefined if the real check
  * should run instead, for example for a loopback address.
  */
-function simulate(check: HealthCheck, programs: Programs): Promise<Problem> | undefined {
-  const kind = kindOf(check)
+function simulate(kind: CheckKind, check: HealthCheck, programs: Programs): Promise<Problem> | undefined {
   const host = kind.hostOf?.(check) ?? kind.serverOf?.(check)
   if (host === undefined || isLoopbackHost(host)) return undefined
   return programs
@@ -48,17 +43,9 @@ function simulate(check: HealthCheck, programs: Programs): Promise<Problem> | un
 }
 
 /** True if a health check needs an internet connection, based on the name or address of its target. */
-export function isExternal(check: HealthCheck): boolean {
-  const host = kindOf(check).hostOf?.(check)
+export function isExternal(kind: CheckKind, check: HealthCheck): boolean {
+  const host = kind.hostOf?.(check)
   return host !== undefined && isPublic(host)
-}
-
-/**
- * Converts a health check to a script that runs inside a guest without a network. Returns undefined if the check type
- * does not support that.
- */
-export function insideCheck(check: HealthCheck): InsideCheck | undefined {
-  return kindOf(check).inside?.(check)
 }
 
 /**

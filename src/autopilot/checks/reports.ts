@@ -1,15 +1,10 @@
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
 import {StoredValue} from '../state/stored-value.js'
+import type {Report} from './kind.js'
 
 /** The last check-in, by service name. `at` is in ms since 1970. */
 const PUSH_REPORT = new StoredValue<{readonly at: number; readonly isGood: boolean}>('push-report')
-
-/** The last check-in of a user's script, which it made by requesting a service's push URL. */
-export interface Report {
-  readonly agoMs: number
-  readonly isGood: boolean
-}
 
 /** Records the requests that users' scripts send to the URLs of `push` health checks. */
 export class PushReports {

@@ -13,7 +13,6 @@ import type {Action} from '../dashboard/site.js'
 import {RestoreTests} from '../restore-tests/runs.js'
 import {RollbackRuns} from '../update-runs/rollbacks.js'
 import {kindOf} from '../services/list.js'
-import {Updaters} from '../services/updaters.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {previewUpdate} from '../update-runs/preview.js'
 import {planRestore, type RestoreEngine} from './restore-action.js'
@@ -99,7 +98,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
       isDestructive: true,
       fits: isUpdated,
       ...run('rollback', ['rollback'], async (service, autopilot) => {
-        const updater = await autopilot.part(Updaters).of(service)
+        const updater = await autopilot.updaters.of(service)
         const found = updater.isErr()
           ? err(updater.error)
           : await autopilot.part(RollbackRuns).find(service, updater.value)

@@ -22,7 +22,6 @@ import {Autopilot, type FolderUse} from '../autopilot.js'
 import {Catalog} from '../catalog/catalog.js'
 import {stateAlert} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
-import {BuiltInDrivers} from '../destinations/list.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
 import {
   findAutopilotFile,
@@ -33,7 +32,6 @@ import {
   type AutopilotOptions,
 } from '../file/load.js'
 import {AllGuests} from '../hosts/all-guests.js'
-import {isDeployed} from '../hypervisors/proxmox/deployed.js'
 import {Programs} from '../programs/program.js'
 import type {RunResult} from '../runs/service-runs.js'
 import {unlistedGuests} from '../services/unlisted.js'
@@ -54,6 +52,7 @@ import {canonicalId, isLocal, type TypedCommand} from './remote/command-line.js'
 import {deploymentOf, type DeploymentRecord} from './remote/records.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
+import {loadForwarding, WIRING} from '../wiring.js'
 
 export const autopilotFlags = {
   file: textFlag('Path to the autopilot config file. Default: homelab-autopilot.yaml in the config folder.', 'FILE'),
@@ -173,7 +172,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const typed: TypedCommand = {id, definitions, flags: parsed.flags, tokens: parsed.raw, jsonFields}
     const record = isLocal(typed) ? undefined : this.deploymentRecord()
     if (record === undefined) return parsed
-    const {forward} = await import('./remote/forward.js')
+    const {forward} = await loadForwarding()
     const connect = async () => {
       // Reach the autopilot's container through the cluster connection that was recorded at deployment. That works even
       // if the config file is now invalid.
@@ -355,12 +354,12 @@ export abstract class AutopilotCommand extends BaseCommand {
     const catalog = new Catalog(catalogDatabase, () => timing.now())
     const flags = this.globals as {readonly 'poll-interval'?: number}
     const autopilot: Autopilot = new Autopilot({
+      ...WIRING,
       settings,
       folderUse,
       programs,
       timing,
       signal: this.signal,
-      drivers: BuiltInDrivers,
       ...(!isDefaultFile(this.environment, settings.file) && {customFile: settings.file}),
       cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
       stateFolder: await this.stateFolder(settings),
@@ -376,8 +375,6 @@ export abstract class AutopilotCommand extends BaseCommand {
         const cluster = (await this.clusterContext(current.settings)).unwrapOr(undefined)
         return collectBundle(current, destination, this.environment, cluster)
       },
-      missingGrants: async (current) =>
-        (await isDeployed(current)) ? (await import('./deploy/try-access.js')).missingGrants(current) : undefined,
       state: new AutopilotState(database, () => timing.now(), process.pid),
       health: new HealthRecords(database),
       catalog,

@@ -1,7 +1,6 @@
 import {isSecret} from '../channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../channels/list.js'
 import {command} from '../checks/command.js'
-import {kindOf} from '../checks/probe.js'
 import {SECRET_SOURCES} from '../settings/fields.js'
 import {compose} from '../services/compose.js'
 import type {ServiceKind} from '../services/kind.js'
@@ -9,6 +8,7 @@ import {SERVICES} from '../services/list.js'
 import {fileSettings} from '../services/paths.js'
 import {withoutPreset} from '../services/presets.js'
 import type {Finding} from '../../config/format/cross-checks.js'
+import {kindOf} from '../services/check-kinds.js'
 
 type Fields = Readonly<Record<string, unknown>>
 

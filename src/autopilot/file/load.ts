@@ -4,7 +4,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
 import {dictionary} from '../../domain/dictionary.js'
 import {CHANNELS} from '../channels/list.js'
-import {CHECKS} from '../checks/list.js'
+import {CHECKS} from '../services/check-kinds.js'
 import {drillProblems} from '../settings/drill.js'
 import {SERVICES} from '../services/list.js'
 import {PRESET_NAMES} from '../services/presets.js'

@@ -18,7 +18,7 @@ import {
   words,
 } from '../settings/fields.js'
 import {parseReadBack} from '../catalog/read-back.js'
-import {CHECKS} from '../checks/list.js'
+import {CHECKS} from '../services/check-kinds.js'
 import {isSecret, type ChannelKind} from '../channels/kind.js'
 import {CHANNELS} from '../channels/list.js'
 import {SERVICES} from '../services/list.js'

@@ -3,7 +3,7 @@ import {inDependencyOrder, type Drill} from '../settings/drill.js'
 import {isChecked, type HealthCheck} from '../settings/health-check.js'
 import {isSecret, newChannel} from '../channels/kind.js'
 import {CHANNEL_SECRETS, CHANNELS} from '../channels/list.js'
-import {insideCheck, isProjectCheck, kindOf as kindOfCheck} from '../checks/probe.js'
+import {isProjectCheck} from '../checks/probe.js'
 import {kindOf} from '../services/list.js'
 import {isInCluster} from '../settings/target.js'
 import {withoutPreset} from '../services/presets.js'
@@ -48,6 +48,7 @@ import type {DeclaredDatabase} from '../settings/database.js'
 import {secretOf, type ConfigContext} from './reading.js'
 import {hostOf, type RemoteHost} from '../programs/program.js'
 import {secretsOf, type Plugin} from '../programs/plugin.js'
+import {kindOf as kindOfCheck, insideCheck} from '../services/check-kinds.js'
 
 type RawMonitoring = NonNullable<RawCommon['monitoring']>
 

@@ -1,12 +1,11 @@
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../autopilot.js'
-import {kindOf} from '../checks/probe.js'
 import type {Observation} from '../settings/health.js'
 import {monitored, serviceOf, type Monitored} from '../settings/monitored.js'
 import type {ServiceChecks} from '../settings/settings.js'
 
-export function hasComponents({checks}: ServiceChecks): boolean {
-  return checks.some((check) => kindOf(check).components !== undefined)
+export function hasComponents(autopilot: Autopilot, {checks}: ServiceChecks): boolean {
+  return checks.some((check) => autopilot.checkKind(check).components !== undefined)
 }
 
 /**
@@ -19,7 +18,7 @@ export async function observeComponents(autopilot: Autopilot, {checks, name}: Se
   const answers = await Promise.all(
     checks.map((check) =>
       programs.within(check.timeoutMs, async (limited) => {
-        const kind = kindOf(check)
+        const kind = autopilot.checkKind(check)
         return kind.components === undefined ? [] : kind.components(check, limited)
       }),
     ),

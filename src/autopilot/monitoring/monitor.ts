@@ -208,12 +208,12 @@ export class Monitor {
     const outside = services.filter(({external, name}) => external !== undefined && isDue(monitored('external', name)))
     const components = [...(only?.values() ?? [])].filter(({kind}) => kind === 'component')
     const composite = services
-      .filter((service) => hasComponents(service))
+      .filter((service) => hasComponents(this.autopilot, service))
       .filter(({name}) => only === undefined || components.some((component) => isAbout(component, name)))
     const usesInternet =
       only?.has(UPLINK.name) === true ||
       outside.length > 0 ||
-      due.some(({checks}) => checks.some((check) => isExternal(check)))
+      due.some(({checks}) => checks.some((check) => this.isExternal(check)))
     const usesCluster =
       (only === undefined && withCluster) ||
       due.some(({guest}) => guest !== undefined) ||
@@ -334,19 +334,19 @@ export class Monitor {
     // timeout.
     const problems = await Promise.all(
       checks.map(async (check) =>
-        offline !== undefined && isExternal(check) ? `no ${UPLINK.name}` : checker.probe(check),
+        offline !== undefined && this.isExternal(check) ? `no ${UPLINK.name}` : checker.probe(check),
       ),
     )
     const failed = checks.filter((_, at) => problems[at] !== undefined)
     // If several checks of a service failed, report one on the local network first, because an internet outage cannot
     // explain that failure.
     const certain = failed.filter((check) => problems[checks.indexOf(check)]?.startsWith(CANNOT_CHECK) !== true)
-    const first = certain.find((check) => !isExternal(check)) ?? certain[0] ?? failed[0]
+    const first = certain.find((check) => !this.isExternal(check)) ?? certain[0] ?? failed[0]
     if (first === undefined)
       return {dependsOn, at: started, ...(checks.length > 0 && {responseMs: Math.round(timing.now() - started)})}
     return {
       at: started,
-      dependsOn: isExternal(first) ? [...dependsOn, UPLINK] : dependsOn,
+      dependsOn: this.isExternal(first) ? [...dependsOn, UPLINK] : dependsOn,
       ...defined({problem: problems[checks.indexOf(first)]}),
     }
   }
@@ -372,6 +372,10 @@ export class Monitor {
           })
       }
     })
+  }
+
+  private isExternal(check: HealthCheck): boolean {
+    return isExternal(this.autopilot.checkKind(check), check)
   }
 }
 

@@ -7,11 +7,11 @@ import type {Async} from '../catalog/payload.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../catalog/restorer.js'
 import {isNotTestable, notTestable, testHistory} from '../catalog/test-outcome.js'
 import type {InsideCheck} from '../checks/kind.js'
-import {insideCheck} from '../checks/probe.js'
 import {NO_SYSTEMD, systemCheck} from '../checks/systemd.js'
 import {CANNOT_CHECK} from '../settings/health-check.js'
 import {saveScreenshot} from './screenshots.js'
 import {inPhase, type RunningTest} from './trial.js'
+import {insideCheck} from '../services/check-kinds.js'
 
 const BOOT_MS = 600_000
 const CHECK_MS = 300_000

@@ -6,7 +6,7 @@ import {counted} from '../../domain/text/lines.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {withCleanup, type Async} from '../catalog/payload.js'
-import {insideCheck, isProjectCheck} from '../checks/probe.js'
+import {isProjectCheck} from '../checks/probe.js'
 import {
   containerProblems,
   isSystemPath,
@@ -34,6 +34,7 @@ import {
 } from './isolated-project.js'
 import {prepareMounts, TIME_ZONE_FILES, type TestFolders} from './mounts.js'
 import type {RecordedService} from './recorded-services.js'
+import {insideCheck} from '../services/check-kinds.js'
 
 /** Time limit for starting the containers, because Compose waits for dependencies indefinitely. */
 const START_MS = 900_000

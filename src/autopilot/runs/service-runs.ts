@@ -10,7 +10,6 @@ import {counted} from '../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
 import {nextStep, splitAdvice} from '../channels/alert.js'
-import {Outbox} from '../channels/outbox.js'
 import {outageBehind, reportedOutage} from './outages.js'
 import type {ProgressOf, ResultOf, StepFailure} from '../settings/step-data.js'
 
@@ -151,7 +150,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       for (const name of new Set(recovered)) {
         const count = recovered.filter((cause) => cause === name).length
         const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
-        this.autopilot.part(Outbox).queue({event: 'service_recovered', name, body})
+        this.autopilot.outbox.queue({event: 'service_recovered', name, body})
       }
 
       if (steps.every((step) => !isOpen(step))) state.endRun(run)
@@ -195,7 +194,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       if (alert !== undefined) {
         const impact = `Missed ${this.kind}s: ${names.join(', ')}.${isScheduled ? ' The autopilot retries them automatically.' : ''}`
         const outage = this.autopilot.health.last().get(alert.name)?.cause?.name
-        this.autopilot.part(Outbox).queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
+        this.autopilot.outbox.queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
       } else {
         // Use the same alert text for every service, so that their notifications are merged into one.
         const failed = failure('unreachable', message, {hint: [hint, next].filter(Boolean).join('\n')})
@@ -213,7 +212,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   }
 
   private queueAlert(run: string, name: string, notice: Notice): void {
-    const outbox = this.autopilot.part(Outbox)
+    const {outbox} = this.autopilot
     if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
     const {hint = '', message} = notice.failure
     const {explanations, step} = splitAdvice(hint, [`homelab autopilot resume ${run}`])
@@ -282,7 +281,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
         if (isMissed || kind === 'interrupted' || kind === 'terminated') return
       }
 
-      const outbox = this.autopilot.part(Outbox)
+      const {outbox} = this.autopilot
       if (notice !== undefined) this.queueAlert(run, name, notice)
       else if (result.isOk() && topic !== undefined && state.messages.isOpen(topic, name))
         outbox.queue({event: 'service_recovered', name, body: `the last ${this.kind} succeeded`, topic})

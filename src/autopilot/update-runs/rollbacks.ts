@@ -6,7 +6,6 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import {shortBackupId, type Backup} from '../catalog/selection.js'
 import {Monitor} from '../monitoring/monitor.js'
-import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {restoreCommand, UpdateBackups} from './update-backups.js'
@@ -213,7 +212,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     options: RollbackOptions,
     {result: before}: Step<'rollback'>,
   ): Promise<Result<Rollback, Failure>> {
-    const updater = await this.autopilot.part(Updaters).of(service)
+    const updater = await this.autopilot.updaters.of(service)
     if (updater.isErr()) return err(updater.error)
     const to =
       before?.phase !== undefined

@@ -13,7 +13,6 @@ import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {nextStep} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
-import {Updaters} from '../services/updaters.js'
 import type {Step} from '../state/state.js'
 import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure, updatesText} from '../updates/found.js'
 import {HELPER_COMMAND} from '../updates/helper-script.js'
@@ -103,7 +102,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
         },
       ])
 
-    const updater = await this.autopilot.part(Updaters).of(service)
+    const updater = await this.autopilot.updaters.of(service)
     const available = updater.isErr() ? err(updater.error) : await findUpdates(this.autopilot, service, updater.value)
     return available.andThen((found) => {
       this.recordAvailable(name, found)
@@ -137,7 +136,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
   /** Deletes expired snapshots or images of earlier updates. */
   async pruneRollbackPoints(service: ServiceSettings): Promise<void> {
-    const updater = await this.autopilot.part(Updaters).of(service)
+    const updater = await this.autopilot.updaters.of(service)
     if (updater.isOk()) await this.deleteExpiredRollbackPoints(updater.value)
   }
 
@@ -161,7 +160,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     {result: before}: Step<'update'>,
   ): Promise<Result<UpdateResult, Failure>> {
     const {name} = service
-    const made = await this.autopilot.part(Updaters).of(service)
+    const made = await this.autopilot.updaters.of(service)
     if (made.isErr()) return err(made.error)
     const updater = made.value
     const known = before?.phase === undefined ? undefined : before

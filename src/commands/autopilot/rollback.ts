@@ -1,7 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
-import {Updaters} from '../../autopilot/services/updaters.js'
 import {RollbackRuns} from '../../autopilot/update-runs/rollbacks.js'
 import {UpdateBackups} from '../../autopilot/update-runs/update-backups.js'
 import {shortBackupId, type Backup} from '../../autopilot/catalog/selection.js'
@@ -33,7 +32,7 @@ export default class AutopilotRollback extends AutopilotCommand {
     const {args, flags} = await this.parse(AutopilotRollback)
     const [service] = await this.services([args.service])
     const autopilot = await this.open()
-    const updater = await this.unwrap(autopilot.part(Updaters).of(service!))
+    const updater = await this.unwrap(autopilot.updaters.of(service!))
     const runs = autopilot.part(RollbackRuns)
     const wayBack = await this.unwrap(runs.find(service!, updater))
     if (flags['dry-run']) {

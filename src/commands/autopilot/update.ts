@@ -2,7 +2,6 @@ import {Flags} from '@oclif/core'
 
 import {UpdateRuns} from '../../autopilot/update-runs/updates.js'
 import {previewUpdate} from '../../autopilot/update-runs/preview.js'
-import {Updaters} from '../../autopilot/services/updaters.js'
 import {asTime} from '../../cli/output/human.js'
 import {interruptedSteps} from '../../autopilot/runs/history.js'
 import {unreachableSourcesFailure} from '../../autopilot/updates/found.js'
@@ -57,7 +56,7 @@ export default class AutopilotUpdate extends AutopilotCommand {
     const autopilot = await this.open(flags.check || flags['dry-run'] ? 'read' : 'create')
     if (flags['dry-run']) {
       const plan = async (service: ServiceSettings) =>
-        (await autopilot.part(Updaters).of(service)).asyncAndThen(() => previewUpdate(autopilot, service, ignoresAge))
+        (await autopilot.updaters.of(service)).asyncAndThen(() => previewUpdate(autopilot, service, ignoresAge))
       return this.preview(services, plan, updatePreviewText)
     }
 

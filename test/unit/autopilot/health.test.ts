@@ -10,6 +10,7 @@ import {
   type Health,
   type Observation,
 } from '../../../src/autopilot/settings/health.js'
+import {kindOf} from '../../../src/autopilot/services/check-kinds.js'
 
 const SECOND = 1000
 const service = (name: string): Monitored => monitored('service', name)
@@ -144,8 +145,8 @@ describe('checks', () => {
       ...['nas', 'nas.lan', 'pi.home.arpa', '192.168.1.2', '100.64.0.1', 'fd00::1'].map((name) => host(name)),
       ...[url('https://[::1]:8443/'), url('http://cloud.local')],
     ]
-    expect(outside.filter((check) => !isExternal(check))).to.deep.equal([])
-    expect(inside.filter((check) => isExternal(check))).to.deep.equal([])
+    expect(outside.filter((check) => !isExternal(kindOf(check), check))).to.deep.equal([])
+    expect(inside.filter((check) => isExternal(kindOf(check), check))).to.deep.equal([])
   })
 
   it('circular and unknown dependencies are detected', () => {

@@ -13,10 +13,10 @@ import type {CommandCheck} from '../../../src/autopilot/checks/command.js'
 import type {HttpCheck} from '../../../src/autopilot/checks/http.js'
 import type {HealthCheck} from '../../../src/autopilot/settings/health-check.js'
 import {lookupWith} from '../../../src/autopilot/programs/lookup.js'
-import {probe} from '../../../src/autopilot/checks/probe.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import {makeCertificate} from '../../../src/simulator/http/certificate.js'
 import {REDIRECT_CASES, redirectingServer} from '../../helpers/redirect-cases.js'
+import {probe} from '../../helpers/autopilot/probe.js'
 
 const LIMIT = {timeoutMs: 10_000}
 const programs = new Programs(process.env)

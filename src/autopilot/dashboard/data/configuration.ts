@@ -1,6 +1,5 @@
 import {Document, isCollection, visit} from 'yaml'
 
-import {kindOf} from '../../checks/probe.js'
 import {withoutLogin} from '../../settings/location.js'
 import {EVENT_GROUPS, type NotificationEvent} from '../../settings/notification.js'
 import type {
@@ -21,6 +20,7 @@ import type {UpdateSchedule, UpdateSettings} from '../../settings/update.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {RemoteHost} from '../../programs/program.js'
+import {kindOf} from '../../services/check-kinds.js'
 
 const MINUTE_MS = 60_000
 const HIDDEN = '(hidden)'

@@ -2,7 +2,7 @@ import {isDeepStrictEqual} from 'node:util'
 import {Args, Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
 
-import {CHECKS} from '../../../autopilot/checks/list.js'
+import {CHECKS, kindOf} from '../../../autopilot/services/check-kinds.js'
 import {probe} from '../../../autopilot/checks/probe.js'
 import {push} from '../../../autopilot/checks/push.js'
 import {AddCommand, addFlags, checkName, fileWithService, type Addition} from '../../../autopilot/cli/add/command.js'
@@ -81,7 +81,8 @@ export default class AutopilotAddCheck extends AddCommand {
       },
       async test({programs, settings}) {
         if (kind === push) return ok(`the dashboard page of ${name} will show the URL for your script`)
-        const problem = await probe(checksOf(settings, name).at(-1)!, programs)
+        const added = checksOf(settings, name).at(-1)!
+        const problem = await probe(kindOf(added), added, programs)
         if (problem === undefined) return ok(`the ${kind.type} check passes`)
         return fail('check-failed', `the ${kind.type} check fails: ${problem}`)
       },

@@ -1,0 +1,25 @@
+/**
+ * The composition root: the only file that may import every folder. It hands the earlier folders what they need from
+ * later ones, so that all other imports point one way.
+ */
+import type {Wiring} from './autopilot.js'
+import {Outbox} from './channels/outbox.js'
+import {BuiltInDrivers} from './destinations/drivers.js'
+import {isDeployed} from './hypervisors/proxmox/deployed.js'
+import {kindOf} from './services/check-kinds.js'
+import {Updaters} from './services/updaters.js'
+
+export const WIRING: Wiring = {
+  drivers: BuiltInDrivers,
+  outbox: Outbox,
+  updaters: Updaters,
+  checkKind: kindOf,
+  async missingGrants(autopilot) {
+    if (!(await isDeployed(autopilot))) return undefined
+    const {missingGrants} = await import('./cli/deploy/try-access.js')
+    return missingGrants(autopilot)
+  },
+}
+
+/** Loads the code that runs a command in the container of a deployed autopilot. */
+export const loadForwarding = () => import('./cli/remote/forward.js')

@@ -6,7 +6,6 @@ import {ok} from 'neverthrow'
 import {Outbox} from '../../src/autopilot/channels/outbox.js'
 import {Autopilot} from '../../src/autopilot/autopilot.js'
 import {Catalog} from '../../src/autopilot/catalog/catalog.js'
-import type {Backup} from '../../src/autopilot/catalog/selection.js'
 import {serviceStatus, type ServiceStatus} from '../../src/autopilot/catalog/status.js'
 import {withProblems} from '../../src/autopilot/cli/findings.js'
 import {BackupRuns} from '../../src/autopilot/jobs/backup.js'
@@ -31,6 +30,7 @@ import {putQuickRepository, QUICK_PASSWORD} from './copy-lab.js'
 import {fakeSsh} from './fake-ssh.js'
 import {DOCKER, contentsOf, differences, restoredIn, type Contents, type LiarService} from './liar-services.js'
 import {WIRING} from '../../src/autopilot/wiring.js'
+import type {Backup} from '../../src/autopilot/catalog/records.js'
 
 const DAY_MS = 86_400_000
 

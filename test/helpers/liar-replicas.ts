@@ -1,13 +1,13 @@
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import type {Backup} from '../../src/autopilot/catalog/selection.js'
 import {volumeKey, type VolumeRecord} from '../../src/simulator/kernel/state.js'
 import type {TestCluster} from './cluster.js'
 import {QUICK_PASSWORD} from './copy-lab.js'
 import {changeByte} from './liar-faults.js'
 import {filesOf} from './liar-services.js'
 import type {Dice} from './random-clusters.js'
+import type {Backup} from '../../src/autopilot/catalog/records.js'
 
 type Undo = () => void
 

@@ -2,7 +2,6 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {execFileSync} from 'node:child_process'
-import type {Backup} from '../../src/autopilot/catalog/selection.js'
 import {volumeKey} from '../../src/simulator/kernel/state.js'
 import {pveFor, startCluster} from './cluster.js'
 import {putQuickRepository, QUICK_PASSWORD} from './copy-lab.js'
@@ -11,6 +10,7 @@ import {LiarHome} from './liar-home.js'
 import {archiveTamperer, resticTamperer, storageTamperer, type Tamperer} from './liar-replicas.js'
 import {liveOn, makeService} from './liar-services.js'
 import type {Dice} from './random-clusters.js'
+import type {Backup} from '../../src/autopilot/catalog/records.js'
 
 export const DESTINATIONS = ['archive folder', 'restic repository', 'Proxmox storage'] as const
 export type DestinationName = (typeof DESTINATIONS)[number]

@@ -5,13 +5,13 @@ import {fail} from '../../domain/failure.js'
 import type {TaskResult} from '../../services/operation/plan.js'
 import type {Autopilot} from '../autopilot.js'
 import {withCleanup, type Async} from '../catalog/payload.js'
-import type {Backup} from '../catalog/selection.js'
 import {openBackup} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {extract} from '../sources/restore-files.js'
 import {discardFolder} from '../sources/temporary.js'
 import {tryFiles} from '../sources/unpack.js'
 import {findPart, type WantedPath} from './listing.js'
+import type {Backup} from '../catalog/records.js'
 
 /** The JSON output of restoring one file or folder. */
 export interface ChosenFile extends TaskResult {

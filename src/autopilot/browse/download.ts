@@ -7,13 +7,13 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
-import type {Backup} from '../catalog/selection.js'
 import {failureOfProgram, type Programs} from '../programs/program.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {discardFolder, processFolder, TEMPORARY, unlockFiles} from '../sources/temporary.js'
 import {tryFiles} from '../sources/unpack.js'
 import {freeBytes} from '../state/backup-folder.js'
 import {planPathRestore} from './chosen-files.js'
+import type {Backup} from '../catalog/records.js'
 
 export interface Download {
   /** The download's file name. For a folder, this is the name of the tar archive that contains it. */

@@ -4,13 +4,14 @@ import {fail, failure} from '../../domain/failure.js'
 import {parseExport, type StoredExport} from '../../services/resource/stored-export.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
-import {selectBackup, type Backup} from '../catalog/selection.js'
+import {selectBackup} from '../catalog/selection.js'
 import {chooseBackup, listBackups, openBackup} from '../jobs/backups.js'
 import type {Chunks} from '../programs/streams.js'
 import {readEntries} from '../programs/tar-entries.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
 import {tarOf} from '../sources/unpack.js'
+import type {Backup} from '../catalog/records.js'
 
 /**
  * Size limit for an export of the cluster's configuration, which is read into memory. Real exports take about 3 KiB per

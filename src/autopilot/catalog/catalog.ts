@@ -3,8 +3,7 @@ import {isInFuture} from '../../domain/time/clock.js'
 import type {Target} from '../settings/target.js'
 import {parseJson, type Database, type Row} from '../state/database.js'
 import type {Listing, OwningJob} from './destination.js'
-import type {History} from './inspection.js'
-import type {Finding, Hold, Observation, Replica} from './records.js'
+import type {Finding, Hold, Observation, Replica, StoredHistory} from './records.js'
 
 /**
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
@@ -249,12 +248,12 @@ export class Catalog {
     this.database.run('delete from findings where service = ? and id = ?', service, id)
   }
 
-  history(service: string): History | undefined {
+  history(service: string): StoredHistory | undefined {
     const row = this.database.get('select history from histories where service = ?', service)
-    return row && parseJson<History>(row['history'])
+    return row && parseJson<StoredHistory>(row['history'])
   }
 
-  saveHistory(service: string, history: History): void {
+  saveHistory(service: string, history: StoredHistory): void {
     this.database.run('insert or replace into histories values (?, ?)', service, JSON.stringify(history))
   }
 

@@ -10,21 +10,16 @@ import {inspectRows, pathsCheckedByRows} from './changes/rows.js'
 import {inspectWarnings, type SeenWarning} from './changes/warnings.js'
 import {isOpen, unchangedDraft} from './changes/wording.js'
 import {METADATA_FOLDER} from './metadata.js'
-import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from './records.js'
+import type {FileEntry, Finding, FindingDraft, Hold, Receipt, StoredHistory} from './records.js'
 
 /**
  * Data about a service's earlier backups, used to spot unusual changes in a new one. Stored as JSON in the state
  * database.
  */
-export interface History extends FileHistory {
+export interface History extends FileHistory, StoredHistory {
   readonly warnings?: readonly SeenWarning[]
   /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
-  /**
-   * A period that is missing from the backup history, for example because the state database was lost. It shrinks as
-   * backups from that period are found.
-   */
-  readonly gap?: {readonly after: number; readonly before: number}
 }
 
 /**

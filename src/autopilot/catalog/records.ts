@@ -3,6 +3,7 @@ import type {Fault} from '../../domain/audit/finding.js'
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import {isExternalRun} from '../settings/run.js'
+import type {Condition} from './verdict.js'
 
 /**
  * The identifying details of a backup, which are known when it starts. They are the same for all copies of the backup.
@@ -245,3 +246,38 @@ export interface Finding extends FindingDraft {
 
 /** A file in a backup, as tar lists it. Entries from restic's index have no `sha256`. */
 export type FileEntry = ArchivedFile
+
+/** A stored backup, as users see it in lists and choose it for a restore. */
+export interface Backup extends Receipt {
+  readonly service: string
+  readonly state: Condition
+  /** Why the backup is not ok. */
+  readonly reason?: string
+  /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
+  readonly from?: string
+  /** The name of the destination that stores this backup. Set only if the backup is a copy. */
+  readonly place?: string
+  /** Set if the backup's repository is damaged, but the backup itself might be intact. */
+  readonly mayBeIntact?: true
+  /** Set if there is no proof of who made the backup, so it could be forged. Such a backup is never `ok`. */
+  readonly isUnauthenticated?: true
+  /** Set if the backup is unauthenticated specifically because it has no valid signature. */
+  readonly isUnsigned?: true
+  /**
+   * The reasons why this backup must not be pruned. Each is one of:
+   * - the ID of a reported problem, such as lost files
+   * - `baseline`: the backup is a reference for detecting gradual data loss
+   */
+  readonly heldBy?: readonly string[]
+}
+
+/** What the catalog needs from the data that one comparison of backups leaves for the next. */
+export interface StoredHistory {
+  /** See `Summary.baselines`. */
+  readonly baselines: readonly Hold[]
+  /**
+   * A period that is missing from the backup history, for example because the state database was lost. It shrinks as
+   * backups from that period are found.
+   */
+  readonly gap?: {readonly after: number; readonly before: number}
+}

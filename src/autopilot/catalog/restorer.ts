@@ -1,7 +1,7 @@
 import type {Difference} from '../../domain/backup/differences.js'
 import type {Subtree} from '../programs/tar-subtree.js'
 import type {Async, Payload, PayloadForm, ReadFailure} from './payload.js'
-import type {Backup} from './selection.js'
+import type {Backup} from './records.js'
 
 /**
  * Restores the data of one service. To find out what is supported, callers check `capabilities` and `sandbox` instead

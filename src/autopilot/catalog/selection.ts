@@ -1,35 +1,11 @@
 import {defined} from '../../domain/defined.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Listed} from './destination.js'
-import type {Receipt, Replica} from './records.js'
-import {assess, type Condition} from './verdict.js'
+import type {Receipt, Replica, Backup} from './records.js'
+import {assess} from './verdict.js'
 
 export const UNSIGNED = 'is not signed by this machine, so it may have been modified'
 const AWAITS_SERVER = {state: 'unverified', reason: 'the backup server has not verified it yet'} as const
-
-/** A stored backup, as users see it in lists and choose it for a restore. */
-export interface Backup extends Receipt {
-  readonly service: string
-  readonly state: Condition
-  /** Why the backup is not ok. */
-  readonly reason?: string
-  /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
-  readonly from?: string
-  /** The name of the destination that stores this backup. Set only if the backup is a copy. */
-  readonly place?: string
-  /** Set if the backup's repository is damaged, but the backup itself might be intact. */
-  readonly mayBeIntact?: true
-  /** Set if there is no proof of who made the backup, so it could be forged. Such a backup is never `ok`. */
-  readonly isUnauthenticated?: true
-  /** Set if the backup is unauthenticated specifically because it has no valid signature. */
-  readonly isUnsigned?: true
-  /**
-   * The reasons why this backup must not be pruned. Each is one of:
-   * - the ID of a reported problem, such as lost files
-   * - `baseline`: the backup is a reference for detecting gradual data loss
-   */
-  readonly heldBy?: readonly string[]
-}
 
 export interface BackupChoice {
   /** The ID of the backup to choose, complete or shortened. Default: the newest usable backup. */

@@ -13,7 +13,7 @@ import {planPathRestore, type ChosenFile} from '../browse/chosen-files.js'
 import {findPath} from '../browse/listing.js'
 import type {Async} from '../catalog/payload.js'
 import type {RestoreResult} from '../catalog/restorer.js'
-import {backupWarnings, type Backup} from '../catalog/selection.js'
+import {backupWarnings} from '../catalog/selection.js'
 import {chooseBackup, copiesOf} from '../jobs/backups.js'
 import {RestoreRuns, type RestoreJob} from '../jobs/restore.js'
 import {Transfers} from '../runs/transfers.js'
@@ -21,6 +21,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {isReplicaAtFault} from '../sources/unpack.js'
 import type {AutopilotCommand} from './command.js'
 import {datedId, heldBefore, heldWarning} from './held-backups.js'
+import type {Backup} from '../catalog/records.js'
 
 /** Flags that select which backup a command uses. */
 export const backupFlags = {

@@ -7,7 +7,7 @@ import {CommandError} from '../../cli/command-error.js'
 import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
 import {exitCodeOfResults, failedText, previewsOf, showResults} from '../../cli/output/results.js'
-import {localZone, timingOf} from '../../cli/process/environment.js'
+import {timingOf} from '../../cli/process/environment.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {stateFolder} from '../../config/locations.js'
 import {defined} from '../../domain/defined.js'
@@ -53,6 +53,7 @@ import {deploymentOf, type DeploymentRecord} from './remote/records.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../programs/environment.js'
 import {loadForwarding, WIRING} from '../wiring.js'
+import {localZone} from '../../config/process/time-zone.js'
 
 export const autopilotFlags = {
   file: textFlag('Path to the autopilot config file. Default: homelab-autopilot.yaml in the config folder.', 'FILE'),

@@ -1,8 +1,8 @@
 import {asTime} from '../../cli/output/human.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../autopilot.js'
-import type {Finding} from '../catalog/records.js'
-import {isNewer, shortBackupId, type Backup} from '../catalog/selection.js'
+import type {Finding, Backup} from '../catalog/records.js'
+import {isNewer, shortBackupId} from '../catalog/selection.js'
 import {heldBackups} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 

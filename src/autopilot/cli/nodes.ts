@@ -12,7 +12,7 @@ import {assess} from '../catalog/verdict.js'
 import {primaryTargets} from '../settings/target.js'
 import {NodeUpgradeService, type NodeUpgradePlan} from '../nodes/service.js'
 import {bootId} from '../../config/process/identity.js'
-import {updatesText} from '../updates/found.js'
+import {updatesText} from '../settings/update.js'
 
 /** Time limit for migrating all guests off a node or back to it, which may involve copying disks. */
 const TIMEOUT_MS = 4 * 3_600_000

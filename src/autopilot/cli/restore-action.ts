@@ -6,7 +6,7 @@ import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {RestoreCapabilities, RestoreTarget} from '../catalog/restorer.js'
-import {backupWarnings, type Backup} from '../catalog/selection.js'
+import {backupWarnings} from '../catalog/selection.js'
 import {PageClock} from '../dashboard/data/page-clock.js'
 import type {ActionPlan, Field} from '../dashboard/site.js'
 import {chooseBackup, knownBackups} from '../jobs/backups.js'
@@ -14,6 +14,7 @@ import {RestoreRuns, type RestoreJob} from '../jobs/restore.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import {primaryTarget} from '../settings/target.js'
 import {heldBefore, heldWarning} from './held-backups.js'
+import type {Backup} from '../catalog/records.js'
 
 export interface RestoreEngine {
   /** Starts a restore in the background, and returns its run ID. */

@@ -8,11 +8,11 @@ import type {Autopilot} from '../autopilot.js'
 import {download} from '../browse/download.js'
 import {FolderBrowser} from '../browse/folders.js'
 import type {Async} from '../catalog/payload.js'
-import type {Backup} from '../catalog/selection.js'
 import {chooseBackup} from '../jobs/backups.js'
 import type {ServiceSettings} from '../settings/settings.js'
 import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
+import type {Backup} from '../catalog/records.js'
 
 /** Adds the routes for browsing and downloading the files in a backup. */
 export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {

@@ -12,7 +12,6 @@ import type {
   RestoreRequest,
   RestoreTarget,
 } from '../catalog/restorer.js'
-import type {Backup} from '../catalog/selection.js'
 import {Monitor} from '../monitoring/monitor.js'
 import {isWithin} from '../programs/paths.js'
 import {ServiceRuns, type RunOptions} from '../runs/service-runs.js'
@@ -22,6 +21,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import type {Step} from '../state/state.js'
 import {openBackup} from './backups.js'
 import {servicesSharingFiles} from './overlap.js'
+import type {Backup} from '../catalog/records.js'
 
 /** How long to wait for a restored service to pass its health checks. */
 const STARTUP_MS = 300_000

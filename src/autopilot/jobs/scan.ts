@@ -7,9 +7,16 @@ import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Cutoff, Destination, Listed, Listing} from '../catalog/destination.js'
 import type {Async} from '../catalog/payload.js'
-import {isPlaceholder, type Measurement, type Observation, type Receipt, type Replica} from '../catalog/records.js'
+import {
+  isPlaceholder,
+  type Measurement,
+  type Observation,
+  type Receipt,
+  type Replica,
+  type Backup,
+} from '../catalog/records.js'
 import {expiredReplicas, heldReplicas} from '../catalog/retention.js'
-import {foreignBackup, type Backup} from '../catalog/selection.js'
+import {foreignBackup} from '../catalog/selection.js'
 import {assess} from '../catalog/verdict.js'
 import {addressOf} from '../programs/program.js'
 import {isExternalRun, isUnreachableFailure} from '../settings/run.js'

@@ -9,7 +9,7 @@ import {
 } from './upgrade.js'
 import {ALL_NODES, monitored} from '../settings/monitored.js'
 import type {Outcome} from '../settings/run.js'
-import type {Applied, AvailableUpdate} from '../settings/update.js'
+import {type Applied, type AvailableUpdate, updatesText} from '../settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
@@ -18,7 +18,7 @@ import type {Autopilot} from '../autopilot.js'
 import type {Step} from '../state/state.js'
 import {interruptedSteps} from '../runs/history.js'
 import {Runs, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
-import {isInstallable, skippedUpdateWarnings, updatesText} from '../updates/found.js'
+import {isInstallable, skippedUpdateWarnings} from '../updates/found.js'
 
 /** The operations of a node upgrade. Each is safe to repeat after an interruption. */
 export interface UpgradingNodes {

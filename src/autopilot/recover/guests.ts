@@ -8,13 +8,13 @@ import {restoreRoute, rootObstacle, type NodeShell} from '../../services/backup/
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {Recovery} from '../catalog/restorer.js'
-import type {Backup} from '../catalog/selection.js'
 import {nodeShell} from '../hypervisors/proxmox/volume-files.js'
 import type {Bundle} from '../recovery/bundle.js'
 import {planCluster} from './cluster-plan.js'
 import {readSaved} from './cluster/saved.js'
 import type {ClusterPlan, GuestPlan, Note} from './cluster/types.js'
 import type {PlannedService, RecoveryPlan} from './types.js'
+import type {Backup} from '../catalog/records.js'
 
 interface Wanted {
   readonly name: string

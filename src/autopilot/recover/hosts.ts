@@ -3,12 +3,12 @@ import {ok, okAsync, safeTry} from 'neverthrow'
 import type {Autopilot} from '../autopilot.js'
 import {DISPLACED_FOLDER, METADATA_FOLDER} from '../catalog/metadata.js'
 import type {Async} from '../catalog/payload.js'
-import type {Backup} from '../catalog/selection.js'
 import {openBackup} from '../jobs/backups.js'
 import {readApplication} from '../programs/docker/application.js'
 import {isWithin, query} from '../programs/paths.js'
 import type {BundledGuest} from '../recovery/bundle.js'
 import type {ServiceSettings} from '../settings/settings.js'
+import type {Backup} from '../catalog/records.js'
 
 /**
  * Shell script that prints the host name, and then each given path that contains data. A folder with only `lost+found`

@@ -4,7 +4,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
-import {backupWarnings, type Backup} from '../catalog/selection.js'
+import {backupWarnings} from '../catalog/selection.js'
 import {OTHER_FILE} from '../jobs/scan.js'
 import type {Bundle, BundledGuest} from '../recovery/bundle.js'
 import {leftOutText} from '../settings/component.js'
@@ -20,6 +20,7 @@ import {recoveredHost} from './ownership.js'
 import {restoredWithGuest, earlierRestore, hasSameCutoff} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
+import type {Backup} from '../catalog/records.js'
 
 export interface Planning {
   readonly autopilot: Autopilot

@@ -7,7 +7,7 @@ import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {until} from '../../domain/time/until.js'
 import type {Async} from '../catalog/payload.js'
 import type {RestoreTarget} from '../catalog/restorer.js'
-import {isNewer, isTrusted, type Backup} from '../catalog/selection.js'
+import {isNewer, isTrusted} from '../catalog/selection.js'
 import {copiesOf} from '../jobs/backups.js'
 import {RestoreRuns, type RestoreJob} from '../jobs/restore.js'
 import {isWithin} from '../programs/paths.js'
@@ -22,6 +22,7 @@ import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js
 import {restoredWithGuest, resultOf} from './records.js'
 import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
 import type {ProgressOf} from '../settings/step-data.js'
+import type {Backup} from '../catalog/records.js'
 
 /** How long to wait for a newly started guest to accept SSH connections. */
 const BOOT_MS = 120_000

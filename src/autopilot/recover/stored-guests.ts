@@ -8,12 +8,12 @@ import {isSameGuest} from '../../domain/guest/identity.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {DAY_MS} from '../../domain/time/duration.js'
-import type {Backup} from '../catalog/selection.js'
 import {DEPLOYED_TAG} from '../hypervisors/proxmox/deployed.js'
 import type {Bundle, BundledGuest, Discovery} from '../recovery/bundle.js'
 import {isListedAs, newServiceName, type ListedService} from '../settings/known-guest.js'
 import {readSaved} from './cluster/saved.js'
 import type {Note} from './cluster/types.js'
+import type {Backup} from '../catalog/records.js'
 
 /** Service names become file names, and a backup can contain a name of any length. */
 const MAX_NAME_LENGTH = 63

@@ -1,6 +1,6 @@
-import type {Backup} from '../catalog/selection.js'
 import type {Discovery} from '../recovery/bundle.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
+import type {Backup} from '../catalog/records.js'
 
 /**
  * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a

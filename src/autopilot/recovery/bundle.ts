@@ -1,5 +1,5 @@
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
-import type {Backup} from '../catalog/selection.js'
+import type {Backup} from '../catalog/records.js'
 
 /** One line of a recovery plan or recovery report. */
 export interface Note {

@@ -6,7 +6,7 @@ import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
 import type {TestGuest} from '../catalog/restorer.js'
-import {UNSIGNED, type Backup} from '../catalog/selection.js'
+import {UNSIGNED} from '../catalog/selection.js'
 import {isNotTestable, NOT_TESTABLE_PREFIX, notTestable} from '../catalog/test-outcome.js'
 import {targetStatus} from '../catalog/target-status.js'
 import {chooseBackup, openBackup} from '../jobs/backups.js'
@@ -19,6 +19,7 @@ import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
 import {checkJobWindow} from './job-window.js'
 import {inPhase, Stopwatch, type TestProof, type TestPhase, type RunningTest} from './trial.js'
+import type {Backup} from '../catalog/records.js'
 
 export interface RestoreTestResult extends TestProof {
   readonly service: string

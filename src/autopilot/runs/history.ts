@@ -2,8 +2,8 @@ import {err, ok, type Result} from 'neverthrow'
 import type {Outcome} from '../settings/run.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {updatesText} from '../updates/found.js'
 import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
+import {updatesText} from '../settings/update.js'
 
 export interface RunRow {
   readonly run: string

@@ -2,6 +2,18 @@ import type {Secret} from '../../domain/text/secret.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 
+// The platform adds its own settings, because the core does not import platforms.
+declare module './settings.js' {
+  interface AutopilotSettings {
+    readonly esxiHosts?: readonly EsxiHost[]
+  }
+
+  interface ServiceSettings {
+    /** The VM and its ESXi host. Only for services of type `esxi`. */
+    readonly esxi?: EsxiVmSettings
+  }
+}
+
 /** An ESXi host, as listed under `esxi_hosts` in the config file. */
 export interface EsxiHost {
   readonly name: string

@@ -4,7 +4,6 @@ import type {Retention} from '../../domain/backup/retention.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {Consistency, DeclaredDatabase} from './database.js'
-import type {EsxiHost, EsxiVmSettings} from './esxi.js'
 import type {Drill} from './drill.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from './health-check.js'
@@ -84,8 +83,6 @@ export interface ServiceSettings {
   readonly plugin?: Plugin
   /** Name of the virtual machine in libvirt. Only for services of type `libvirt`. */
   readonly domain?: string
-  /** The VM and its ESXi host. Only for services of type `esxi`. */
-  readonly esxi?: EsxiVmSettings
   /** Name of the guest on its hypervisor. Only for services of type `plugin-guest`. */
   readonly guest?: string
   /** Name or address of the hypervisor's host, if the autopilot does not log in to it over SSH. */
@@ -275,7 +272,6 @@ export interface AutopilotSettings {
   readonly approved?: ApprovedProject
   readonly context?: string
   readonly login?: HypervisorLogin
-  readonly esxiHosts?: readonly EsxiHost[]
   readonly timeZone: string
   readonly stateDir?: string
   readonly logFile?: string

@@ -2,6 +2,7 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {RemoteHost} from '../programs/program.js'
 import type {Plugin} from '../programs/plugin.js'
+import {counted} from '../../domain/text/lines.js'
 
 export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const
 export type PackageManager = (typeof PACKAGE_MANAGERS)[number]
@@ -205,3 +206,13 @@ export interface RollbackProvider {
 }
 
 export type Updater = Installer & RollbackProvider
+
+const MAX_NAMED = 10
+
+/** Returns a summary such as `3 updates: libc6, openssl, …`. */
+export function updatesText(updates: readonly AvailableUpdate[]): string {
+  const names = updates
+    .slice(0, MAX_NAMED)
+    .map(({available, name}) => (available === undefined ? name : `${name} ${available}`))
+  return `${counted(updates.length, 'update')}: ${names.join(', ')}${updates.length > MAX_NAMED ? ', …' : ''}`
+}

@@ -4,12 +4,13 @@ import type {Updater, RollbackPoint} from '../settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {zonedTimeFormatter} from '../../domain/time/zone.js'
-import {shortBackupId, type Backup} from '../catalog/selection.js'
+import {shortBackupId} from '../catalog/selection.js'
 import {Monitor} from '../monitoring/monitor.js'
 import type {Step} from '../state/state.js'
 import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../runs/service-runs.js'
 import {restoreCommand, UpdateBackups} from './update-backups.js'
 import type {ProgressOf} from '../settings/step-data.js'
+import type {Backup} from '../catalog/records.js'
 
 export interface RollbackProgress {
   /**

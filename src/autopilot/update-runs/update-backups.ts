@@ -2,7 +2,7 @@ import {err, ok, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import type {Async} from '../catalog/payload.js'
-import {isTrusted, shortBackupId, type Backup} from '../catalog/selection.js'
+import {isTrusted, shortBackupId} from '../catalog/selection.js'
 import {BackupRuns} from '../jobs/backup.js'
 import {knownBackups} from '../jobs/backups.js'
 import {CONTENT_FINDINGS} from '../jobs/inspect.js'
@@ -12,6 +12,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {targetsOf} from '../settings/target.js'
 import {isImageUpdate} from '../settings/update.js'
 import type {ProgressOf} from '../settings/step-data.js'
+import type {Backup} from '../catalog/records.js'
 
 /**
  * True if a service needs a backup before an update, because its rollback point (Docker images) does not include its

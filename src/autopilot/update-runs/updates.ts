@@ -8,13 +8,14 @@ import {
   type AvailableUpdate,
   type Updater,
   type RollbackPoint,
+  updatesText,
 } from '../settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {nextStep} from '../channels/alert.js'
 import {Outbox} from '../channels/outbox.js'
 import type {Step} from '../state/state.js'
-import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure, updatesText} from '../updates/found.js'
+import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure} from '../updates/found.js'
 import {HELPER_COMMAND} from '../updates/helper-script.js'
 import {counted} from '../../domain/text/lines.js'
 import {type Notice, type RunOptions} from '../runs/service-runs.js'

@@ -1,5 +1,4 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import {counted} from '../../domain/text/lines.js'
 import type {AvailableUpdate} from '../settings/update.js'
 
 /** True for a regular update, and for a half-installed package whose installation needs to be finished. */
@@ -36,14 +35,4 @@ export function unreachableSourcesFailure(found: readonly AvailableUpdate[]): Fa
       }),
     },
   )
-}
-
-const MAX_NAMED = 10
-
-/** Returns a summary such as `3 updates: libc6, openssl, …`. */
-export function updatesText(updates: readonly AvailableUpdate[]): string {
-  const names = updates
-    .slice(0, MAX_NAMED)
-    .map(({available, name}) => (available === undefined ? name : `${name} ${available}`))
-  return `${counted(updates.length, 'update')}: ${names.join(', ')}${updates.length > MAX_NAMED ? ', …' : ''}`
 }

@@ -21,8 +21,3 @@ export function environmentOf(runtime: Runtime, config: Interfaces.Config): AppE
 export function timingOf(runtime: Runtime): Timing {
   return {now: () => runtime.now(), random: () => runtime.random(), sleep: (...args) => runtime.sleep(...args)}
 }
-
-/** Time zone of this machine. */
-export function localZone(): string {
-  return new Intl.DateTimeFormat().resolvedOptions().timeZone
-}

@@ -3,11 +3,12 @@ import {Args, Flags} from '@oclif/core'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {RollbackRuns} from '../../autopilot/update-runs/rollbacks.js'
 import {UpdateBackups} from '../../autopilot/update-runs/update-backups.js'
-import {shortBackupId, type Backup} from '../../autopilot/catalog/selection.js'
+import {shortBackupId} from '../../autopilot/catalog/selection.js'
 import {asTime} from '../../cli/output/human.js'
 import {ROLLBACKS, rollbackText} from '../../autopilot/cli/run-texts.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
+import type {Backup} from '../../autopilot/catalog/records.js'
 
 export default class AutopilotRollback extends AutopilotCommand {
   static override summary = 'Undo the last update of a service.'

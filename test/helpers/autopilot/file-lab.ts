@@ -8,7 +8,6 @@ import {planPathRestore} from '../../../src/autopilot/browse/chosen-files.js'
 import {findPart} from '../../../src/autopilot/browse/listing.js'
 import type {Async} from '../../../src/autopilot/catalog/payload.js'
 import type {RestoreResult} from '../../../src/autopilot/catalog/restorer.js'
-import type {Backup} from '../../../src/autopilot/catalog/selection.js'
 import {BuiltInDrivers} from '../../../src/autopilot/destinations/drivers.js'
 import {BackupRuns, type ServiceResult} from '../../../src/autopilot/jobs/backup.js'
 import {chooseBackup, listBackups} from '../../../src/autopilot/jobs/backups.js'
@@ -24,6 +23,7 @@ import type {Timing} from '../../../src/repositories/pve.js'
 import {DEFAULTS} from '../autopilot-settings.js'
 import {memoryDatabase} from '../memory-database.js'
 import {StubAutopilot} from '../stub-autopilot.js'
+import type {Backup} from '../../../src/autopilot/catalog/records.js'
 
 /** Runs the backup jobs with the real drivers in a temporary folder. Each job gets a new `Autopilot`, as a command does. */
 export class FileLab {

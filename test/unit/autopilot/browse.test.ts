@@ -10,7 +10,6 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import {planPathRestore} from '../../../src/autopilot/browse/chosen-files.js'
 import {archiveOf, download} from '../../../src/autopilot/browse/download.js'
 import type {Stream} from '../../../src/autopilot/catalog/payload.js'
-import type {Backup} from '../../../src/autopilot/catalog/selection.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import {removeLeftovers} from '../../../src/autopilot/sources/temporary.js'
@@ -18,6 +17,7 @@ import {failure} from '../../../src/domain/failure.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {destinationWith} from '../../helpers/stub-backups.js'
+import type {Backup} from '../../../src/autopilot/catalog/records.js'
 
 const PHOTOS: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: ['/photos'], exclude: []}
 const BACKUP: Backup = {

@@ -2,9 +2,16 @@ import {expect} from 'chai'
 import fc from 'fast-check'
 import {Catalog} from '../../../src/autopilot/catalog/catalog.js'
 import {holdExpiry, isReminderDue, reconcile} from '../../../src/autopilot/catalog/findings.js'
-import type {Finding, FindingDraft, Observation, Receipt, Replica} from '../../../src/autopilot/catalog/records.js'
+import type {
+  Finding,
+  FindingDraft,
+  Observation,
+  Receipt,
+  Replica,
+  Backup,
+} from '../../../src/autopilot/catalog/records.js'
 import {expiredReplicas} from '../../../src/autopilot/catalog/retention.js'
-import {selectBackup, type Backup} from '../../../src/autopilot/catalog/selection.js'
+import {selectBackup} from '../../../src/autopilot/catalog/selection.js'
 import {assess, isUsable, verdict} from '../../../src/autopilot/catalog/verdict.js'
 import {primaryTarget} from '../../../src/autopilot/settings/target.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'

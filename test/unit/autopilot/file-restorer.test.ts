@@ -10,13 +10,13 @@ import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import {pack, type Header} from 'tar-stream'
 import type {Payload} from '../../../src/autopilot/catalog/payload.js'
 import type {RestoreFailure, RestoreRequest} from '../../../src/autopilot/catalog/restorer.js'
-import type {Backup} from '../../../src/autopilot/catalog/selection.js'
 import {Programs} from '../../../src/autopilot/programs/program.js'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
 import type {ServiceFiles} from '../../../src/autopilot/sources/kind.js'
 import {fileRestorer} from '../../../src/autopilot/sources/restore-files.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import type {Backup} from '../../../src/autopilot/catalog/records.js'
 
 type Entry = Partial<Header> & Pick<Header, 'name'>
 

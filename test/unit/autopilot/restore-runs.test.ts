@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import type {RestoreContext, RestoreFailure, Restorer} from '../../../src/autopilot/catalog/restorer.js'
-import type {Backup} from '../../../src/autopilot/catalog/selection.js'
 import {serviceStatus} from '../../../src/autopilot/catalog/status.js'
 import {RestoreRuns} from '../../../src/autopilot/jobs/restore.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
@@ -11,6 +10,7 @@ import {DEFAULTS} from '../../helpers/autopilot-settings.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import type {Backup} from '../../../src/autopilot/catalog/records.js'
 
 const DB: ServiceSettings = {name: 'db', type: 'vm', backup: true, paths: [], exclude: []}
 const BACKUP: Backup = {id: 'b1', run: 'r1', time: 0, sizeBytes: 1, service: 'db', state: 'ok'}

@@ -1,14 +1,19 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
-import type {AgeRule, AvailableUpdate, Updater, RollbackPoint} from '../../../src/autopilot/settings/update.js'
+import {
+  type AgeRule,
+  type AvailableUpdate,
+  type Updater,
+  type RollbackPoint,
+  updatesText,
+} from '../../../src/autopilot/settings/update.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import {AutopilotState} from '../../../src/autopilot/state/state.js'
 import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
 import {UpdateRuns} from '../../../src/autopilot/update-runs/updates.js'
 import {UPDATES} from '../../../src/autopilot/cli/run-texts.js'
 import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
-import {updatesText} from '../../../src/autopilot/updates/found.js'
 import {interruptedSteps} from '../../../src/autopilot/runs/history.js'
 import type {Alert} from '../../../src/autopilot/channels/alert.js'
 import {Outbox} from '../../../src/autopilot/channels/outbox.js'

@@ -1,7 +1,6 @@
 import {Flags} from '@oclif/core'
 import {ok, safeTry, type Result} from 'neverthrow'
 import {dryRunFlag} from '../../../cli/flags.js'
-import {localZone} from '../../../cli/process/environment.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Secret} from '../../../domain/text/secret.js'
 import type {Autopilot} from '../../autopilot.js'
@@ -14,6 +13,7 @@ import type {Fields} from '../../services/kind.js'
 import type {KnownGuest} from '../../settings/known-guest.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {AutopilotCommand} from '../command.js'
+import {localZone} from '../../../config/process/time-zone.js'
 
 export const addFlags = {
   ...dryRunFlag,

@@ -12,6 +12,7 @@ import {databaseLines} from '../output/databases.js'
 import {isSimulated, simulatedHosts} from '../simulation.js'
 import {proposeDatabases} from './databases.js'
 import {esxiLogin, type EsxiFlags} from './esxi-login.js'
+import {keepSecret} from './choices.js'
 
 type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
 
@@ -55,10 +56,11 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
     const existing = usesFile && existingText(file) !== undefined ? await this.unwrap(this.load({file})) : undefined
     const hosts = [...(existing?.esxiHosts ?? [])]
     const note = (text: string): void => this.note(text)
+    const keep = (name: string, value: string): string => keepSecret(name, value, environment)
     return {
       clock: runtime,
       signal,
-      esxiLogin: (target) => esxiLogin(target, {environment, flags, hosts, note, prompt, signal}),
+      esxiLogin: (target) => esxiLogin(target, {environment, flags, hosts, note, prompt, signal, keepSecret: keep}),
       warn: (text) => this.warning(text),
     }
   }

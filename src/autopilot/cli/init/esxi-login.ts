@@ -1,6 +1,5 @@
 import path from 'node:path'
 import {ok, okAsync, safeTry} from 'neverthrow'
-import type {Prompt} from '../../../cli/terminal/prompt.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {resolveSecret} from '../../../config/resolve-secret.js'
 import {fail} from '../../../domain/failure.js'
@@ -10,7 +9,7 @@ import type {Async} from '../../catalog/payload.js'
 import type {EsxiLogin} from '../../hosts/kind.js'
 import {esxiHostname, esxiUrl, type EsxiHost} from '../../settings/esxi.js'
 import {validName} from '../../settings/known-guest.js'
-import {keepSecret} from './choices.js'
+import type {Secret} from '../../../domain/text/secret.js'
 
 export interface EsxiFlags {
   readonly 'esxi-fingerprint'?: readonly string[] | undefined
@@ -22,8 +21,14 @@ interface Setup {
   readonly flags: EsxiFlags
   /** The ESXi hosts in the config file. `esxiLogin` appends new hosts to this list. */
   readonly hosts: EsxiHost[]
-  readonly prompt: Prompt
+  readonly prompt: {
+    readonly possible: boolean
+    confirm(question: string, flag: string): Async<boolean>
+    secret(question: string, flag: string): Async<Secret>
+  }
   readonly signal: AbortSignal
+  /** Saves a secret in a new private file, and returns its path. */
+  keepSecret(name: string, value: string): string
   note(text: string): void
 }
 
@@ -53,7 +58,7 @@ export function esxiLogin(target: string, setup: Setup): Async<EsxiLogin> {
     hosts.push(host)
     const declare: EsxiLogin['declare'] = () => {
       const secretName = validName(`esxi-${user}-${address}`, 'esxi')
-      const passwordFile = file ?? keepSecret(secretName, password.reveal(), environment)
+      const passwordFile = file ?? setup.keepSecret(secretName, password.reveal())
       return {section: 'esxi_hosts', entry: {name, address, user, password_file: passwordFile, fingerprint}}
     }
     return ok({host, declare})

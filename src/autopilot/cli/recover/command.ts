@@ -21,6 +21,7 @@ import {installAutopilot, startCommand} from './finish.js'
 import {addStoredGuests, type OpenedRecovery} from './open.js'
 import {withCutoff, type RecoveryHost} from './read-bundle.js'
 import {isComplete, planDocument, planText, reportText} from './text.js'
+import {currentContext} from '../cluster-context.js'
 
 /** Base class for the commands that plan or run a recovery. */
 export abstract class RecoveryCommand extends AutopilotCommand {
@@ -31,6 +32,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
       signal: this.signal,
       file: this.file,
       context: this.globals.context,
+      contextName: async (typed) => (await currentContext(this.environment, typed))?.name,
       open: (settings) => this.openWith(settings, 'read'),
       trust: this.prompt.possible ? trust : undefined,
     }

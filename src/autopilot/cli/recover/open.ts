@@ -14,7 +14,6 @@ import type {BackupStorage, Bundle} from '../../recovery/bundle.js'
 import {addCommand} from '../../recovery/storages.js'
 import type {AutopilotSettings} from '../../settings/settings.js'
 import {bundleTargets, destinationsOf, isEncrypted, PRIMARY} from '../../settings/target.js'
-import {currentContext} from '../cluster-context.js'
 import type {BundleIndex} from './bundle-index.js'
 import {readConfig} from './collect.js'
 import {readKit, type KitContent} from './kit-file.js'
@@ -78,7 +77,7 @@ export function openRecovery(host: RecoveryHost, source: RecoverySource): Async<
 /** Starts a recovery from a Proxmox storage alone, with an empty bundle and a config file that only names the storage. */
 function openStorage(host: RecoveryHost, storage: string): Async<OpenedRecovery> {
   return safeTry(async function* () {
-    const context = (await currentContext(host.environment, host.context))?.name
+    const context = await host.contextName(host.context)
     const folder = workingFolder(host, `storage ${storage} ${context}`)
     const stored = bundleInKit({config: {[AUTOPILOT_FILE]: JSON.stringify({backup: {storage}, guests: 'all'})}})
     const bundle = yield* unpackBundle(host, folder, stored, [])
@@ -105,7 +104,7 @@ function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string
     const stored = yield* readBundle(host, autopilot, target, isEncrypted(target.destination.backup))
     const {files} = yield* readConfig(autopilot, environment, true)
     const key = smallText(autopilot.installation.keyFile) ?? stored.index.signingKey
-    const context = (await currentContext(environment, host.context ?? settings.context))?.name
+    const context = await host.contextName(host.context ?? settings.context)
     const folder = workingFolder(host, `${settings.file} ${name}`)
     const bundle = {...(yield* unpackBundle(host, folder, stored, [])), destination: name, lacks: stored.skipped}
     const configFile = yield* writeWorkingConfig(
@@ -140,7 +139,7 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
     const {config, destination, signingKey = knownKey} = stored.index
     const saved = yield* settingsIn(host, folder, config)
     const position = destinationsOf(saved).findIndex(({name}) => name === destination)
-    const context = (await currentContext(environment, host.context))?.name
+    const context = await host.contextName(host.context)
     const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
 
     // Do not report this destination's credentials as missing. The user has already supplied them to start the

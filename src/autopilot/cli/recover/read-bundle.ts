@@ -2,7 +2,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
-import {localZone} from '../../../cli/process/environment.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {Autopilot} from '../../autopilot.js'
@@ -24,6 +23,7 @@ import {BUNDLE_FOLDER, BUNDLE_INDEX, parseIndex, type BundleIndex} from './bundl
 import type {KitContent} from './kit-file.js'
 import {resticPassword} from './restic-password.js'
 import {destinationConfig} from './working-config.js'
+import {localZone} from '../../../config/process/time-zone.js'
 
 /** The flags and callbacks that a command passes to `openRecovery`. */
 export interface RecoveryHost {
@@ -35,6 +35,8 @@ export interface RecoveryHost {
   readonly context?: string | undefined
   /** Limits which backups are trusted after a break-in. Set by the flags `--before`, `--fingerprint` and `--trust`. */
   readonly cutoff?: Cutoff | undefined
+  /** Returns the name of the given or else the current context; undefined if there is no saved one. */
+  contextName(typed: string | undefined): Promise<string | undefined>
   /** Creates a read-only `Autopilot` instance with the given settings. */
   open(settings: AutopilotSettings): Promise<Autopilot>
   /**

@@ -1,9 +1,9 @@
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-import {localZone} from '../../../cli/process/environment.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import {secretOf} from '../../file/reading.js'
+import {localZone} from '../../../config/process/time-zone.js'
 
 /**
  * Returns the password from restic's environment variables; undefined if none is set. Fails with `config-invalid` if

@@ -1,6 +1,5 @@
 import {findGuestsByName, type Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../autopilot.js'
-import type {Backup} from '../../catalog/selection.js'
 import {heldBackups} from '../../jobs/backups.js'
 import type {KnownGuest} from '../../settings/known-guest.js'
 import {serviceHost} from '../../settings/location.js'
@@ -10,6 +9,7 @@ import {isInCluster, primaryTarget} from '../../settings/target.js'
 import type {RestoredFiles} from '../../sources/restore-files.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
 import type {ServiceRow} from './facts.js'
+import type {Backup} from '../../catalog/records.js'
 
 export const THIS_MACHINE = 'this machine'
 /**

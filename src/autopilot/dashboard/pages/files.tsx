@@ -1,10 +1,10 @@
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {Folder} from '../../browse/folders.js'
-import type {Backup} from '../../catalog/selection.js'
 import {servicePath} from '../components/links.js'
 import {Page} from '../components/layout.js'
 import type {PageClock} from '../data/page-clock.js'
+import type {Backup} from '../../catalog/records.js'
 
 interface FilesProps {
   readonly service: string

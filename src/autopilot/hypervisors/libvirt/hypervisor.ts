@@ -2,13 +2,13 @@ import {ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Autopilot} from '../../autopilot.js'
 import type {Hypervisor} from '../../catalog/hypervisor.js'
 import type {Async} from '../../catalog/payload.js'
-import type {Backup} from '../../catalog/selection.js'
 import {addressOf} from '../../programs/program.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {hostUpdater} from '../../updates/hosts.js'
 import {domainCapturer} from './capture.js'
 import {definitionFile} from './definition.js'
 import {domainOf, type Domain} from './virsh.js'
+import type {Backup} from '../../catalog/records.js'
 
 /**
  * Shell scripts that start and stop the libvirt VM named in $1. The stop script waits up to five minutes. It repeats

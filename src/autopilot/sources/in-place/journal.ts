@@ -5,12 +5,12 @@ import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import type {Autopilot} from '../../autopilot.js'
 import type {Async} from '../../catalog/payload.js'
 import type {BackupPart} from '../../catalog/restorer.js'
-import type {Backup} from '../../catalog/selection.js'
 import {addressOf} from '../../programs/program.js'
 import type {ByteString} from '../../programs/tar-format.js'
 import type {ServiceSettings} from '../../settings/settings.js'
 import {tryFiles} from '../unpack.js'
 import type {Attributes, Scope, Tree} from './tree.js'
+import type {Backup} from '../../catalog/records.js'
 
 const KEPT_RESTORES = 10
 const BATCH_SIZE = 1000

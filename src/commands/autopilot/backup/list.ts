@@ -3,10 +3,11 @@ import {listFlags} from '../../../cli/flags.js'
 import {asBytes, asTime} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
-import {shortBackupId, type Backup} from '../../../autopilot/catalog/selection.js'
+import {shortBackupId} from '../../../autopilot/catalog/selection.js'
 import {formerAddressHint, knownBackups, listBackups} from '../../../autopilot/jobs/backups.js'
 import {ScanBatch} from '../../../autopilot/jobs/scan.js'
 import {copyTargets, primaryTarget, type Target} from '../../../autopilot/settings/target.js'
+import type {Backup} from '../../../autopilot/catalog/records.js'
 
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'

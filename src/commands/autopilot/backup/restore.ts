@@ -5,7 +5,7 @@ import {ok, okAsync, safeTry} from 'neverthrow'
 import {findPart, type WantedPath} from '../../../autopilot/browse/listing.js'
 import type {Async} from '../../../autopilot/catalog/payload.js'
 import type {RestoreTarget} from '../../../autopilot/catalog/restorer.js'
-import {shortBackupId, type Backup} from '../../../autopilot/catalog/selection.js'
+import {shortBackupId} from '../../../autopilot/catalog/selection.js'
 import {
   backupFlags,
   backupToRestore,
@@ -25,6 +25,7 @@ import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {defined} from '../../../domain/defined.js'
 import {makePlan} from '../../../services/operation/plan.js'
+import type {Backup} from '../../../autopilot/catalog/records.js'
 
 export default class AutopilotBackupRestore extends AutopilotCommand {
   static override aliases = ['autopilot:restore']

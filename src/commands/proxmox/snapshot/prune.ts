@@ -2,13 +2,13 @@ import {Flags} from '@oclif/core'
 import {durationFlag, textFlag} from '../../../cli/flags.js'
 import {GuestActionCommand, guestActionFlags, type GuestActionFlags} from '../../../cli/guest/action-command.js'
 import {keepFlags, retentionOf, type KeepFlagValues} from '../../../cli/storage/keep-flags.js'
-import {localZone} from '../../../cli/process/environment.js'
 import {SnapshotRemovalCommand} from '../../../cli/snapshot/removal-command.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import type {PruneDecision, PruneRequest} from '../../../domain/snapshot/pruning.js'
 import {keepsAll} from '../../../domain/backup/retention.js'
 import {isTimeZone} from '../../../domain/time/zone.js'
 import {SnapshotDeleteService, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
+import {localZone} from '../../../config/process/time-zone.js'
 
 interface PruneFlags extends GuestActionFlags, KeepFlagValues {
   readonly 'older-than'?: number

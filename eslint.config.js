@@ -199,7 +199,6 @@ export default defineConfig(
         'error',
         {...Object.fromEntries(Object.keys(LAYERS).map((layer) => [layer, null])), ...FOLDERS},
       ],
-      'house/folder-size': ['error', 20],
       'house/no-cycles': 'error',
       'no-console': 'error',
       'no-restricted-globals': [

@@ -1,6 +1,6 @@
 /**
- * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, and
- * folder size. ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
+ * Rules that no published ESLint plugin has: no import cycles (including type imports), and file and folder names.
+ * ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
 import fs from 'node:fs'
 import path from 'node:path'
@@ -110,32 +110,6 @@ const fileNames = {
   },
 }
 
-const folderSize = {
-  meta: {
-    messages: {full: '{{folder}} has {{count}} files, more than {{max}}: group them by topic.'},
-    schema: [{type: 'integer'}],
-    type: 'problem',
-  },
-  create(context) {
-    const file = inSource(context, context.filename)
-    if (file === undefined || file.startsWith('commands/')) return {}
-    const [max] = context.options
-    const folder = path.dirname(context.filename)
-    const entries = fs.existsSync(folder) ? fs.readdirSync(folder, {withFileTypes: true}) : []
-    const names = new Set([path.basename(file), ...entries.filter((it) => it.isFile()).map((it) => it.name)])
-    if (names.size <= max) return {}
-    return {
-      Program: (node) =>
-        context.report({
-          data: {count: names.size, folder: path.posix.dirname(file), max},
-          loc: {column: 0, line: 1},
-          messageId: 'full',
-          node,
-        }),
-    }
-  },
-}
-
 export const houseRules = {
-  rules: {'file-names': fileNames, 'folder-size': folderSize, 'no-cycles': noCycles},
+  rules: {'file-names': fileNames, 'no-cycles': noCycles},
 }

@@ -1,7 +1,6 @@
 import {expect} from 'chai'
 import {ESLint, type Linter} from 'eslint'
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
@@ -107,26 +106,6 @@ describe('architecture', function () {
       expect(await rulesBrokenBy(file, code)).to.deep.equal([])
     })
   }
-
-  it('refuses the 21st file of a folder, and not the 20th', async () => {
-    const cwd = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-lint-'))
-    try {
-      const folder = path.join(cwd, 'src/services/guest')
-      fs.mkdirSync(folder, {recursive: true})
-      for (let n = 1; n < 20; n++) fs.writeFileSync(path.join(folder, `f${n}.ts`), '')
-      const eslint = new ESLint({cwd, overrideConfig: untyped, overrideConfigFile: path.join(root, 'eslint.config.js')})
-      const rules = async (): Promise<unknown> => {
-        const [result] = await eslint.lintText('export const x = 1\n', {filePath: path.join(folder, 'x.ts')})
-        return result?.messages.map(({ruleId}) => ruleId)
-      }
-
-      expect(await rules()).to.deep.equal([])
-      fs.writeFileSync(path.join(folder, 'f20.ts'), '')
-      expect(await rules()).to.deep.equal(['house/folder-size'])
-    } finally {
-      fs.rmSync(cwd, {recursive: true, force: true, maxRetries: 10})
-    }
-  })
 
   it('refuses an import cycle', async () => {
     const domain = path.join(root, 'src/domain')

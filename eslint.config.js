@@ -102,16 +102,25 @@ const TOPICS = [
 ]
 
 /** The folders of the autopilot. A file may import its own folder and earlier ones. */
-const AUTOPILOT_FOLDERS = (
-  'programs settings state channels catalog checks updates databases sources hypervisors services monitoring runs jobs update-runs browse destinations ' +
-  'recovery restore-tests drills recover nodes estimate hosts file daemon dashboard cli'
-).split(' ')
+const AUTOPILOT_FOLDERS = [
+  'core',
+  'notifications',
+  'monitoring',
+  'backup',
+  'updates',
+  'platforms',
+  'destinations',
+  'config',
+  'restore',
+  'server',
+  'cli',
+  'setup',
+]
 
-/** The backup core uses sources and destinations only through the interfaces in catalog/. */
-const CORE = ['catalog', 'jobs']
-const DRIVERS = ['sources', 'hypervisors', 'services', 'destinations']
-
-const inside = (folders) => ({file: {path: folders.map((folder) => `src/${folder}/**`)}})
+/** Matches the files in the given folders below src, and the given single files. */
+const inside = (names) => ({
+  file: {path: names.map((name) => (name.endsWith('.ts') ? `src/${name}` : `src/${name}/**`))},
+})
 
 /** Returns the import rules for the files of a folder. */
 function importsOf(folder, {imports, not}, later = []) {
@@ -150,32 +159,47 @@ const FOLDERS = {
   services: TOPICS,
 }
 
-/** Autopilot folders whose allowed imports differ from the rest of the layer. */
+const withConfig = {imports: ['config', ...LAYERS.autopilot.imports], not: LAYERS.autopilot.not}
+const withTerminal = {imports: ['cli', ...withConfig.imports], not: [slow, client]}
+const pure = (why) => ({imports: ['domain'], not: [...LAYERS.autopilot.not, io(why)]})
+
+/** Autopilot folders whose allowed imports differ from the rest of the layer. A subfolder follows its parent. */
 const AUTOPILOT_RULES = {
-  catalog: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('The catalog uses only the state database.')]},
-  cli: {imports: ['cli', 'config', ...LAYERS.autopilot.imports], not: [slow, client]},
-  dashboard: {imports: ['domain'], not: LAYERS.autopilot.not},
-  file: {imports: ['config', ...LAYERS.autopilot.imports], not: LAYERS.autopilot.not},
-  settings: {imports: ['domain'], not: [...LAYERS.autopilot.not, io('Settings are plain values and do no I/O.')]},
-  state: {imports: ['config/process', 'domain'], not: LAYERS.autopilot.not},
+  core: withConfig,
+  'core/drivers': pure('Driver interfaces do no I/O.'),
+  'core/settings': pure('Settings are plain values and do no I/O.'),
+  'core/state': {imports: ['config/process', 'domain'], not: LAYERS.autopilot.not},
+  'backup/catalog': pure('The rules of the catalog do no I/O.'),
+  'backup/changes': pure('Comparisons of backups do no I/O.'),
+  'platforms/esxi': withConfig,
+  config: withConfig,
+  restore: withConfig,
+  server: withConfig,
+  'server/dashboard': {imports: ['config', 'domain'], not: LAYERS.autopilot.not},
+  cli: withTerminal,
+  setup: withTerminal,
+}
+
+function autopilotImportsOf(folder) {
+  const {imports, not} = AUTOPILOT_RULES[folder] ?? LAYERS.autopilot
+  const later = AUTOPILOT_FOLDERS.slice(AUTOPILOT_FOLDERS.indexOf(folder.split('/')[0]) + 1)
+  const forbidden = folder === 'cli' ? later : [...later, 'wiring.ts']
+  return importsOf(
+    `autopilot/${folder}`,
+    {imports: ['autopilot', ...imports], not},
+    forbidden.map((name) => `autopilot/${name}`),
+  )
 }
 
 const architecture = Object.entries(LAYERS).flatMap(([layer, {imports, not}]) => {
   const rules = {imports: [layer, ...imports], not}
-  const folders = layer === 'autopilot' ? AUTOPILOT_FOLDERS : layer in FOLDERS ? TOPICS : []
-  return [
-    importsOf(layer, rules),
-    ...folders.map((folder, at) => {
-      const own = layer === 'autopilot' ? AUTOPILOT_RULES[folder] : undefined
-      const isCore = layer === 'autopilot' && CORE.includes(folder)
-      const forbidden = [...folders.slice(at + 1), ...(isCore ? DRIVERS : [])]
-      return importsOf(
-        `${layer}/${folder}`,
-        own === undefined ? rules : {...own, imports: [layer, ...own.imports]},
-        forbidden.map((other) => `${layer}/${other}`),
-      )
-    }),
-  ]
+  if (layer === 'autopilot') {
+    const folders = new Set([...AUTOPILOT_FOLDERS, ...Object.keys(AUTOPILOT_RULES)])
+    return [importsOf(layer, rules), ...[...folders].map((folder) => autopilotImportsOf(folder))]
+  }
+
+  const topics = layer in FOLDERS ? TOPICS.map((topic) => `${layer}/${topic}`) : []
+  return [importsOf(layer, rules), ...topics.map((topic, at) => importsOf(topic, rules, topics.slice(at + 1)))]
 })
 
 /** Project-specific rules. General rules are in .oxlintrc.json. */
@@ -209,7 +233,12 @@ export default defineConfig(
     },
   },
   {
-    files: ['src/cli/**/*.ts', 'src/simulator/main.ts', 'src/autopilot/cli/**/*.ts', 'src/autopilot/state/sqlite.ts'],
+    files: [
+      'src/cli/**/*.ts',
+      'src/simulator/main.ts',
+      'src/autopilot/{cli,setup}/**/*.ts',
+      'src/autopilot/core/state/sqlite.ts',
+    ],
     rules: {'no-restricted-globals': 'off'},
   },
   {

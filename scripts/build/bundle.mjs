@@ -34,7 +34,7 @@ const programEntries = () => [
 /** Worker threads, which share no chunks with the program. */
 const workerEntries = ['src/cli/output/jq-worker.ts']
 /** For the browser. */
-const dashboardEntries = ['script.ts', 'style.css'].map((file) => `src/autopilot/dashboard/client/${file}`)
+const dashboardEntries = ['script.ts', 'style.css'].map((file) => `src/autopilot/server/dashboard/client/${file}`)
 const simulatorEntries = ['src/simulator/main.ts', 'src/simulator/index.ts']
 
 function sourcesUnder(folder) {

@@ -8,13 +8,13 @@ import {code, codeBlock, prose, table} from './markdown.mjs'
 
 const require = createRequire(import.meta.url)
 const z = require('zod/mini')
-const {isSecret} = require('../../src/autopilot/channels/kind.ts')
-const {CHANNELS} = require('../../src/autopilot/channels/list.ts')
-const {autopilotJsonSchema} = require('../../src/autopilot/file/schema.ts')
-const {IGNORED_KEYS} = require('../../src/autopilot/file/settings-of.ts')
-const {SERVICES} = require('../../src/autopilot/services/list.ts')
-const {PRESETS} = require('../../src/autopilot/services/presets.ts')
-const {EVENTS} = require('../../src/autopilot/settings/notification.ts')
+const {isSecret} = require('../../src/autopilot/notifications/channels/kind.ts')
+const {CHANNELS} = require('../../src/autopilot/notifications/channels/list.ts')
+const {autopilotJsonSchema} = require('../../src/autopilot/config/schema.ts')
+const {IGNORED_KEYS} = require('../../src/autopilot/config/settings.ts')
+const {SERVICES} = require('../../src/autopilot/platforms/service-kinds.ts')
+const {PRESETS} = require('../../src/autopilot/platforms/files/presets.ts')
+const {EVENTS} = require('../../src/autopilot/core/settings/notification.ts')
 
 const EXAMPLE = `guests: all
 backup:

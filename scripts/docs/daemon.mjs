@@ -4,8 +4,8 @@ import {createRequire} from 'node:module'
 import {anchor, code, codeBlock, table} from './markdown.mjs'
 
 const require = createRequire(import.meta.url)
-const {REQUESTABLE} = require('../../src/autopilot/daemon/kinds.ts')
-const {GAUGES} = require('../../src/autopilot/dashboard/metrics.ts')
+const {REQUESTABLE} = require('../../src/autopilot/server/daemon/kinds.ts')
+const {GAUGES} = require('../../src/autopilot/server/metrics.ts')
 
 const fields = (rows) =>
   table(

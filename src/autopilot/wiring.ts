@@ -2,12 +2,12 @@
  * The composition root: the only file that may import every folder. It hands the earlier folders what they need from
  * later ones, so that all other imports point one way.
  */
-import type {Wiring} from './autopilot.js'
-import {Outbox} from './channels/outbox.js'
+import type {Wiring} from './core/autopilot.js'
+import {Outbox} from './notifications/outbox.js'
 import {BuiltInDrivers} from './destinations/drivers.js'
-import {isDeployed} from './hypervisors/proxmox/deployed.js'
-import {kindOf} from './services/check-kinds.js'
-import {Updaters} from './services/updaters.js'
+import {isDeployed} from './platforms/proxmox/deployed.js'
+import {kindOf} from './platforms/check-kinds.js'
+import {Updaters} from './platforms/updaters.js'
 
 export const WIRING: Wiring = {
   drivers: BuiltInDrivers,
@@ -16,10 +16,10 @@ export const WIRING: Wiring = {
   checkKind: kindOf,
   async missingGrants(autopilot) {
     if (!(await isDeployed(autopilot))) return undefined
-    const {missingGrants} = await import('./cli/deploy/try-access.js')
+    const {missingGrants} = await import('./setup/deploy/try-access.js')
     return missingGrants(autopilot)
   },
 }
 
 /** Loads the code that runs a command in the container of a deployed autopilot. */
-export const loadForwarding = () => import('./cli/remote/forward.js')
+export const loadForwarding = () => import('./setup/deploy/forward.js')

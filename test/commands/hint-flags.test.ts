@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {withOwnFlags} from '../../src/autopilot/hypervisors/proxmox/hints.js'
+import {withOwnFlags} from '../../src/autopilot/platforms/proxmox/hints.js'
 import {failure} from '../../src/domain/failure.js'
 import {allCommands} from '../helpers/run-command.js'
 
@@ -53,9 +53,13 @@ describe('flags in hints', () => {
   })
 
   it('a hint without a command names only flags of the command that gives it', () => {
+    const autopilotCommandOf = (file: string) =>
+      file.endsWith('/login.ts') ? 'autopilot init' : 'autopilot backup restore'
     const owners: (readonly [folder: string, command: (file: string) => string])[] = [
       ['src/commands', (file) => file.slice('src/commands/'.length, -3).replaceAll('/', ' ')],
-      ['src/autopilot/hypervisors', () => 'autopilot backup restore'],
+      ...['esxi', 'libvirt', 'plugin', 'proxmox'].map(
+        (platform) => [`src/autopilot/platforms/${platform}`, autopilotCommandOf] as const,
+      ),
     ]
     const wrong = owners.flatMap(([folder, commandOf]) =>
       linesIn(folder)

@@ -1,6 +1,6 @@
-import type {ConfigContext} from '../../src/autopilot/file/reading.js'
-import {autopilotSettings} from '../../src/autopilot/file/settings-of.js'
-import type {AutopilotSettings} from '../../src/autopilot/settings/settings.js'
+import type {ConfigContext} from '../../src/autopilot/core/config-context.js'
+import {autopilotSettings} from '../../src/autopilot/config/settings.js'
+import type {AutopilotSettings} from '../../src/autopilot/core/settings/settings.js'
 
 /** The settings of an empty config file. */
 export const DEFAULTS: AutopilotSettings = autopilotSettings({}, [], {

@@ -1,8 +1,8 @@
-import {holdExpiry, reconcile} from '../../src/autopilot/catalog/findings.js'
-import {backupsToCompare, type History, inspect} from '../../src/autopilot/catalog/inspection.js'
-import type {FileEntry, Finding, Receipt} from '../../src/autopilot/catalog/records.js'
-import {expiredReplicas} from '../../src/autopilot/catalog/retention.js'
-import type {Component} from '../../src/autopilot/settings/component.js'
+import {holdExpiry, reconcile} from '../../src/autopilot/backup/catalog/findings.js'
+import {backupsToCompare, type History, inspect} from '../../src/autopilot/backup/changes/inspection.js'
+import type {FileEntry, Finding, Receipt} from '../../src/autopilot/core/state/catalog-records.js'
+import {expiredReplicas} from '../../src/autopilot/backup/catalog/retention.js'
+import type {Component} from '../../src/autopilot/core/settings/component.js'
 import type {Retention} from '../../src/domain/backup/retention.js'
 
 const DAY_MS = 86_400_000

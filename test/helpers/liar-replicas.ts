@@ -7,7 +7,7 @@ import {QUICK_PASSWORD} from './copy-lab.js'
 import {changeByte} from './liar-faults.js'
 import {filesOf} from './liar-services.js'
 import type {Dice} from './random-clusters.js'
-import type {Backup} from '../../src/autopilot/catalog/records.js'
+import type {Backup} from '../../src/autopilot/core/state/catalog-records.js'
 
 type Undo = () => void
 

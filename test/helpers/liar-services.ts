@@ -3,7 +3,7 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {gunzipSync} from 'node:zlib'
-import {METADATA_FOLDER} from '../../src/autopilot/catalog/metadata.js'
+import {METADATA_FOLDER} from '../../src/autopilot/core/drivers/metadata.js'
 import type {Dice} from './random-clusters.js'
 
 /** A component of a service, with its own data. */

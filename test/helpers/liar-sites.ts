@@ -10,7 +10,7 @@ import {LiarHome} from './liar-home.js'
 import {archiveTamperer, resticTamperer, storageTamperer, type Tamperer} from './liar-replicas.js'
 import {liveOn, makeService} from './liar-services.js'
 import type {Dice} from './random-clusters.js'
-import type {Backup} from '../../src/autopilot/catalog/records.js'
+import type {Backup} from '../../src/autopilot/core/state/catalog-records.js'
 
 export const DESTINATIONS = ['archive folder', 'restic repository', 'Proxmox storage'] as const
 export type DestinationName = (typeof DESTINATIONS)[number]

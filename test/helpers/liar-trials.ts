@@ -1,12 +1,12 @@
 import fs from 'node:fs'
-import type {ServiceStatus} from '../../src/autopilot/catalog/status.js'
+import type {ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
 import {FAULTS, type FaultPlace} from './liar-faults.js'
 import {LiarHome, secondOf} from './liar-home.js'
 import {contentsOf, liveOn, makeService, type LiarService} from './liar-services.js'
 import type {Retained} from '../../src/domain/backup/retention.js'
 import {dice, type Dice} from './random-clusters.js'
 import {marksByDefinition, ZONES} from './retention-rules.js'
-import type {Backup} from '../../src/autopilot/catalog/records.js'
+import type {Backup} from '../../src/autopilot/core/state/catalog-records.js'
 
 const HOUR_MS = 3_600_000
 const SERVICES = 10

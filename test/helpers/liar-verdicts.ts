@@ -1,5 +1,5 @@
 import {isDeepStrictEqual} from 'node:util'
-import type {FindingKind, Backup} from '../../src/autopilot/catalog/records.js'
+import type {FindingKind, Backup} from '../../src/autopilot/core/state/catalog-records.js'
 import type {Tamperer} from './liar-replicas.js'
 import {DESTINATIONS, openSite, type DestinationName, type Role, type Site} from './liar-sites.js'
 import {dice} from './random-clusters.js'

@@ -1,6 +1,6 @@
-import type {HealthState} from '../../src/autopilot/settings/health.js'
-import {monitored} from '../../src/autopilot/settings/monitored.js'
-import type {Database} from '../../src/autopilot/state/database.js'
+import type {HealthState} from '../../src/autopilot/core/settings/health.js'
+import {monitored} from '../../src/autopilot/core/settings/monitored.js'
+import type {Database} from '../../src/autopilot/core/state/database.js'
 import {dice} from './random-clusters.js'
 
 const MINUTE_MS = 60_000

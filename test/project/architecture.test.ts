@@ -20,13 +20,19 @@ const BROKEN: ReadonlyArray<{
   {
     what: 'the client imports the autopilot',
     file: 'src/cli/task/x.ts',
-    code: "await import('../../autopilot/dashboard/x.js');",
+    code: "await import('../../autopilot/server/x.js');",
     rule: 'boundaries/dependencies',
   },
   {
     what: 'a folder of the autopilot imports a later one',
-    file: 'src/autopilot/jobs/x.ts',
-    code: "import type {X} from '../restore-tests/x.js';",
+    file: 'src/autopilot/backup/x.ts',
+    code: "import type {X} from '../platforms/x.js';",
+    rule: 'boundaries/dependencies',
+  },
+  {
+    what: 'a folder of the autopilot imports the composition root',
+    file: 'src/autopilot/backup/x.ts',
+    code: "import {WIRING} from '../wiring.js';",
     rule: 'boundaries/dependencies',
   },
   {

@@ -5,10 +5,10 @@ import fs from 'node:fs'
 import http from 'node:http'
 import {text} from 'node:stream/consumers'
 
-import {Catalog} from '../../src/autopilot/catalog/catalog.js'
+import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {actionsOf} from '../../src/autopilot/cli/actions.js'
-import {Database} from '../../src/autopilot/state/database.js'
-import {loadSqlite} from '../../src/autopilot/state/sqlite.js'
+import {Database} from '../../src/autopilot/core/state/database.js'
+import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
 import {GOOD, UpdateLab} from '../helpers/update-lab.js'
 

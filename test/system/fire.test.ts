@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import type {RecoveryReport} from '../../src/autopilot/recover/report.js'
+import type {RecoveryReport} from '../../src/autopilot/restore/recover/report.js'
 import {unmappedDifferences} from '../helpers/autopilot/fire/compare.js'
 import {recover, type Recovery} from '../helpers/autopilot/fire/kills.js'
 import {FireLab, type Homelab} from '../helpers/autopilot/fire/lab.js'

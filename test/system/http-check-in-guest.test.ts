@@ -5,7 +5,7 @@ import type {AddressInfo} from 'node:net'
 import {promisify} from 'node:util'
 import {REDIRECT_CASES, redirectingServer} from '../helpers/redirect-cases.js'
 import {UpdateLab} from '../helpers/update-lab.js'
-import {insideCheck} from '../../src/autopilot/services/check-kinds.js'
+import {insideCheck} from '../../src/autopilot/platforms/check-kinds.js'
 
 describe('an HTTP check inside a restored guest, with real curl', () => {
   const server = redirectingServer()

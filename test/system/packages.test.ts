@@ -5,7 +5,7 @@ import path from 'node:path'
 import {promisify} from 'node:util'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import type {AvailableUpdate, Sighting} from '../../src/autopilot/settings/update.js'
+import type {AvailableUpdate, Sighting} from '../../src/autopilot/core/settings/update.js'
 import {ProgramInstaller, type Execute} from '../../src/autopilot/updates/installer.js'
 import {FakeClock} from '../helpers/fake-clock.js'
 

@@ -3,8 +3,8 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {sshInKit} from '../../src/autopilot/cli/recover/kit-ssh.js'
-import {Programs} from '../../src/autopilot/programs/program.js'
+import {sshInKit} from '../../src/autopilot/restore/kit/ssh.js'
+import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {DEFAULTS} from '../helpers/autopilot-settings.js'
 
 describe('the recovery kit with real OpenSSH', () => {

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
-import {Programs} from '../../src/autopilot/programs/program.js'
+import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {SimulatedHosts} from '../../src/domain/shell/simulation.js'
 
 const SOURCES = fileURLToPath(new URL('../../src', import.meta.url))

@@ -8,7 +8,7 @@ import {loadConfiguration} from '../../config/load-configuration.js'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../config/resolve-context.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import type {AutopilotSettings} from '../settings/settings.js'
+import type {AutopilotSettings} from '../core/settings/settings.js'
 
 /**
  * Returns the connection settings for a config file's cluster. Fails if the saved connection or its password cannot be

@@ -18,10 +18,10 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
-import {Autopilot, type FolderUse} from '../autopilot.js'
-import {Catalog} from '../catalog/catalog.js'
-import {stateAlert} from '../channels/alert.js'
-import {Outbox} from '../channels/outbox.js'
+import {Autopilot, type FolderUse} from '../core/autopilot.js'
+import {Catalog} from '../core/state/catalog.js'
+import {stateAlert} from '../core/alert.js'
+import {Outbox} from '../notifications/outbox.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
 import {
   findAutopilotFile,
@@ -30,28 +30,28 @@ import {
   loadAutopilot,
   signingKeyFile,
   type AutopilotOptions,
-} from '../file/load.js'
-import {AllGuests} from '../hosts/all-guests.js'
-import {Programs} from '../programs/program.js'
-import type {RunResult} from '../runs/service-runs.js'
-import {unlistedGuests} from '../services/unlisted.js'
-import {newServiceName} from '../settings/known-guest.js'
-import type {AutopilotSettings, ServiceSettings} from '../settings/settings.js'
-import {withConfigFile, withLocalFlag} from '../settings/suggested-commands.js'
-import {CLUSTER_EXPORT, copyTargets, isInCluster, withExport, type Target} from '../settings/target.js'
-import {Database} from '../state/database.js'
-import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from './database-file.js'
-import {HealthRecords} from '../state/health-records.js'
-import {checkNotPaused} from '../state/pause.js'
-import {trackTrial} from '../state/trial.js'
-import {loadSqlite} from '../state/sqlite.js'
-import {AutopilotState} from '../state/state.js'
+} from '../config/load.js'
+import {AllGuests} from '../platforms/proxmox/all-guests.js'
+import {Programs} from '../core/programs/program.js'
+import type {RunResult} from '../core/runs/service-runs.js'
+import {unlistedGuests} from '../platforms/proxmox/unlisted.js'
+import {newServiceName} from '../core/settings/known-guest.js'
+import type {AutopilotSettings, ServiceSettings} from '../core/settings/settings.js'
+import {withConfigFile, withLocalFlag} from '../core/settings/suggested-commands.js'
+import {CLUSTER_EXPORT, copyTargets, isInCluster, withExport, type Target} from '../core/settings/target.js'
+import {Database} from '../core/state/database.js'
+import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../config/database-file.js'
+import {HealthRecords} from '../core/state/health-records.js'
+import {checkNotPaused} from '../core/state/pause.js'
+import {trackTrial} from '../core/state/trial.js'
+import {loadSqlite} from '../core/state/sqlite.js'
+import {AutopilotState} from '../core/state/state.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
 import {transferLines} from './output/transfers.js'
 import {canonicalId, isLocal, type TypedCommand} from './remote/command-line.js'
 import {deploymentOf, type DeploymentRecord} from './remote/records.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
-import {programEnvironment, storageVariables} from '../programs/environment.js'
+import {programEnvironment, storageVariables} from '../core/programs/environment.js'
 import {loadForwarding, WIRING} from '../wiring.js'
 import {localZone} from '../../config/process/time-zone.js'
 
@@ -372,7 +372,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       // from the signed backups.
       keyFile: signingKeyFile(this.environment, settings.file),
       bundle: async (current, destination) => {
-        const {collectBundle} = await import('./recover/collect.js')
+        const {collectBundle} = await import('../restore/bundle/collect.js')
         const cluster = (await this.clusterContext(current.settings)).unwrapOr(undefined)
         return collectBundle(current, destination, this.environment, cluster)
       },

@@ -1,10 +1,10 @@
 import {asTime} from '../../cli/output/human.js'
 import {shellWord} from '../../domain/text/shell-words.js'
-import type {Autopilot} from '../autopilot.js'
-import type {Finding, Backup} from '../catalog/records.js'
-import {isNewer, shortBackupId} from '../catalog/selection.js'
-import {heldBackups} from '../jobs/backups.js'
-import type {ServiceSettings} from '../settings/settings.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Finding, Backup} from '../core/state/catalog-records.js'
+import {isNewer, shortBackupId} from '../backup/catalog/selection.js'
+import {heldBackups} from '../backup/lookup.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
 
 /** A backup that is kept from deletion because of suspected data loss: later backups may lack some of its data. */
 export interface Held {

@@ -1,5 +1,5 @@
 import {asTime} from '../../cli/output/human.js'
-import type {Autopilot} from '../autopilot.js'
+import type {Autopilot} from '../core/autopilot.js'
 import {AutopilotCommand} from './command.js'
 
 /** Base class of `autopilot mute` and `autopilot unmute`. */

@@ -6,8 +6,8 @@ import {Flags, type Interfaces} from '@oclif/core'
 import {CommandError} from '../../cli/command-error.js'
 import {textFlag} from '../../cli/flags.js'
 import {failure} from '../../domain/failure.js'
-import {NO_CHANNEL} from '../settings/notification.js'
-import type {AutopilotSettings} from '../settings/settings.js'
+import {NO_CHANNEL} from '../core/settings/notification.js'
+import type {AutopilotSettings} from '../core/settings/settings.js'
 
 /** Matches `127.0.0.1:8417` and `[::1]:8417`. */
 const ADDRESS = /^(?:\[(.+)\]|(.+)):(\d{1,5})$/

@@ -1,8 +1,8 @@
 import {randomUUID} from 'node:crypto'
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import type {Programs} from '../programs/program.js'
-import type {Channel} from '../settings/settings.js'
+import type {Programs} from '../core/programs/program.js'
+import type {Channel} from '../core/settings/settings.js'
 
 /** Sends a test alert to a notification channel. Fails with the channel's delivery failure. */
 export async function sendTestMessage(channel: Channel, programs: Programs): Promise<Result<void, Failure>> {

@@ -1,4 +1,4 @@
-import type {Autopilot} from '../autopilot.js'
+import type {Autopilot} from '../core/autopilot.js'
 
 /**
  * An unfinished backup counts as abandoned once it is this old. A younger one may still be in progress on another

@@ -1,17 +1,17 @@
 import {errAsync, okAsync} from 'neverthrow'
 import {failAsync} from '../../domain/failure.js'
-import type {Autopilot} from '../autopilot.js'
-import type {Destination} from '../catalog/destination.js'
-import type {Async} from '../catalog/payload.js'
-import type {Drivers, Source, RestoreDemand, UncoveredData, Unrestorable} from '../catalog/source.js'
-import {kindOf} from '../services/list.js'
-import {uncoveredData} from '../services/uncovered.js'
-import type {ServiceSettings} from '../settings/settings.js'
-import {sharedDestination, targetsBefore, type Target} from '../settings/target.js'
-import {isSameAddress} from '../state/backup-folder.js'
-import {archiveFolder} from './archive-folder/destination.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Destination} from '../core/drivers/destination.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {Drivers, Source, RestoreDemand, UncoveredData, Unrestorable} from '../core/drivers/source.js'
+import {kindOf} from '../platforms/service-kinds.js'
+import {uncoveredData} from '../platforms/uncovered.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {sharedDestination, targetsBefore, type Target} from '../core/settings/target.js'
+import {isSameAddress} from '../core/backup-folder.js'
+import {archiveFolder} from './archive/destination.js'
 import type {DestinationKind} from './kind.js'
-import {proxmoxStorage} from './proxmox-storage/destination.js'
+import {proxmoxStorage} from './proxmox/destination.js'
 import {resticRepository} from './restic/destination.js'
 
 /** All destination drivers. The first one that matches a destination's settings is used. */
@@ -34,7 +34,7 @@ export class BuiltInDrivers implements Drivers {
   }
 
   async unrestorable(demands: readonly RestoreDemand[]): Promise<readonly Unrestorable[] | undefined> {
-    const {unrestorableGuests} = await import('../hypervisors/proxmox/restore-access.js')
+    const {unrestorableGuests} = await import('../platforms/proxmox/restore-access.js')
     return unrestorableGuests(this.autopilot, demands)
   }
 

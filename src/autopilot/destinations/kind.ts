@@ -1,10 +1,10 @@
-import type {Autopilot} from '../autopilot.js'
-import type {Destination} from '../catalog/destination.js'
-import type {Async} from '../catalog/payload.js'
-import type {Target} from '../settings/target.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Destination} from '../core/drivers/destination.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {Target} from '../core/settings/target.js'
 
 /**
- * The driver for one type of backup destination, such as restic repositories. All drivers are registered in `list.ts`.
+ * The driver for one type of backup destination, such as restic repositories. Each is registered in `drivers.ts`.
  */
 export interface DestinationKind {
   /** True if this destination driver is the right one for a service and its backup settings. */

@@ -4,12 +4,12 @@ import path from 'node:path'
 import {err, ok, Result, safeTry} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
-import type {Autopilot} from '../autopilot.js'
-import type {Async} from '../catalog/payload.js'
-import type {DestinationSettings} from '../settings/settings.js'
-import {isFolderResponsive, unmounted} from '../state/backup-folder.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {DestinationSettings} from '../core/settings/settings.js'
+import {isFolderResponsive, unmounted} from '../core/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
-import {StoredValue} from '../state/stored-value.js'
+import {StoredValue} from '../core/state/stored-value.js'
 
 /** The marker IDs of the disks that a backup folder may be on, oldest first, by path. */
 const ADOPTED_DISKS = new StoredValue<readonly string[]>('adopted-disks')

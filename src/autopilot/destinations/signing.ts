@@ -2,7 +2,7 @@ import {createPrivateKey, createPublicKey, randomBytes, sign, verify, type KeyOb
 import fs from 'node:fs'
 import path from 'node:path'
 import {memoize} from '../../domain/memoize.js'
-import type {Autopilot} from '../autopilot.js'
+import type {Autopilot} from '../core/autopilot.js'
 
 /** The DER headers that precede the 32 bytes of a private and a public key (RFC 8410). */
 const PRIVATE = Buffer.from('302e020100300506032b657004220420', 'hex')

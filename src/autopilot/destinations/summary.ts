@@ -1,5 +1,5 @@
 import * as z from 'zod/mini'
-import {FINDING_KINDS, type Summary} from '../catalog/records.js'
+import {FINDING_KINDS, type Summary} from '../core/state/catalog-records.js'
 
 const text = z.optional(z.string())
 const flag = z.optional(z.literal(true))

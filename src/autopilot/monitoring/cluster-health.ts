@@ -7,7 +7,7 @@ import type {NodeStorage} from '../../domain/storage/storage.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {within} from '../../services/operation/within.js'
 import {Service} from '../../services/service.js'
-import type {Autopilot} from '../autopilot.js'
+import type {Autopilot} from '../core/autopilot.js'
 
 /** The cluster data that health checks need: nodes, guests, storages and quorum. */
 export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {

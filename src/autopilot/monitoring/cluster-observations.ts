@@ -4,9 +4,9 @@ import {fullStorages} from '../../domain/doctor/storage-rules.js'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
-import {CANNOT_CHECK} from '../settings/health-check.js'
-import type {Health, Observation} from '../settings/health.js'
-import {monitored, clusterUnreachableText, type Monitored} from '../settings/monitored.js'
+import {CANNOT_CHECK} from '../core/settings/health-check.js'
+import type {Health, Observation} from '../core/settings/health.js'
+import {monitored, clusterUnreachableText, type Monitored} from '../core/settings/monitored.js'
 import type {ClusterFacts} from './cluster-health.js'
 
 export const API = monitored('api')

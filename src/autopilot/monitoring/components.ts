@@ -1,8 +1,8 @@
 import {defined} from '../../domain/defined.js'
-import type {Autopilot} from '../autopilot.js'
-import type {Observation} from '../settings/health.js'
-import {monitored, serviceOf, type Monitored} from '../settings/monitored.js'
-import type {ServiceChecks} from '../settings/settings.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Observation} from '../core/settings/health.js'
+import {monitored, serviceOf, type Monitored} from '../core/settings/monitored.js'
+import type {ServiceChecks} from '../core/settings/settings.js'
 
 export function hasComponents(autopilot: Autopilot, {checks}: ServiceChecks): boolean {
   return checks.some((check) => autopilot.checkKind(check).components !== undefined)

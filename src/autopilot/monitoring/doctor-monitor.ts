@@ -1,13 +1,13 @@
-import type {Autopilot} from '../autopilot.js'
-import {nextStep, splitAdvice, type ProblemAlert} from '../channels/alert.js'
-import {Outbox} from '../channels/outbox.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
+import {Outbox} from '../notifications/outbox.js'
 import {defined} from '../../domain/defined.js'
 import type {Finding} from '../../domain/doctor/finding.js'
 import {groupBy} from '../../domain/group-by.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckName} from '../../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
-import {ALL_NODES, monitored} from '../settings/monitored.js'
+import {ALL_NODES, monitored} from '../core/settings/monitored.js'
 
 const TIMEOUT_MS = 8000
 const NOT_CHECKED = 'not checked'

@@ -1,7 +1,7 @@
 import type {Guest} from '../../domain/guest.js'
 import {AddressService} from '../../services/guest/addresses.js'
 import {within} from '../../services/operation/within.js'
-import type {Autopilot} from '../autopilot.js'
+import type {Autopilot} from '../core/autopilot.js'
 
 const TIMEOUT_MS = 10_000
 

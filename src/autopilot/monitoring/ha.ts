@@ -1,5 +1,5 @@
 import {DoctorService} from '../../services/doctor/doctor.js'
-import type {Autopilot} from '../autopilot.js'
+import type {Autopilot} from '../core/autopilot.js'
 import type {HealthRow} from './health-rows.js'
 
 const TIMEOUT_MS = 8000

@@ -1,5 +1,5 @@
 import type {Result} from 'neverthrow'
-import {CANNOT_CHECK, isChecked, type HealthCheck} from '../settings/health-check.js'
+import {CANNOT_CHECK, isChecked, type HealthCheck} from '../core/settings/health-check.js'
 import {
   isOpen,
   isUndecided,
@@ -9,12 +9,12 @@ import {
   type HealthChange,
   type HealthRules,
   type Observation,
-} from '../settings/health.js'
-import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../settings/monitored.js'
-import type {ProblemEvent} from '../settings/notification.js'
-import {isInCluster, primaryTarget} from '../settings/target.js'
-import {isNameUnknown} from '../settings/known-guest.js'
-import {guestSelector, type ServiceChecks} from '../settings/settings.js'
+} from '../core/settings/health.js'
+import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
+import type {ProblemEvent} from '../core/settings/notification.js'
+import {isInCluster, primaryTarget} from '../core/settings/target.js'
+import {isNameUnknown} from '../core/settings/known-guest.js'
+import {guestSelector, type ServiceChecks} from '../core/settings/settings.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
@@ -24,12 +24,12 @@ import {ClusterWatch, type ClusterFacts} from './cluster-health.js'
 import {API, clusterObservations, isGone} from './cluster-observations.js'
 import {hasComponents, observeComponents} from './components.js'
 import {LateResults} from './late-results.js'
-import type {Autopilot} from '../autopilot.js'
-import {Checker} from '../checks/checker.js'
-import {isExternal} from '../checks/probe.js'
-import {isFolderResponsive, lowSpaceProblem} from '../state/backup-folder.js'
-import {healthStep, type Alert} from '../channels/alert.js'
-import {Outbox} from '../channels/outbox.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {Checker} from './checks/checker.js'
+import {isExternal} from './checks/probe.js'
+import {isFolderResponsive, lowSpaceProblem} from '../core/backup-folder.js'
+import {healthStep, type Alert} from '../core/alert.js'
+import {Outbox} from '../notifications/outbox.js'
 
 const UPLINK = monitored('internet')
 

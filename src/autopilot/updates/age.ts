@@ -1,4 +1,4 @@
-import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../settings/update.js'
+import type {AgedUpdates, AgeRule, AvailableUpdate, Sighting} from '../core/settings/update.js'
 
 /**
  * Marks updates as `waiting` if they were first seen less than `min_age` ago. Also returns when each version was first

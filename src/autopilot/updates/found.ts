@@ -1,5 +1,5 @@
 import {failure, type Failure} from '../../domain/failure.js'
-import type {AvailableUpdate} from '../settings/update.js'
+import type {AvailableUpdate} from '../core/settings/update.js'
 
 /** True for a regular update, and for a half-installed package whose installation needs to be finished. */
 export function isInstallable({state}: AvailableUpdate): boolean {

@@ -3,7 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
-import type {Applied} from '../settings/update.js'
+import type {Applied} from '../core/settings/update.js'
 
 /**
  * The update command that the Proxmox community scripts install. It downloads the application's update script and runs

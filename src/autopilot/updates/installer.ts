@@ -13,7 +13,7 @@ import type {
   Installer,
   PackageUpdate,
   ScriptUpdate,
-} from '../settings/update.js'
+} from '../core/settings/update.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'

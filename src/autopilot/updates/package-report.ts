@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {trimmedLines} from '../../domain/text/lines.js'
-import type {AvailableUpdate, PackageManager} from '../settings/update.js'
+import type {AvailableUpdate, PackageManager} from '../core/settings/update.js'
 
 type Manager = PackageManager | 'dist-upgrade'
 type Sections = ReadonlyMap<string, string>

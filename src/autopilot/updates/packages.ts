@@ -1,5 +1,5 @@
 import {shellLine} from '../../domain/text/shell-words.js'
-import type {AvailableUpdate, PackageManager} from '../settings/update.js'
+import type {AvailableUpdate, PackageManager} from '../core/settings/update.js'
 
 /** Scripts for a package manager. They are run by `sh` as root. */
 export interface Packages {

@@ -1,9 +1,9 @@
 import {ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {runPlugin, type Plugin, type PluginAnswer, type PluginRequest} from '../programs/plugin.js'
-import type {Programs} from '../programs/program.js'
-import type {Installer} from '../settings/update.js'
+import {runPlugin, type Plugin, type PluginAnswer, type PluginRequest} from '../core/programs/plugin.js'
+import type {Programs} from '../core/programs/program.js'
+import type {Installer} from '../core/settings/update.js'
 import {applyMinAgeToAll} from './age.js'
 
 /** Returns an installer that updates a service with a plugin. */

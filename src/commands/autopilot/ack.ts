@@ -1,8 +1,8 @@
 import {Args} from '@oclif/core'
 
-import {findingStatus} from '../../autopilot/catalog/status.js'
+import {findingStatus} from '../../autopilot/backup/catalog/status.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {acknowledge, findingToAcknowledge} from '../../autopilot/jobs/findings.js'
+import {acknowledge, findingToAcknowledge} from '../../autopilot/backup/findings.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {previewsOf, showResults} from '../../cli/output/results.js'
 

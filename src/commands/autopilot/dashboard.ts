@@ -1,8 +1,8 @@
-import {dashboardLogin} from '../../autopilot/cli/access/login-link.js'
+import {dashboardLogin} from '../../autopilot/cli/login-link.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {phoneAccessText} from '../../autopilot/cli/install.js'
+import {phoneAccessText} from '../../autopilot/setup/install/install.js'
 import {isLoopbackUrl} from '../../autopilot/cli/serve.js'
-import {LOGIN_LINK_MINUTES} from '../../autopilot/dashboard/access/login-codes.js'
+import {LOGIN_LINK_MINUTES} from '../../autopilot/server/dashboard/access/login-codes.js'
 
 export default class AutopilotDashboard extends AutopilotCommand {
   static override summary = 'Print a login link for the dashboard.'

@@ -2,12 +2,12 @@ import {Args, Flags} from '@oclif/core'
 
 import {dryRunFlag} from '../../cli/flags.js'
 import {unknownDrill, withoutPeople, DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
-import {stepNames, isManual} from '../../autopilot/settings/drill.js'
-import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
-import {sweptText} from '../../autopilot/cli/run-texts.js'
-import {Drills} from '../../autopilot/drills/runs.js'
+import {stepNames, isManual} from '../../autopilot/core/settings/drill.js'
+import {RestoreTests} from '../../autopilot/restore/restore-tests/runs.js'
+import {sweptText} from '../../autopilot/cli/output/runs.js'
+import {Drills} from '../../autopilot/restore/drills.js'
 import {runFlags} from '../../autopilot/cli/command.js'
-import {RecoveryCommand} from '../../autopilot/cli/recover/command.js'
+import {RecoveryCommand} from '../../autopilot/cli/recovery-command.js'
 
 const RECOVERY_DRILL = 'recover'
 
@@ -39,7 +39,7 @@ export default class AutopilotDrill extends RecoveryCommand {
     const {args, flags} = await this.parse(AutopilotDrill)
     const {drills, services} = await this.settingsWithGuests()
     if (args.drill === RECOVERY_DRILL && !drills.some(({name}) => name === RECOVERY_DRILL)) {
-      const {rehearseRecovery} = await import('../../autopilot/cli/recover/rehearse.js')
+      const {rehearseRecovery} = await import('../../autopilot/restore/recover/rehearse.js')
       return this.showPlan(await this.unwrap(rehearseRecovery(this.recoveryHost(), await this.open())))
     }
 

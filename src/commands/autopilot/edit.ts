@@ -1,8 +1,8 @@
 import path from 'node:path'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {findAutopilotFile} from '../../autopilot/file/load.js'
-import {checkEditable, replaceConfig} from '../../autopilot/file/save.js'
+import {findAutopilotFile} from '../../autopilot/config/load.js'
+import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'
 import {reportFailure} from '../../cli/output/report.js'
 import {editText, type EditedText} from '../../cli/process/editor.js'
 import {failure, type Failure} from '../../domain/failure.js'

@@ -1,7 +1,7 @@
 import {AutopilotCommand, failedLines, serviceArgs} from '../../autopilot/cli/command.js'
-import {estimateText} from '../../autopilot/cli/estimate-text.js'
+import {estimateText} from '../../autopilot/setup/estimate.js'
 import {showResults} from '../../cli/output/results.js'
-import {StorageEstimates} from '../../autopilot/estimate/storage.js'
+import {StorageEstimates} from '../../autopilot/destinations/estimate/storage.js'
 
 export default class AutopilotEstimate extends AutopilotCommand {
   static override summary = 'Estimate how much storage the backups need.'

@@ -1,9 +1,9 @@
 import {Flags} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autopilot/cli/install.js'
-import {programEnvironment} from '../../autopilot/programs/environment.js'
-import {Programs} from '../../autopilot/programs/program.js'
+import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autopilot/setup/install/install.js'
+import {programEnvironment} from '../../autopilot/core/programs/environment.js'
+import {Programs} from '../../autopilot/core/programs/program.js'
 import {serveFlags, serveArguments, usesTls} from '../../autopilot/cli/serve.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'

@@ -2,7 +2,7 @@ import path from 'node:path'
 import {Flags} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {kitText, protectOutput, recoveryKit, saveKit} from '../../autopilot/cli/recover/kit.js'
+import {kitText, protectOutput, recoveryKit, saveKit} from '../../autopilot/restore/kit/kit.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, textFlag} from '../../cli/flags.js'
 
@@ -33,7 +33,7 @@ export default class AutopilotRecoveryKit extends AutopilotCommand {
     await confirm(this, 'Print the passwords of all backups?', flags)
     const {kit, remember} = await this.unwrap(recoveryKit(autopilot, this.environment, flags.destination))
     for (const item of kit.missing) await this.warning(`the recovery kit lacks ${item}`)
-    const text = flags.html ? (await import('../../autopilot/cli/recover/kit-page.js')).kitPage(kit) : kitText(kit)
+    const text = flags.html ? (await import('../../autopilot/restore/kit/page.js')).kitPage(kit) : kitText(kit)
     if (flags.to !== undefined) {
       const file = path.resolve(this.runtime.cwd, flags.to)
       this.unwrap(saveKit(file, text, this.environment))

@@ -1,7 +1,7 @@
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {dryRunFlag} from '../../cli/flags.js'
-import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
-import {sweptText, testPreviewText, RESTORE_TESTS} from '../../autopilot/cli/run-texts.js'
+import {RestoreTests} from '../../autopilot/restore/restore-tests/runs.js'
+import {sweptText, testPreviewText, RESTORE_TESTS} from '../../autopilot/cli/output/runs.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
 
 export default class AutopilotRestoreTest extends AutopilotCommand {

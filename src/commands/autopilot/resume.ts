@@ -3,12 +3,12 @@ import {Args} from '@oclif/core'
 
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {resultsOf} from '../../cli/output/results.js'
-import {runHistory} from '../../autopilot/runs/history.js'
-import {type BackupOptions, BackupRuns} from '../../autopilot/jobs/backup.js'
-import type {RunResult} from '../../autopilot/runs/service-runs.js'
+import {runHistory} from '../../autopilot/core/runs/history.js'
+import {type BackupOptions, BackupRuns} from '../../autopilot/backup/backup.js'
+import type {RunResult} from '../../autopilot/core/runs/service-runs.js'
 import type {Failure} from '../../domain/failure.js'
-import type {RunKind} from '../../autopilot/state/state.js'
-import type {Autopilot} from '../../autopilot/autopilot.js'
+import type {RunKind} from '../../autopilot/core/state/state.js'
+import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {type RunTexts, AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
 import {
   BACKUPS,
@@ -20,17 +20,17 @@ import {
   STOPS,
   UPDATES,
   UPGRADES,
-} from '../../autopilot/cli/run-texts.js'
-import {recoveryArguments, unfinishedRecovery} from '../../autopilot/recover/records.js'
-import {RestoreRuns} from '../../autopilot/jobs/restore.js'
-import {CopyRuns} from '../../autopilot/jobs/replicate.js'
-import {RestoreTests} from '../../autopilot/restore-tests/runs.js'
-import {StartRuns, StopRuns} from '../../autopilot/runs/power.js'
-import {RollbackRuns} from '../../autopilot/update-runs/rollbacks.js'
-import {UpdateRuns} from '../../autopilot/update-runs/updates.js'
+} from '../../autopilot/cli/output/runs.js'
+import {recoveryArguments, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
+import {RestoreRuns} from '../../autopilot/backup/restore.js'
+import {CopyRuns} from '../../autopilot/backup/copy.js'
+import {RestoreTests} from '../../autopilot/restore/restore-tests/runs.js'
+import {StartRuns, StopRuns} from '../../autopilot/platforms/power.js'
+import {RollbackRuns} from '../../autopilot/updates/rollback.js'
+import {UpdateRuns} from '../../autopilot/updates/update.js'
 import {DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
 import {nodeUpgradeService} from '../../autopilot/cli/nodes.js'
-import {NodeUpgrades} from '../../autopilot/nodes/runs.js'
+import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
 
 const RECENT_RUNS = 100
 

@@ -1,14 +1,14 @@
 import {Args, Flags} from '@oclif/core'
 
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
-import {RollbackRuns} from '../../autopilot/update-runs/rollbacks.js'
-import {UpdateBackups} from '../../autopilot/update-runs/update-backups.js'
-import {shortBackupId} from '../../autopilot/catalog/selection.js'
+import {RollbackRuns} from '../../autopilot/updates/rollback.js'
+import {UpdateBackups} from '../../autopilot/updates/update-backups.js'
+import {shortBackupId} from '../../autopilot/backup/catalog/selection.js'
 import {asTime} from '../../cli/output/human.js'
-import {ROLLBACKS, rollbackText} from '../../autopilot/cli/run-texts.js'
+import {ROLLBACKS, rollbackText} from '../../autopilot/cli/output/runs.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {confirm} from '../../cli/change.js'
-import type {Backup} from '../../autopilot/catalog/records.js'
+import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 
 export default class AutopilotRollback extends AutopilotCommand {
   static override summary = 'Undo the last update of a service.'

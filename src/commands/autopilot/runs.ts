@@ -3,7 +3,7 @@ import {Args} from '@oclif/core'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {countFlag, listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
-import {runHistory, runSteps, type StepRow} from '../../autopilot/runs/history.js'
+import {runHistory, runSteps, type StepRow} from '../../autopilot/core/runs/history.js'
 
 export default class AutopilotRuns extends AutopilotCommand {
   static override summary = 'List recent runs or show the details of one run.'

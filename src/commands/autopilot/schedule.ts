@@ -1,8 +1,8 @@
 import {Args} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {replaceSetting} from '../../autopilot/file/insert.js'
-import {checkEditable, replaceConfig} from '../../autopilot/file/save.js'
+import {replaceSetting} from '../../autopilot/config/insert.js'
+import {checkEditable, replaceConfig} from '../../autopilot/config/save.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 
 export default class AutopilotSchedule extends AutopilotCommand {

@@ -8,7 +8,7 @@ export default class AutopilotSchema extends AutopilotCommand {
 
   async run(): Promise<object> {
     await this.parse(AutopilotSchema)
-    const {autopilotJsonSchema} = await import('../../autopilot/file/schema.js')
+    const {autopilotJsonSchema} = await import('../../autopilot/config/schema.js')
     const schema = autopilotJsonSchema()
     return this.present(schema, {text: JSON.stringify(schema, undefined, 2), verbatim: true})
   }

@@ -1,5 +1,5 @@
 import {limitHeapGrowth} from '../../cli/process/heap.js'
-import {CredentialCommand} from '../../autopilot/cli/access/command.js'
+import {CredentialCommand} from '../../autopilot/cli/credential-command.js'
 import {actionsOf} from '../../autopilot/cli/actions.js'
 import {
   addressOf,
@@ -10,10 +10,10 @@ import {
   startWarnings,
   usesTls,
 } from '../../autopilot/cli/serve.js'
-import {dashboardLines} from '../../autopilot/cli/access/login-link.js'
+import {dashboardLines} from '../../autopilot/cli/login-link.js'
 import {defined} from '../../domain/defined.js'
-import {SettingsWatch, type Reader} from '../../autopilot/cli/settings-watch.js'
-import {Daemon} from '../../autopilot/daemon/daemon.js'
+import {SettingsWatch, type Reader} from '../../autopilot/server/daemon/settings-watch.js'
+import {Daemon} from '../../autopilot/server/daemon/daemon.js'
 import {DaemonLog} from '../../autopilot/cli/log/file.js'
 
 /** How long running jobs get to save their progress when the daemon is stopped. */
@@ -77,7 +77,7 @@ export default class AutopilotServe extends CredentialCommand {
     const credentials = await this.credentials()
     const token = credentials.prepare()
     const certificate = usesTls(flags) ? await this.certificate(flags) : undefined
-    const {startDashboard} = await import('../../autopilot/dashboard/server.js')
+    const {startDashboard} = await import('../../autopilot/server/dashboard/server.js')
     const server = await this.unwrap(
       startDashboard(
         autopilot,

@@ -1,8 +1,8 @@
 import {Args} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {STARTS} from '../../autopilot/cli/run-texts.js'
-import {StartRuns} from '../../autopilot/runs/power.js'
+import {STARTS} from '../../autopilot/cli/output/runs.js'
+import {StartRuns} from '../../autopilot/platforms/power.js'
 
 export default class AutopilotStart extends AutopilotCommand {
   static override summary = 'Start services.'

@@ -1,8 +1,8 @@
 import {Args} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
-import {STOPS} from '../../autopilot/cli/run-texts.js'
-import {StopRuns} from '../../autopilot/runs/power.js'
+import {STOPS} from '../../autopilot/cli/output/runs.js'
+import {StopRuns} from '../../autopilot/platforms/power.js'
 
 export default class AutopilotStop extends AutopilotCommand {
   static override summary = 'Stop services.'

@@ -4,10 +4,10 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {manifestText} from '../../../src/autopilot/destinations/archive-folder/manifest.js'
+import {manifestText} from '../../../src/autopilot/destinations/archive/manifest.js'
 import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
-import {Database} from '../../../src/autopilot/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
+import {Database} from '../../../src/autopilot/core/state/database.js'
+import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 
 describe('autopilot', () => {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {initQuestions} from '../../../src/autopilot/cli/init/questions.js'
-import type {ServiceEstimate} from '../../../src/autopilot/estimate/storage.js'
+import {initQuestions} from '../../../src/autopilot/setup/init/questions.js'
+import type {ServiceEstimate} from '../../../src/autopilot/destinations/estimate/storage.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'

@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 
 import {DaemonLog} from '../../../src/autopilot/cli/log/file.js'
-import {DaemonRecords} from '../../../src/autopilot/state/daemons.js'
-import {Database} from '../../../src/autopilot/state/database.js'
-import {loadSqlite} from '../../../src/autopilot/state/sqlite.js'
+import {DaemonRecords} from '../../../src/autopilot/core/state/daemons.js'
+import {Database} from '../../../src/autopilot/core/state/database.js'
+import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/run-command.js'
 

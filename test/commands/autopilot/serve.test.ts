@@ -5,7 +5,7 @@ import os from 'node:os'
 import path from 'node:path'
 import sinon from 'sinon'
 
-import {CredentialFiles} from '../../../src/autopilot/cli/access/credentials.js'
+import {CredentialFiles} from '../../../src/autopilot/server/dashboard/access/credentials.js'
 import {reachableHosts} from '../../../src/autopilot/cli/serve.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
-import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
+import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
 import {interruptedUpdate} from '../../helpers/interrupted-update.js'
 import {BAD_UPDATES, BREAKS, GOOD, UpdateLab} from '../../helpers/update-lab.js'
 

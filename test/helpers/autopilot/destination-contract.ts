@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {safeTry} from 'neverthrow'
-import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/catalog/destination.js'
-import type {Async, Payload} from '../../../src/autopilot/catalog/payload.js'
-import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/catalog/records.js'
-import {isUnreachableFailure} from '../../../src/autopilot/settings/run.js'
+import type {Destination, Listed, UploadOptions} from '../../../src/autopilot/core/drivers/destination.js'
+import type {Async, Payload} from '../../../src/autopilot/core/drivers/payload.js'
+import type {Damage, Label, Receipt, Summary} from '../../../src/autopilot/core/state/catalog-records.js'
+import {isUnreachableFailure} from '../../../src/autopilot/core/settings/run.js'
 import type {Failure} from '../../../src/domain/failure.js'
 
 type Awaitable<T> = Promise<T> | T

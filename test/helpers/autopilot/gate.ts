@@ -1,4 +1,4 @@
-import type {GateRule} from '../../../src/autopilot/cli/deploy/gate/program.js'
+import type {GateRule} from '../../../src/autopilot/setup/deploy/gate/program.js'
 
 export const PUBLIC_KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`
 

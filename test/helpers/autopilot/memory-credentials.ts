@@ -1,4 +1,4 @@
-import {hashOf, type Credentials, type Scope} from '../../../src/autopilot/dashboard/access/scopes.js'
+import {hashOf, type Credentials, type Scope} from '../../../src/autopilot/server/dashboard/access/scopes.js'
 
 /** Credentials without files. A test revokes a token by deleting it from `scopes`. */
 export class MemoryCredentials implements Credentials {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {mountedDisks, unmounted} from '../../../src/autopilot/state/backup-folder.js'
+import {mountedDisks, unmounted} from '../../../src/autopilot/core/backup-folder.js'
 
 const FSTAB = String.raw`
 # <file system> <mount point> <type> <options> <dump> <pass>

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
-import {Catalog} from '../../../src/autopilot/catalog/catalog.js'
-import {holdExpiry, isReminderDue, reconcile} from '../../../src/autopilot/catalog/findings.js'
+import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
+import {holdExpiry, isReminderDue, reconcile} from '../../../src/autopilot/backup/catalog/findings.js'
 import type {
   Finding,
   FindingDraft,
@@ -9,11 +9,11 @@ import type {
   Receipt,
   Replica,
   Backup,
-} from '../../../src/autopilot/catalog/records.js'
-import {expiredReplicas} from '../../../src/autopilot/catalog/retention.js'
-import {selectBackup} from '../../../src/autopilot/catalog/selection.js'
-import {assess, isUsable, verdict} from '../../../src/autopilot/catalog/verdict.js'
-import {primaryTarget} from '../../../src/autopilot/settings/target.js'
+} from '../../../src/autopilot/core/state/catalog-records.js'
+import {expiredReplicas} from '../../../src/autopilot/backup/catalog/retention.js'
+import {selectBackup} from '../../../src/autopilot/backup/catalog/selection.js'
+import {assess, isUsable, verdict} from '../../../src/autopilot/backup/catalog/verdict.js'
+import {primaryTarget} from '../../../src/autopilot/core/settings/target.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 

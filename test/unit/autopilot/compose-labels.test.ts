@@ -2,11 +2,11 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import type {Container} from '../../../src/autopilot/programs/docker/compose-project.js'
-import type {ComposeProject} from '../../../src/autopilot/programs/docker/compose.js'
-import {checkMounts} from '../../../src/autopilot/programs/docker/drift.js'
-import {labeledInvocations} from '../../../src/autopilot/programs/docker/invocations.js'
-import {Programs} from '../../../src/autopilot/programs/program.js'
+import type {Container} from '../../../src/autopilot/platforms/docker/compose/types.js'
+import type {ComposeProject} from '../../../src/autopilot/platforms/docker/compose/project.js'
+import {checkMounts} from '../../../src/autopilot/platforms/docker/compose/drift.js'
+import {labeledInvocations} from '../../../src/autopilot/platforms/docker/compose/invocations.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
 
 describe('the labels of Compose containers', () => {
   let folder: string

@@ -6,8 +6,8 @@ import {
   newImageMark,
   type ComposeService,
   type Container,
-} from '../../../src/autopilot/programs/docker/compose-project.js'
-import {outermost} from '../../../src/autopilot/programs/paths.js'
+} from '../../../src/autopilot/platforms/docker/compose/types.js'
+import {outermost} from '../../../src/autopilot/core/programs/paths.js'
 
 describe('containers of a Compose project', () => {
   const service = (name: string, more: Partial<ComposeService> = {}): ComposeService => ({

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
-import type {Receipt} from '../../../src/autopilot/catalog/records.js'
-import {NO_CLUSTER, type ClusterMap} from '../../../src/autopilot/recovery/cluster-map.js'
-import {BypassFinder} from '../../../src/autopilot/recovery/compromise/reach.js'
-import {Locations} from '../../../src/autopilot/recovery/locations.js'
+import type {Receipt} from '../../../src/autopilot/core/state/catalog-records.js'
+import {NO_CLUSTER, type ClusterMap} from '../../../src/autopilot/restore/survival/cluster-map.js'
+import {BypassFinder} from '../../../src/autopilot/restore/bundle/compromise/reach.js'
+import {Locations} from '../../../src/autopilot/restore/survival/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {JobLab, serviceNamed} from '../../helpers/autopilot/job-lab.js'
 

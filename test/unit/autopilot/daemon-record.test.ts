@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {DaemonRecords} from '../../../src/autopilot/state/daemons.js'
+import {DaemonRecords} from '../../../src/autopilot/core/state/daemons.js'
 import {processIdentity} from '../../../src/config/process/identity.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 

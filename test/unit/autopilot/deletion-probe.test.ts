@@ -9,7 +9,7 @@ import {text} from 'node:stream/consumers'
 import {guardInput} from '../../../src/autopilot/destinations/restic/immutable/input-guard.js'
 import {probeRepository} from '../../../src/autopilot/destinations/restic/immutable/probe.js'
 import {signedHeaders} from '../../../src/autopilot/destinations/restic/immutable/s3.js'
-import {Programs} from '../../../src/autopilot/programs/program.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
 
 const LOGIN = {
   AWS_ACCESS_KEY_ID: 'AKIAIOSFODNN7EXAMPLE',

@@ -1,13 +1,13 @@
 import {expect} from 'chai'
-import {checkIdentity} from '../../../src/autopilot/sources/docker/conflicts.js'
-import {parseRecord, sortedJson, type ApplicationRecord} from '../../../src/autopilot/sources/docker/record.js'
+import {checkIdentity} from '../../../src/autopilot/platforms/docker/backup/conflicts.js'
+import {parseRecord, sortedJson, type ApplicationRecord} from '../../../src/autopilot/platforms/docker/backup/record.js'
 import {
   candidatePaths,
   chooseRoots,
   type HostState,
   type Neighbor,
   type Target,
-} from '../../../src/autopilot/sources/docker/roots.js'
+} from '../../../src/autopilot/platforms/docker/backup/roots.js'
 
 const FOLDER = '/srv/app'
 

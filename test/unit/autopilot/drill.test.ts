@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {drillReport, drillText, inDependencyOrder, stepNames} from '../../../src/autopilot/settings/drill.js'
+import {drillReport, drillText, inDependencyOrder, stepNames} from '../../../src/autopilot/core/settings/drill.js'
 
 const service = (name: string, ...dependsOn: string[]) => ({name, dependsOn})
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import {dueMessage, type LastReceived} from '../../../src/autopilot/channels/due.js'
-import type {NotificationEvent} from '../../../src/autopilot/settings/notification.js'
-import type {SubjectChange} from '../../../src/autopilot/state/messages.js'
+import {dueMessage, type LastReceived} from '../../../src/autopilot/notifications/due.js'
+import type {NotificationEvent} from '../../../src/autopilot/core/settings/notification.js'
+import type {SubjectChange} from '../../../src/autopilot/core/state/messages.js'
 
 const MINUTE_MS = 60_000
 const RULES = {

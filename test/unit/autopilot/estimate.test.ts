@@ -1,8 +1,8 @@
 import {expect} from 'chai'
-import {shortageText, storageCapacities} from '../../../src/autopilot/estimate/capacity.js'
+import {shortageText, storageCapacities} from '../../../src/autopilot/destinations/estimate/capacity.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
-import {estimateStorageNeed, storageUse, type StorageNeed} from '../../../src/autopilot/catalog/forecast.js'
-import {recommend} from '../../../src/autopilot/estimate/recommendation.js'
+import {estimateStorageNeed, storageUse, type StorageNeed} from '../../../src/autopilot/backup/catalog/forecast.js'
+import {recommend} from '../../../src/autopilot/destinations/estimate/recommendation.js'
 import type {Retention} from '../../../src/domain/backup/retention.js'
 
 const DAY = 86_400_000

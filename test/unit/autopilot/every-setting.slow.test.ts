@@ -1,9 +1,9 @@
 import {expect} from 'chai'
-import {autopilotJsonSchema, autopilotSchema, type RawAutopilot} from '../../../src/autopilot/file/schema.js'
-import {checkFile} from '../../../src/autopilot/file/checks.js'
-import {SERVICES} from '../../../src/autopilot/services/list.js'
-import type {ConfigContext} from '../../../src/autopilot/file/reading.js'
-import {autopilotSettings} from '../../../src/autopilot/file/settings-of.js'
+import {autopilotJsonSchema, autopilotSchema, type RawAutopilot} from '../../../src/autopilot/config/schema.js'
+import {checkFile} from '../../../src/autopilot/config/validation.js'
+import {SERVICES} from '../../../src/autopilot/platforms/service-kinds.js'
+import type {ConfigContext} from '../../../src/autopilot/core/config-context.js'
+import {autopilotSettings} from '../../../src/autopilot/config/settings.js'
 
 interface Schema {
   readonly type?: string

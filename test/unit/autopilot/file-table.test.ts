@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {FileTable} from '../../../src/autopilot/catalog/changes/file-table.js'
-import type {FileEntry} from '../../../src/autopilot/catalog/records.js'
+import {FileTable} from '../../../src/autopilot/backup/changes/file-table.js'
+import type {FileEntry} from '../../../src/autopilot/core/state/catalog-records.js'
 
 function file(path: string, sizeBytes: number, sha256?: string): FileEntry {
   return {path, type: 'file', sizeBytes, sha256}

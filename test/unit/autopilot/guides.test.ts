@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {loadAutopilot} from '../../../src/autopilot/file/load.js'
+import {loadAutopilot} from '../../../src/autopilot/config/load.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 
 const GUIDES = 'docs/guides'

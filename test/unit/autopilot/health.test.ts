@@ -1,16 +1,16 @@
 import {expect} from 'chai'
 import {daysUntilFull} from '../../../src/autopilot/monitoring/forecast.js'
-import {isExternal} from '../../../src/autopilot/checks/probe.js'
-import {dependencyProblems, type HealthCheck} from '../../../src/autopilot/settings/health-check.js'
-import {monitored, type Monitored} from '../../../src/autopilot/settings/monitored.js'
+import {isExternal} from '../../../src/autopilot/monitoring/checks/probe.js'
+import {dependencyProblems, type HealthCheck} from '../../../src/autopilot/core/settings/health-check.js'
+import {monitored, type Monitored} from '../../../src/autopilot/core/settings/monitored.js'
 import {
   isOpen,
   isUndecided,
   evaluateHealth,
   type Health,
   type Observation,
-} from '../../../src/autopilot/settings/health.js'
-import {kindOf} from '../../../src/autopilot/services/check-kinds.js'
+} from '../../../src/autopilot/core/settings/health.js'
+import {kindOf} from '../../../src/autopilot/platforms/check-kinds.js'
 
 const SECOND = 1000
 const service = (name: string): Monitored => monitored('service', name)

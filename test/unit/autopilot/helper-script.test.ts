@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {parse} from 'yaml'
-import {draftText} from '../../../src/autopilot/file/draft.js'
+import {draftText} from '../../../src/autopilot/config/draft.js'
 import {readHelperResult} from '../../../src/autopilot/updates/helper-script.js'
 
 describe('the helper-script strategy', () => {

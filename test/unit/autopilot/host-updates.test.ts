@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import sinon from 'sinon'
-import type {ScriptUpdate} from '../../../src/autopilot/settings/update.js'
+import type {ScriptUpdate} from '../../../src/autopilot/core/settings/update.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {Programs} from '../../../src/autopilot/programs/program.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
 import {hostUpdater} from '../../../src/autopilot/updates/hosts.js'
 
 const UPDATE: ScriptUpdate = {strategy: 'script', command: ['true'], undo: ['true'], restart: false, snapshot: true}

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {insertSetting, type Insertion} from '../../../src/autopilot/file/insert.js'
+import {insertSetting, type Insertion} from '../../../src/autopilot/config/insert.js'
 
 const COPY: Insertion = {keys: ['backup', 'copies'], value: [{name: 'usb'}]}
 const CHECK: Insertion = {service: 'db', keys: ['health_checks'], value: [{type: 'push'}]}

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import {failure, type Failure} from '../../../src/domain/failure.js'
-import type {Program, Programs} from '../../../src/autopilot/programs/program.js'
+import type {Program, Programs} from '../../../src/autopilot/core/programs/program.js'
 import {hostUpdater} from '../../../src/autopilot/updates/hosts.js'
 import {ProgramInstaller} from '../../../src/autopilot/updates/installer.js'
 import {FakeClock} from '../../helpers/fake-clock.js'

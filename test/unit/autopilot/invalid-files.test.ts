@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {loadAutopilot} from '../../../src/autopilot/file/load.js'
-import {autopilotJsonSchema} from '../../../src/autopilot/file/schema.js'
+import {loadAutopilot} from '../../../src/autopilot/config/load.js'
+import {autopilotJsonSchema} from '../../../src/autopilot/config/schema.js'
 import type {Problem} from '../../../src/config/problem.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 

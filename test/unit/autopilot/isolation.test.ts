@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import fc from 'fast-check'
 import {spawnSync} from 'node:child_process'
-import {NO_SYSTEMD, systemCheck} from '../../../src/autopilot/checks/systemd.js'
+import {NO_SYSTEMD, systemCheck} from '../../../src/autopilot/monitoring/checks/systemd.js'
 import {testGuestName} from '../../../src/domain/restore-test/test-guest.js'
 import {dangers, guests, isolationTrial} from '../../helpers/isolation-trials.js'
 

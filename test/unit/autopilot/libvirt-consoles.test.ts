@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {describeElement, forbiddenElements} from '../../../src/autopilot/hypervisors/libvirt/allow-list.js'
-import {parseDomain} from '../../../src/autopilot/hypervisors/libvirt/xml.js'
+import {describeElement, forbiddenElements} from '../../../src/autopilot/platforms/libvirt/allow-list.js'
+import {parseDomain} from '../../../src/autopilot/platforms/libvirt/xml.js'
 
 async function forbidden(device: string, isIsolated: boolean): Promise<string[]> {
   const domain = await parseDomain(`<domain type="kvm"><devices>${device}</devices></domain>`)

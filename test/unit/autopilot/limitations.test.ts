@@ -1,11 +1,11 @@
 import {expect} from 'chai'
 import {errAsync, okAsync} from 'neverthrow'
 import sinon from 'sinon'
-import type {Autopilot} from '../../../src/autopilot/autopilot.js'
-import {generic} from '../../../src/autopilot/services/generic.js'
-import type {ServiceKind} from '../../../src/autopilot/services/kind.js'
-import {findLimitations} from '../../../src/autopilot/services/limitations.js'
-import type {Limitation} from '../../../src/autopilot/settings/limitation.js'
+import type {Autopilot} from '../../../src/autopilot/core/autopilot.js'
+import {generic} from '../../../src/autopilot/platforms/files/generic-service.js'
+import type {ServiceKind} from '../../../src/autopilot/platforms/service-kind.js'
+import {findLimitations} from '../../../src/autopilot/platforms/limitations.js'
+import type {Limitation} from '../../../src/autopilot/core/settings/limitation.js'
 import {failure} from '../../../src/domain/failure.js'
 
 const TEST = {restoreTest: {priority: 'normal'}}

@@ -6,7 +6,7 @@ import {
   type ClusterView,
   type NodeView,
   type UpgradePhase,
-} from '../../../src/autopilot/nodes/upgrade.js'
+} from '../../../src/autopilot/updates/nodes/upgrade.js'
 import {failure} from '../../../src/domain/failure.js'
 
 const clusterOf = (size: number, more: Partial<ClusterView> = {}): ClusterView => ({

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {AutopilotState} from '../../../src/autopilot/state/state.js'
-import {NodeUpgrades, type UpgradingNodes} from '../../../src/autopilot/nodes/runs.js'
+import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
+import {NodeUpgrades, type UpgradingNodes} from '../../../src/autopilot/updates/nodes/runs.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 import {RULES, upgradeTrials} from '../../helpers/upgrade-trials.js'

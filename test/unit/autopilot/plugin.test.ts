@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {checkPlugins, pluginOf} from '../../../src/autopilot/file/plugins.js'
-import {runPlugin, type PluginRequest} from '../../../src/autopilot/programs/plugin.js'
-import {Programs} from '../../../src/autopilot/programs/program.js'
+import {checkPlugins, pluginOf} from '../../../src/autopilot/config/plugins.js'
+import {runPlugin, type PluginRequest} from '../../../src/autopilot/core/programs/plugin.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
 const REQUEST: PluginRequest = {action: 'check', service: {name: 'db'}}

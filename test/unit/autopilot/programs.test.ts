@@ -1,11 +1,11 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import {Readable} from 'node:stream'
-import {TarListing} from '../../../src/autopilot/programs/tar.js'
+import {TarListing} from '../../../src/autopilot/core/programs/tar.js'
 import fs from 'node:fs'
-import {programEnvironment, storageVariables} from '../../../src/autopilot/programs/environment.js'
-import {Programs} from '../../../src/autopilot/programs/program.js'
-import {strictShellArguments} from '../../../src/autopilot/programs/strict-shell.js'
+import {programEnvironment, storageVariables} from '../../../src/autopilot/core/programs/environment.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
+import {strictShellArguments} from '../../../src/autopilot/core/programs/strict-shell.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
 describe('programs', () => {

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {dailyShare, monthlyReadBack, parseReadBack} from '../../../src/autopilot/catalog/read-back.js'
+import {dailyShare, monthlyReadBack, parseReadBack} from '../../../src/autopilot/backup/catalog/read-back.js'
 import {
   creditBudget,
   isSelected,

@@ -3,17 +3,17 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {Programs} from '../../../src/autopilot/programs/program.js'
-import {isolationBreach, type CreatedContainer} from '../../../src/autopilot/restore-tests/inspection.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
+import {isolationBreach, type CreatedContainer} from '../../../src/autopilot/restore/restore-tests/inspection.js'
 import {
   composeFile,
   isolatedProject,
   type IsolatedProject,
   type TestService,
-} from '../../../src/autopilot/restore-tests/isolated-project.js'
-import {prepareMounts} from '../../../src/autopilot/restore-tests/mounts.js'
-import {recordedServices} from '../../../src/autopilot/restore-tests/recorded-services.js'
-import type {ApplicationRecord} from '../../../src/autopilot/sources/docker/record.js'
+} from '../../../src/autopilot/restore/restore-tests/isolated-project.js'
+import {prepareMounts} from '../../../src/autopilot/restore/restore-tests/mounts.js'
+import {recordedServices} from '../../../src/autopilot/restore/restore-tests/recorded-services.js'
+import type {ApplicationRecord} from '../../../src/autopilot/platforms/docker/backup/record.js'
 import {succeeded} from '../../helpers/autopilot/destination-contract.js'
 
 describe('isolation of restored containers', () => {

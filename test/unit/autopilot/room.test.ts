@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import sinon from 'sinon'
-import {lowSpaceProblem} from '../../../src/autopilot/state/backup-folder.js'
+import {lowSpaceProblem} from '../../../src/autopilot/core/backup-folder.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 
 describe('free space in a backup folder', () => {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {repositoryAddress, withoutLogin} from '../../../src/autopilot/settings/location.js'
-import {newRunId} from '../../../src/autopilot/settings/run.js'
+import {repositoryAddress, withoutLogin} from '../../../src/autopilot/core/settings/location.js'
+import {newRunId} from '../../../src/autopilot/core/settings/run.js'
 import {markOf, runIn} from '../../../src/domain/backup/autopilot-mark.js'
 import {isSchedule, nextScheduled} from '../../../src/domain/time/schedule.js'
 import {DEFAULTS} from '../../helpers/autopilot-settings.js'

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {BACKUPS} from '../../../src/autopilot/cli/run-texts.js'
+import {BACKUPS} from '../../../src/autopilot/cli/output/runs.js'
 import {JobLab} from '../../helpers/autopilot/job-lab.js'
 
 describe('the output of a backup run', () => {

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {withConfigFile, withLocalFlag} from '../../../src/autopilot/settings/suggested-commands.js'
+import {withConfigFile, withLocalFlag} from '../../../src/autopilot/core/settings/suggested-commands.js'
 
 describe('suggested commands', () => {
   it('each suggested command gets --file once, at its end', () => {

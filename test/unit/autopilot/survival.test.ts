@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {ok, okAsync} from 'neverthrow'
-import {variablesOf} from '../../../src/autopilot/file/reading.js'
+import {variablesOf} from '../../../src/autopilot/core/config-context.js'
 import {
   THIS_MACHINE,
   HOME,
@@ -11,12 +11,16 @@ import {
   mountedShare,
   repositoryHost,
   shareServer,
-} from '../../../src/autopilot/settings/location.js'
-import type {BackupSettings, DestinationSettings, ServiceSettings} from '../../../src/autopilot/settings/settings.js'
-import {accessTo} from '../../../src/autopilot/recovery/access.js'
-import {rememberKit, sectionDigest} from '../../../src/autopilot/recovery/printed.js'
-import {Survival} from '../../../src/autopilot/recovery/survival.js'
-import {targetsOf} from '../../../src/autopilot/settings/target.js'
+} from '../../../src/autopilot/core/settings/location.js'
+import type {
+  BackupSettings,
+  DestinationSettings,
+  ServiceSettings,
+} from '../../../src/autopilot/core/settings/settings.js'
+import {accessTo} from '../../../src/autopilot/restore/kit/access.js'
+import {rememberKit, sectionDigest} from '../../../src/autopilot/restore/kit/printed.js'
+import {Survival} from '../../../src/autopilot/restore/survival/survival.js'
+import {targetsOf} from '../../../src/autopilot/core/settings/target.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {StorageRepository} from '../../../src/repositories/storage/storages.js'

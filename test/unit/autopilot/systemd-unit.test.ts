@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {systemdUnit} from '../../../src/autopilot/programs/systemd-unit.js'
+import {systemdUnit} from '../../../src/autopilot/setup/install/systemd-unit.js'
 
 describe('the systemd unit', () => {
   const command = ['/usr/bin/node', '/opt/home lab/run.js', '--file', '/a/$x "100%".yaml']

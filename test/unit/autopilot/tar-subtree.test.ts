@@ -5,7 +5,7 @@ import path from 'node:path'
 import {Readable} from 'node:stream'
 import {buffer} from 'node:stream/consumers'
 import {expect} from 'chai'
-import {subtreeOf} from '../../../src/autopilot/programs/tar-subtree.js'
+import {subtreeOf} from '../../../src/autopilot/core/programs/tar-subtree.js'
 
 const LONG = `ü${'n'.repeat(150)}`
 

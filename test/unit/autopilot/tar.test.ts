@@ -6,10 +6,10 @@ import os from 'node:os'
 import path from 'node:path'
 import {Readable} from 'node:stream'
 import {buffer} from 'node:stream/consumers'
-import {Programs} from '../../../src/autopilot/programs/program.js'
-import {withoutProcessIds} from '../../../src/autopilot/programs/tar-format.js'
-import {listTar, packingProgram, type ArchivedFile} from '../../../src/autopilot/programs/tar.js'
-import {tarStream} from '../../../src/autopilot/sources/tar-stream.js'
+import {Programs} from '../../../src/autopilot/core/programs/program.js'
+import {withoutProcessIds} from '../../../src/autopilot/core/programs/tar-format.js'
+import {listTar, packingProgram, type ArchivedFile} from '../../../src/autopilot/core/programs/tar.js'
+import {tarStream} from '../../../src/autopilot/platforms/files/tar-stream.js'
 
 const SPARSE_NAMES = ['disk.img', 'größe.img', `${'long'.repeat(40)}.img`, `${'d'.repeat(72)}/disk.img`]
 

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {dueForTest, longestUntested, type Priority} from '../../../src/autopilot/settings/test-choice.js'
+import {dueForTest, longestUntested, type Priority} from '../../../src/autopilot/core/settings/test-choice.js'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
 
 const DAYS = 365

@@ -1,13 +1,18 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
-import {updatePreviewText, UPDATES} from '../../../src/autopilot/cli/run-texts.js'
-import {knownBackups} from '../../../src/autopilot/jobs/backups.js'
-import {Updaters} from '../../../src/autopilot/services/updaters.js'
-import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
-import type {AvailableUpdate, Updater, UpdateSettings, RollbackPoint} from '../../../src/autopilot/settings/update.js'
-import {previewUpdate} from '../../../src/autopilot/update-runs/preview.js'
-import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
-import {UpdateRuns, type UpdateOptions} from '../../../src/autopilot/update-runs/updates.js'
+import {updatePreviewText, UPDATES} from '../../../src/autopilot/cli/output/runs.js'
+import {knownBackups} from '../../../src/autopilot/backup/lookup.js'
+import {Updaters} from '../../../src/autopilot/platforms/updaters.js'
+import type {ServiceSettings} from '../../../src/autopilot/core/settings/settings.js'
+import type {
+  AvailableUpdate,
+  Updater,
+  UpdateSettings,
+  RollbackPoint,
+} from '../../../src/autopilot/core/settings/update.js'
+import {previewUpdate} from '../../../src/autopilot/updates/preview.js'
+import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
+import {UpdateRuns, type UpdateOptions} from '../../../src/autopilot/updates/update.js'
 import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
 import {fail, failure} from '../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../helpers/autopilot/job-lab.js'

@@ -1,24 +1,24 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
-import type {ServiceSettings} from '../../../src/autopilot/settings/settings.js'
+import type {ServiceSettings} from '../../../src/autopilot/core/settings/settings.js'
 import {
   type AgeRule,
   type AvailableUpdate,
   type Updater,
   type RollbackPoint,
   updatesText,
-} from '../../../src/autopilot/settings/update.js'
+} from '../../../src/autopilot/core/settings/update.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
-import {AutopilotState} from '../../../src/autopilot/state/state.js'
-import {RollbackRuns} from '../../../src/autopilot/update-runs/rollbacks.js'
-import {UpdateRuns} from '../../../src/autopilot/update-runs/updates.js'
-import {UPDATES} from '../../../src/autopilot/cli/run-texts.js'
+import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
+import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
+import {UpdateRuns} from '../../../src/autopilot/updates/update.js'
+import {UPDATES} from '../../../src/autopilot/cli/output/runs.js'
 import {applyMinAgeToAll} from '../../../src/autopilot/updates/age.js'
-import {interruptedSteps} from '../../../src/autopilot/runs/history.js'
-import type {Alert} from '../../../src/autopilot/channels/alert.js'
-import {Outbox} from '../../../src/autopilot/channels/outbox.js'
+import {interruptedSteps} from '../../../src/autopilot/core/runs/history.js'
+import type {Alert} from '../../../src/autopilot/core/alert.js'
+import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
-import {Updaters} from '../../../src/autopilot/services/updaters.js'
+import {Updaters} from '../../../src/autopilot/platforms/updaters.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'

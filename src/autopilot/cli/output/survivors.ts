@@ -1,6 +1,6 @@
 import type {Column} from '../../../cli/output/columns.js'
 import {asTime, asUptime} from '../../../cli/output/human.js'
-import type {Survivor} from '../../catalog/survival.js'
+import type {Survivor} from '../../backup/catalog/survival.js'
 
 /** Returns the table columns of `autopilot status --lost`, which shows the backups that would survive a disaster. */
 export function survivorColumns(rows: readonly Survivor[]): Column<Survivor>[] {

@@ -1,6 +1,6 @@
 import {printable, textWidth, truncateMiddle} from '../../../cli/output/text-width.js'
-import {CLUSTER_EXPORT} from '../../settings/target.js'
-import {transferText, type TransferStatus} from '../../settings/transfer.js'
+import {CLUSTER_EXPORT} from '../../core/settings/target.js'
+import {transferText, type TransferStatus} from '../../core/settings/transfer.js'
 
 /**
  * Maximum number of progress lines. With more, some could scroll off the terminal, where they can no longer be redrawn.

@@ -6,7 +6,7 @@ import {stateFolder, type AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import {ENVIRONMENT_CONTEXT} from '../../../config/resolve-context.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import type {AutopilotSettings} from '../../settings/settings.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
 
 /** A record of the container to which the autopilot was deployed with one of this machine's config files. */
 export interface DeploymentRecord {

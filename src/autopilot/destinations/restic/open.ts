@@ -1,8 +1,8 @@
 import path from 'node:path'
 import {err, ok, safeTry} from 'neverthrow'
-import type {Autopilot} from '../../autopilot.js'
-import type {Async} from '../../catalog/payload.js'
-import type {DestinationSettings} from '../../settings/settings.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {DestinationSettings} from '../../core/settings/settings.js'
 import {adoptFolder, firstDiskId, openMarkedFolder} from '../marker.js'
 import {RepositoryFolder} from './folder.js'
 import {Integrity} from './integrity.js'
@@ -11,7 +11,7 @@ import {CheckHistory, stateKey} from './memory.js'
 import {Queue} from './queue.js'
 import {CheckCache} from './read-back/cache.js'
 import {Repository, type RepositoryLocation} from './repository.js'
-import {StoredValue} from '../../state/stored-value.js'
+import {StoredValue} from '../../core/state/stored-value.js'
 
 /** The ID of the remote repository that is expected at an address, by `stateKey`. */
 const REPOSITORY_ID = new StoredValue<string>('repository-id')

@@ -1,5 +1,5 @@
 import {ResultAsync} from 'neverthrow'
-import type {Async} from '../../catalog/payload.js'
+import type {Async} from '../../core/drivers/payload.js'
 
 /** Runs asynchronous tasks one at a time, in the order in which they were added. */
 export class Queue {

@@ -2,7 +2,7 @@ import {randomUUID} from 'node:crypto'
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
-import type {Label, Receipt, Summary} from '../../catalog/records.js'
+import type {Label, Receipt, Summary} from '../../core/state/catalog-records.js'
 import type {SigningKey, Trust} from '../signing.js'
 import {parseSummary} from '../summary.js'
 

@@ -3,10 +3,10 @@ import {err, ok, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {METADATA_FOLDER} from '../../catalog/metadata.js'
-import type {Async, FileTree, Stream} from '../../catalog/payload.js'
-import type {Label} from '../../catalog/records.js'
-import {TarListing} from '../../programs/tar.js'
+import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import type {Async, FileTree, Stream} from '../../core/drivers/payload.js'
+import type {Label} from '../../core/state/catalog-records.js'
+import {TarListing} from '../../core/programs/tar.js'
 import {
   changedDirectory,
   entryOf,
@@ -20,7 +20,7 @@ import {
 import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {Outcome, RunOptions} from './restic.js'
-import {deletedFiles, INCOMPLETE, requirePaths, selectionOf} from './direct/selection.js'
+import {deletedFiles, INCOMPLETE, requirePaths, selectionOf} from './direct-selection.js'
 import {FILES, idSchema, streamFile, unfinishedTags, type Contents, type SnapshotRecord} from './snapshots.js'
 
 const summarySchema = z.object({

@@ -1,22 +1,22 @@
 import {Args, Flags} from '@oclif/core'
 
-import {CHANNELS} from '../../../autopilot/channels/list.js'
-import {ntfy} from '../../../autopilot/channels/ntfy.js'
-import {trustSettings} from '../../../autopilot/channels/trust.js'
-import {newTopicUrl, readSecrets, sendTestAlert} from '../../../autopilot/cli/add/alert.js'
-import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/cli/add/command.js'
-import {ntfyServerQuestion, unanswered} from '../../../autopilot/cli/add/questions.js'
+import {CHANNELS} from '../../../autopilot/notifications/channels/list.js'
+import {ntfy} from '../../../autopilot/notifications/channels/ntfy.js'
+import {trustSettings} from '../../../autopilot/notifications/channels/trust.js'
+import {newTopicUrl, readSecrets, sendTestAlert} from '../../../autopilot/setup/add/alert.js'
+import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
+import {ntfyServerQuestion, unanswered} from '../../../autopilot/setup/add/questions.js'
 import {
   kindQuestions,
   readSettings,
   settingFlags,
   settingsOf,
   type Kind,
-} from '../../../autopilot/cli/add/setting-flags.js'
-import {phoneAccessText} from '../../../autopilot/cli/install.js'
+} from '../../../autopilot/setup/add/setting-flags.js'
+import {phoneAccessText} from '../../../autopilot/setup/install/install.js'
 import {isLoopbackUrl} from '../../../autopilot/cli/serve.js'
-import type {Fields} from '../../../autopilot/services/kind.js'
-import {dashboardBaseUrl} from '../../../autopilot/state/daemons.js'
+import type {Fields} from '../../../autopilot/platforms/service-kind.js'
+import {dashboardBaseUrl} from '../../../autopilot/core/state/daemons.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'

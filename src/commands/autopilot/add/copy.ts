@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 
-import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/cli/add/command.js'
+import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {
   checkNewAddress,
   destinationName,
@@ -8,11 +8,11 @@ import {
   PendingPassword,
   REMOVABLE_MAX_AGE,
   testCopy,
-} from '../../../autopilot/cli/add/copy.js'
-import {localPath} from '../../../autopilot/cli/add/folders.js'
-import {copyQuestions} from '../../../autopilot/cli/add/questions.js'
-import type {ServiceSettings} from '../../../autopilot/settings/settings.js'
-import {destinationsOf} from '../../../autopilot/settings/target.js'
+} from '../../../autopilot/setup/add/copy.js'
+import {localPath} from '../../../autopilot/setup/add/folders.js'
+import {copyQuestions} from '../../../autopilot/setup/add/questions.js'
+import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
+import {destinationsOf} from '../../../autopilot/core/settings/target.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'

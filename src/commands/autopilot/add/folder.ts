@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
-import {folderQuestion} from '../../../autopilot/cli/add/questions.js'
-import {AddServiceCommand, serviceFlags, serviceName} from '../../../autopilot/cli/add/service-command.js'
+import {folderQuestion} from '../../../autopilot/setup/add/questions.js'
+import {AddServiceCommand, serviceFlags, serviceName} from '../../../autopilot/setup/add/service-command.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 
 export default class AutopilotAddFolder extends AddServiceCommand {

@@ -1,8 +1,8 @@
 import {Args} from '@oclif/core'
 
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
-import {adoptDestination} from '../../../autopilot/jobs/adopt.js'
-import {PRIMARY} from '../../../autopilot/settings/target.js'
+import {adoptDestination} from '../../../autopilot/backup/adopt.js'
+import {PRIMARY} from '../../../autopilot/core/settings/target.js'
 import {counted} from '../../../domain/text/lines.js'
 
 export default class AutopilotBackupAdopt extends AutopilotCommand {

@@ -2,10 +2,10 @@ import {Flags} from '@oclif/core'
 
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
-import {COPIES} from '../../../autopilot/cli/run-texts.js'
-import {CopyRuns} from '../../../autopilot/jobs/replicate.js'
-import {acknowledgeReported} from '../../../autopilot/jobs/findings.js'
-import {refreshTargets} from '../../../autopilot/jobs/scrub.js'
+import {COPIES} from '../../../autopilot/cli/output/runs.js'
+import {CopyRuns} from '../../../autopilot/backup/copy.js'
+import {acknowledgeReported} from '../../../autopilot/backup/findings.js'
+import {refreshTargets} from '../../../autopilot/backup/verify.js'
 import {textFlag} from '../../../cli/flags.js'
 
 export default class AutopilotBackupCopy extends AutopilotCommand {

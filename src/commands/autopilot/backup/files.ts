@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {backupFlags, chosenBackup, withCopies} from '../../../autopilot/cli/chosen-backup.js'
-import {findPath, listFiles, withoutChecksum} from '../../../autopilot/browse/listing.js'
+import {findPath, listFiles, withoutChecksum} from '../../../autopilot/restore/browse/listing.js'
 import {listFlags, textFlag} from '../../../cli/flags.js'
 import {asBytes} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'

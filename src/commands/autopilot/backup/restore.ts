@@ -2,10 +2,10 @@ import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
 import {ok, okAsync, safeTry} from 'neverthrow'
 
-import {findPart, type WantedPath} from '../../../autopilot/browse/listing.js'
-import type {Async} from '../../../autopilot/catalog/payload.js'
-import type {RestoreTarget} from '../../../autopilot/catalog/restorer.js'
-import {shortBackupId} from '../../../autopilot/catalog/selection.js'
+import {findPart, type WantedPath} from '../../../autopilot/restore/browse/listing.js'
+import type {Async} from '../../../autopilot/core/drivers/payload.js'
+import type {RestoreTarget} from '../../../autopilot/core/drivers/restorer.js'
+import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {
   backupFlags,
   backupToRestore,
@@ -19,13 +19,13 @@ import {
 } from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {withDate} from '../../../autopilot/cli/held-backups.js'
-import {RestoreRuns, type RestoreJob} from '../../../autopilot/jobs/restore.js'
-import {clearFolder, isEmptyOrNew} from '../../../autopilot/sources/restore-files.js'
+import {RestoreRuns, type RestoreJob} from '../../../autopilot/backup/restore.js'
+import {clearFolder, isEmptyOrNew} from '../../../autopilot/platforms/files/restore-files.js'
 import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {defined} from '../../../domain/defined.js'
 import {makePlan} from '../../../services/operation/plan.js'
-import type {Backup} from '../../../autopilot/catalog/records.js'
+import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
 
 export default class AutopilotBackupRestore extends AutopilotCommand {
   static override aliases = ['autopilot:restore']

@@ -2,8 +2,8 @@ import {Flags} from '@oclif/core'
 
 import {AutopilotCommand, serviceArgs} from '../../../autopilot/cli/command.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
-import {verifyTarget} from '../../../autopilot/jobs/scrub.js'
-import {primaryTarget} from '../../../autopilot/settings/target.js'
+import {verifyTarget} from '../../../autopilot/backup/verify.js'
+import {primaryTarget} from '../../../autopilot/core/settings/target.js'
 import {textFlag} from '../../../cli/flags.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 

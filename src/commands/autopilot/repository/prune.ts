@@ -1,6 +1,6 @@
 import {Args, Flags} from '@oclif/core'
 
-import {pruneContext} from '../../../autopilot/cli/recover/prune-context.js'
+import {pruneContext} from '../../../autopilot/cli/prune-context.js'
 import {planPrune, quarantineHint, type PrunePlan} from '../../../autopilot/destinations/restic/server/prune.js'
 import {isoTime} from '../../../autopilot/destinations/restic/server/signs.js'
 import {tagValue} from '../../../autopilot/destinations/restic/snapshots.js'

@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 
-import {CredentialCommand} from '../../../autopilot/cli/access/command.js'
-import {SCOPES} from '../../../autopilot/dashboard/access/scopes.js'
+import {CredentialCommand} from '../../../autopilot/cli/credential-command.js'
+import {SCOPES} from '../../../autopilot/server/dashboard/access/scopes.js'
 
 export default class AutopilotTokenCreate extends CredentialCommand {
   static override summary = 'Create a token for the dashboard, the HTTP API or Prometheus.'

@@ -1,4 +1,4 @@
-import {CredentialCommand} from '../../../autopilot/cli/access/command.js'
+import {CredentialCommand} from '../../../autopilot/cli/credential-command.js'
 import {listFlags} from '../../../cli/flags.js'
 import {asTime} from '../../../cli/output/human.js'
 

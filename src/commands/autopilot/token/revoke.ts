@@ -1,6 +1,6 @@
 import {Args} from '@oclif/core'
 
-import {CredentialCommand} from '../../../autopilot/cli/access/command.js'
+import {CredentialCommand} from '../../../autopilot/cli/credential-command.js'
 import {confirmFlags} from '../../../cli/flags.js'
 
 export default class AutopilotTokenRevoke extends CredentialCommand {

@@ -1,4 +1,4 @@
-import type {RecoveryReport} from '../../../../src/autopilot/recover/report.js'
+import type {RecoveryReport} from '../../../../src/autopilot/restore/recover/report.js'
 import {differencesBetween} from '../../whole-cluster.js'
 
 type Answers = Record<string, unknown>

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {backupVerdict, type ServiceStatus} from '../../../../src/autopilot/catalog/status.js'
-import {checkService} from '../../../../src/autopilot/file/checks.js'
+import {backupVerdict, type ServiceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
+import {checkService} from '../../../../src/autopilot/config/validation.js'
 import {InspectedService} from '../../../helpers/inspected-service.js'
 
 const DUMP = '/_homelab/databases/postgresql-db-1'

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import {MANIFEST} from '../../../../src/autopilot/databases/manifest.js'
-import {prepareDatabases} from '../../../../src/autopilot/databases/restore.js'
-import {Programs} from '../../../../src/autopilot/programs/program.js'
+import {MANIFEST} from '../../../../src/autopilot/platforms/databases/manifest.js'
+import {prepareDatabases} from '../../../../src/autopilot/platforms/databases/restore.js'
+import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import {ConfigFolder} from '../../../helpers/config-folder.js'
 
 describe('a dump that names root as its user', () => {

@@ -8,7 +8,7 @@ import {expiredSnapshots, type ArrivedSnapshot} from '../../../../src/autopilot/
 import {forgerySigns} from '../../../../src/autopilot/destinations/restic/server/signs.js'
 import {createUndoFolder, keepLinks} from '../../../../src/autopilot/destinations/restic/server/undo.js'
 import {backupTags} from '../../../../src/autopilot/destinations/restic/snapshots.js'
-import type {Finding} from '../../../../src/autopilot/catalog/records.js'
+import type {Finding} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {DAY_MS} from '../../../../src/domain/time/duration.js'
 
 const RULES = {withinMs: 30 * DAY_MS, daily: 0, weekly: 12, monthly: 12}

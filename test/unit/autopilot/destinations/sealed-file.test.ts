@@ -3,7 +3,7 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {readSealed, Sealer, type Seal} from '../../../../src/autopilot/destinations/archive-folder/sealed-file.js'
+import {readSealed, Sealer, type Seal} from '../../../../src/autopilot/destinations/archive/sealed-file.js'
 import {SharedFolder} from '../../../../src/autopilot/destinations/shared-folder.js'
 
 const BLOCK_BYTES = 2 ** 25

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
-import {chooseBackup, heldBackups} from '../../../../src/autopilot/jobs/backups.js'
-import {scanTarget} from '../../../../src/autopilot/jobs/scan.js'
-import {refreshTargets, verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
-import {runHistory} from '../../../../src/autopilot/runs/history.js'
+import {chooseBackup, heldBackups} from '../../../../src/autopilot/backup/lookup.js'
+import {scanTarget} from '../../../../src/autopilot/backup/scan.js'
+import {refreshTargets, verifyTarget} from '../../../../src/autopilot/backup/verify.js'
+import {runHistory} from '../../../../src/autopilot/core/runs/history.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 

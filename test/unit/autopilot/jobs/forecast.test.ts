@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import sinon from 'sinon'
-import {downloadLines, forecastDestinations} from '../../../../src/autopilot/jobs/forecast.js'
+import {downloadLines, forecastDestinations} from '../../../../src/autopilot/backup/forecast.js'
 import {JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 
 describe('the forecast for destinations', () => {

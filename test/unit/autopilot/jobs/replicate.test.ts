@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {chooseBackup} from '../../../../src/autopilot/jobs/backups.js'
-import {verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
+import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
+import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import type {FailureKind} from '../../../../src/domain/failure.js'
 import {DAY_MS, JobLab, MIB, MINUTE_MS, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 

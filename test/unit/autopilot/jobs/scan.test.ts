@@ -1,12 +1,12 @@
 import {expect} from 'chai'
 import os from 'node:os'
 import {fileURLToPath} from 'node:url'
-import {serviceStatus} from '../../../../src/autopilot/catalog/status.js'
-import {problemText} from '../../../../src/autopilot/cli/findings.js'
-import {chooseBackup, listBackups} from '../../../../src/autopilot/jobs/backups.js'
-import {scanTarget} from '../../../../src/autopilot/jobs/scan.js'
-import {verifyTarget} from '../../../../src/autopilot/jobs/scrub.js'
-import type {Health} from '../../../../src/autopilot/settings/health.js'
+import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
+import {problemText} from '../../../../src/autopilot/cli/output/findings.js'
+import {chooseBackup, listBackups} from '../../../../src/autopilot/backup/lookup.js'
+import {scanTarget} from '../../../../src/autopilot/backup/scan.js'
+import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
+import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {DAY_MS, JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 
 const EXISTING_FILE = fileURLToPath(import.meta.url)

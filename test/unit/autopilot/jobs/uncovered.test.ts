@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {acknowledge} from '../../../../src/autopilot/jobs/findings.js'
+import {acknowledge} from '../../../../src/autopilot/backup/findings.js'
 import {JobLab} from '../../../helpers/autopilot/job-lab.js'
 
 describe('data that no service covers', () => {

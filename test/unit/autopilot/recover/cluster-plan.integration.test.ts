@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 
-import {planCluster, type ClusterRequest} from '../../../../src/autopilot/recover/cluster-plan.js'
-import {applyLeniently} from '../../../../src/autopilot/recover/cluster/apply.js'
-import type {Note, SavedGuest} from '../../../../src/autopilot/recover/cluster/types.js'
+import {planCluster, type ClusterRequest} from '../../../../src/autopilot/restore/recover/cluster-plan.js'
+import {applyLeniently} from '../../../../src/autopilot/restore/recover/cluster/apply.js'
+import type {Note, SavedGuest} from '../../../../src/autopilot/restore/recover/cluster/types.js'
 import {nodeShell} from '../../../../src/cli/backup/node-shell.js'
 import type {Desired} from '../../../../src/domain/resource/resource.js'
 import {ExportService} from '../../../../src/services/resource/export.js'

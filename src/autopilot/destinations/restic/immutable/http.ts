@@ -3,7 +3,7 @@ import type {IncomingMessage} from 'node:http'
 import {ResultAsync} from 'neverthrow'
 import {failure} from '../../../../domain/failure.js'
 import {withTimeLimit} from '../../../../domain/time/time-limit.js'
-import type {Async} from '../../../catalog/payload.js'
+import type {Async} from '../../../core/drivers/payload.js'
 import type {Login} from '../login.js'
 
 const TIMEOUT_MS = 30_000

@@ -3,7 +3,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {Result} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
-import type {Program} from '../../../programs/program.js'
+import type {Program} from '../../../core/programs/program.js'
 
 /**
  * Shell script that runs the program "$@", and kills it if its input is cut off. The input counts as complete only if

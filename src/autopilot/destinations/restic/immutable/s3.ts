@@ -2,7 +2,7 @@ import {createHash} from 'node:crypto'
 import aws4 from 'aws4'
 import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../../../domain/failure.js'
-import type {Async} from '../../../catalog/payload.js'
+import type {Async} from '../../../core/drivers/payload.js'
 import type {Login} from '../login.js'
 import {send, type Reply, type Request} from './http.js'
 

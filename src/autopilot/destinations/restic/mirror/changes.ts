@@ -1,5 +1,5 @@
 import {deflateRawSync, inflateRawSync} from 'node:zlib'
-import type {Async, FileSet, ListedFile} from '../../../catalog/payload.js'
+import type {Async, FileSet, ListedFile} from '../../../core/drivers/payload.js'
 import {sortKey, type IndexEntry} from './index-file.js'
 
 /** Memory limit for the file list received from a remote host. It is enough for about three million files. */

@@ -1,7 +1,7 @@
-import {splitRecords, type Chunks} from '../../../programs/streams.js'
-import type {TarEntry} from '../../../programs/tar-entries.js'
-import {toText} from '../../../programs/tar-format.js'
-import type {FileEntry} from '../../../catalog/records.js'
+import {splitRecords, type Chunks} from '../../../core/programs/streams.js'
+import type {TarEntry} from '../../../core/programs/tar-entries.js'
+import {toText} from '../../../core/programs/tar-format.js'
+import type {FileEntry} from '../../../core/state/catalog-records.js'
 
 /**
  * Path of the index that the autopilot adds to a restic snapshot. It holds each file's original metadata as one line of

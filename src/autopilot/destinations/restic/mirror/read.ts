@@ -3,11 +3,11 @@ import {Readable} from 'node:stream'
 import {pipeline} from 'node:stream/promises'
 import {createGunzip, createGzip} from 'node:zlib'
 import {ResultAsync, safeTry} from 'neverthrow'
-import {fileCollector, type FileQuery} from '../../../catalog/destination.js'
-import {sinkFailure, type Async, type Sink, type Stream} from '../../../catalog/payload.js'
-import type {FileEntry} from '../../../catalog/records.js'
-import {isWithin} from '../../../programs/paths.js'
-import {drain, type Chunks} from '../../../programs/streams.js'
+import {fileCollector, type FileQuery} from '../../../core/drivers/destination.js'
+import {sinkFailure, type Async, type Sink, type Stream} from '../../../core/drivers/payload.js'
+import type {FileEntry} from '../../../core/state/catalog-records.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {drain, type Chunks} from '../../../core/programs/streams.js'
 import {
   ARCHIVE_END,
   ByteReader,
@@ -16,8 +16,8 @@ import {
   padding,
   readEntries,
   type Take,
-} from '../../../programs/tar-entries.js'
-import {toText} from '../../../programs/tar-format.js'
+} from '../../../core/programs/tar-entries.js'
+import {toText} from '../../../core/programs/tar-format.js'
 import {hardLinker, INDEX_FILE, listIndex, readIndex, type IndexEntry} from './index-file.js'
 
 /** Reads files from one restic snapshot. */

@@ -1,5 +1,5 @@
 import fs from 'node:fs'
-import {toBytes, type ByteString} from '../../../programs/tar-format.js'
+import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {INDEX_FILE, type IndexEntry} from './index-file.js'
 
 /**

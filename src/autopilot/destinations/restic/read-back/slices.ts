@@ -1,4 +1,4 @@
-import {MAX_CATCH_UP_DAYS} from '../../../catalog/read-back.js'
+import {MAX_CATCH_UP_DAYS} from '../../../backup/catalog/read-back.js'
 
 /**
  * The maximum number of slices into which a repository is split for verification. restic assigns each pack file to a

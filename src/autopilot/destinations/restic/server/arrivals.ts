@@ -7,7 +7,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
-import {withoutLogin} from '../../../settings/location.js'
+import {withoutLogin} from '../../../core/settings/location.js'
 
 const KINDS = ['data', 'index', 'keys', 'locks', 'snapshots'] as const
 const SHARD = /^[\da-f]{2}$/

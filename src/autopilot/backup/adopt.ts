@@ -1,0 +1,40 @@
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../domain/failure.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
+import {targetsOf, withExport, type Target} from '../core/settings/target.js'
+import {refreshTargets} from './verify.js'
+
+/**
+ * Confirms that a destination's disk or repository was replaced on purpose, so that the new one can be used. Returns
+ * how many backups the new one already has. Fails with `not-supported` for a Proxmox storage, which needs no such
+ * confirmation.
+ * @param name a destination in `backup.copies`; undefined for the primary one
+ */
+export function adoptDestination(autopilot: Autopilot, name: string | undefined): Async<{readonly replicas: number}> {
+  const {catalog, drivers, settings} = autopilot
+  const isNamed = ({destination}: Target): boolean => name === (destination.isPrimary ? undefined : destination.name)
+  const targets = withExport(settings)
+    .filter(({backup}) => backup)
+    .flatMap((service) => targetsOf(settings, service))
+  return safeTry(async function* () {
+    const adoptable: Target[] = []
+    for (const target of targets.filter((candidate) => isNamed(candidate))) {
+      const destination = yield* drivers.destination(target)
+      if (destination.adopt === undefined) continue
+      if (adoptable.length === 0) yield* destination.adopt()
+      adoptable.push(target)
+    }
+
+    if (adoptable.length === 0) {
+      const destinationName = name ?? 'the primary destination'
+      const message = `cannot adopt (start using) ${destinationName}: it is not a backup folder or restic repository`
+      return fail('not-supported', message, {
+        hint: 'To use a Proxmox storage, select it with backup.storage in the config file',
+      })
+    }
+
+    await refreshTargets(autopilot.fresh(), adoptable, 0)
+    return ok({replicas: adoptable.flatMap((target) => catalog.replicas(target)).length})
+  })
+}

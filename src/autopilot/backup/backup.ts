@@ -1,0 +1,323 @@
+import os from 'node:os'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import {formatSize} from '../../domain/text/size.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {reconcile, type FindingChanges} from './catalog/findings.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {Label, Receipt} from '../core/state/catalog-records.js'
+import {findingStatus, type FindingStatus} from './catalog/status.js'
+import {addressOf} from '../core/programs/program.js'
+import {ServiceRuns, type Notice, type RunResult} from '../core/runs/service-runs.js'
+import {leftOutText, type Component} from '../core/settings/component.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {copyTargets, isInCluster, lacksStorage, primaryTarget, type Target} from '../core/settings/target.js'
+import type {ServiceStep, Step} from '../core/state/state.js'
+import {newestIntact} from './lookup.js'
+import {acknowledgeReported, applyFindings, reviewTarget} from './findings.js'
+import {reviewSpace, type DestinationForecast} from './forecast.js'
+import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
+import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
+import {servicesSharingFiles} from './overlap.js'
+import {ScanBatch, scanTarget} from './scan.js'
+import {recordStored, storeReplica, type StoreOptions} from './store.js'
+import {reviewRestoreAccess} from './restore-access.js'
+import {reviewUncovered} from './uncovered.js'
+
+export interface BackupOptions extends StoreOptions {
+  /**
+   * Set by `--accept-changes`. Dismisses the services' existing backup problems, but not any that this run finds. Also
+   * allows empty folders in a service's first backup.
+   */
+  readonly accept: boolean
+  /** Receives the disk space forecasts for the destinations. Called after a run that made a service's first backup. */
+  readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
+}
+
+/** The result of backing up one service. */
+export interface ServiceResult {
+  readonly service: string
+  readonly run: string
+  readonly backup: string
+  readonly time: string
+  readonly sizeBytes: number
+  /** Old backups that were deleted after this one was made. */
+  readonly deleted: readonly string[]
+  readonly warnings?: readonly string[]
+  /** The disks, volumes, paths or databases of the service that are not in the backup. */
+  readonly leftOut?: readonly Component[]
+  /** The service's problems and notices that the user has not acknowledged, except for those about backup copies. */
+  readonly findings?: readonly FindingStatus[]
+  /** Destinations to which the backup was copied. */
+  readonly copies?: readonly string[]
+}
+
+/** The preview of a service's backup for `--dry-run`. */
+export interface BackupPreview {
+  readonly service: string
+  readonly destination: string
+  /** Old backups that would be deleted. */
+  readonly delete: readonly string[]
+  readonly warnings?: readonly string[]
+}
+
+declare module '../core/runs/step-data.js' {
+  interface RunData {
+    backup: {progress: never; result: ServiceResult}
+  }
+}
+
+/**
+ * Performs backup runs. A backup is kept even if its contents look suspicious, for example if many files are gone. The
+ * change is then reported to the user.
+ */
+export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
+  protected readonly kind = 'backup'
+  protected override readonly retriesMissedSteps = true
+  protected override readonly alertsByAge = true
+
+  /** Returns where a backup would be stored now, and which old ones would be deleted. */
+  preview(service: ServiceSettings, batch?: ScanBatch): Async<BackupPreview> {
+    const {autopilot} = this
+    const target = primaryTarget(autopilot.settings, service)
+    const time = autopilot.timing.now()
+    return safeTry(async function* () {
+      const destination = yield* autopilot.drivers.destination(target)
+      const source = autopilot.drivers.source(service)
+      yield* source.check(batch)
+      const reason = destination.accepts.includes('fileSet') ? await source.whyNoFileSet?.() : undefined
+      const description = yield* destination.describe(batch)
+      yield* scanTarget(autopilot, target, {batch})
+      const receipt = {id: '', run: '', time, sizeBytes: 0}
+      const planned = {receipt, observations: [{kind: 'read', at: time, sizeBytes: 0} as const]}
+      const expired = expiredAt(autopilot, target, time, [planned])
+      return ok({
+        service: service.name,
+        destination: description,
+        delete: expired.map(({id}) => id),
+        ...(reason !== undefined && {warnings: [`each backup reads all files, as one tar stream: ${reason}`]}),
+      })
+    })
+  }
+
+  /**
+   * Removes the services that a Proxmox job backs up from a planned run. Returns false, and deletes the run, if no
+   * service is left. If the cluster does not answer, the last scan decides. Guests without any storage are removed too:
+   * the audit reports them once, whereas their backups would fail every night.
+   */
+  async leaveToJobs(run: string, services: readonly ServiceSettings[]): Promise<boolean> {
+    const {catalog, drivers, settings, state} = this.autopilot
+    const batch = {}
+    const owned = await Promise.all(
+      services
+        .filter((service) => isInCluster(service))
+        .map(async (service) => {
+          const target = primaryTarget(settings, service)
+          const job = await drivers
+            .destination(target)
+            .andThen((destination) => destination.owningJob?.(batch) ?? ok(undefined))
+          if (job.isErr() && (lacksStorage(job.error) || catalog.scan(target)?.isUnscheduled)) return service.name
+          return job.unwrapOr(catalog.owningJob(target)) === undefined ? [] : service.name
+        }),
+    )
+    return state.removeSteps(run, owned.flat())
+  }
+
+  protected notice(result: Result<ServiceResult, Failure>): Notice | undefined {
+    if (result.isErr()) return {event: 'backup_failed', failure: result.error}
+    const {leftOut = [], sizeBytes, warnings = []} = result.value
+    const lines = [
+      `backed up: ${formatSize(sizeBytes)}`,
+      ...leftOut.map((component) => leftOutText(component)),
+      ...warnings,
+    ]
+    return {event: 'backup_success', text: lines.join('\n')}
+  }
+
+  protected override async executeRun(
+    run: string,
+    services: readonly ServiceSettings[],
+    options: BackupOptions,
+  ): Promise<RunResult<ServiceResult>> {
+    const {autopilot} = this
+    const targets = services.map((service) => primaryTarget(autopilot.settings, service))
+    const added = services.filter(({name}) => !autopilot.catalog.hasReplicas(name))
+    const {results} = await super.executeRun(run, services, {...options, batch: new ScanBatch(autopilot, targets)})
+    const updated = targets.flatMap((target) => {
+      const replica = autopilot.catalog.replicas(target).find(({receipt}) => receipt.run === run)
+      return replica === undefined ? [] : {target, time: replica.receipt.time}
+    })
+    const maintained = await maintainPools(autopilot, run, updated)
+    const completed = this.amend(run, results, (value, name) => {
+      const maintenance = maintained.get(name)
+      return maintenance && withMaintenance(autopilot, value, maintenance)
+    })
+    await reviewUncovered(autopilot, services)
+    await reviewRestoreAccess(autopilot)
+    const hasFirstBackup = added.some(({name}) => autopilot.catalog.hasReplicas(name))
+    const forecasts = await reviewSpace(autopilot, hasFirstBackup)
+    if (hasFirstBackup) options.onForecast?.(forecasts)
+    return {run, results: completed}
+  }
+
+  protected async work(
+    run: string,
+    service: ServiceSettings,
+    {accept, batch}: BackupOptions,
+    before: Step<'backup'>,
+  ): Promise<Result<ServiceResult, Failure>> {
+    const {autopilot} = this
+    const {catalog, settings, state} = autopilot
+    const target = primaryTarget(settings, service)
+    return safeTry(async function* () {
+      const unfinished = unfinishedRestore(autopilot, service)
+      if (unfinished !== undefined && !accept) return err(unfinishedRestoreFailure(service.name, unfinished))
+      state.closeRestores(service.name, run)
+      if (accept) acknowledgeReported(autopilot, target)
+      await scanBeforeBackup(autopilot, target, batch)
+
+      // A resumed run may have finished its backup just before it was killed. If so, reuse that backup. Only a finished
+      // backup has the `components` field.
+      const finished = catalog
+        .replicas(target)
+        .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
+      const isResumed = before.state !== 'planned'
+      const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, accept, isResumed}))
+      const {receipt} = made
+      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
+      if (made.cleanupFailure !== undefined)
+        return err(stillStoppedFailure(service.name, receipt.id, made.cleanupFailure))
+
+      const leftOut = (receipt.components ?? []).filter((component) => component.leftOut && !component.isIntended)
+      const result = {
+        service: service.name,
+        run,
+        backup: receipt.id,
+        time: new Date(receipt.time).toISOString(),
+        sizeBytes: receipt.sizeBytes,
+        deleted: [],
+        ...defined({warnings: receipt.warnings}),
+        ...(leftOut.length > 0 && {leftOut}),
+      }
+      return ok(withMaintenance(autopilot, result, maintenance))
+    })
+  }
+}
+
+/**
+ * Adds the outcome of verification and pruning to the result of a backup. The reported problems are refreshed too,
+ * because verifying older backups may have changed them.
+ */
+function withMaintenance({catalog, timing}: Autopilot, result: ServiceResult, maintenance: Maintenance): ServiceResult {
+  const {findings: _findings, leftOut, warnings: earlier = [], ...backup} = result
+  const warnings = [...earlier, ...maintenance.warnings]
+  const findings = catalog.openFindings(result.service).filter(({destination}) => destination === undefined)
+  return {
+    ...backup,
+    deleted: maintenance.deleted,
+    ...(warnings.length > 0 && {warnings}),
+    ...defined({leftOut}),
+    ...(findings.length > 0 && {findings: findings.map((finding) => findingStatus(finding, timing.now()))}),
+  }
+}
+
+interface NewBackup {
+  readonly receipt: Receipt
+  readonly cleanupFailure?: Failure | undefined
+}
+
+/** Backs up a service, compares the backup with the previous one, and records it together with any problems found. */
+function makeBackup(
+  autopilot: Autopilot,
+  target: Target,
+  {accept, isResumed, run}: {readonly run: string; readonly accept: boolean; readonly isResumed: boolean},
+): Async<NewBackup> {
+  const {catalog, drivers, settings, state, timing} = autopilot
+  const {service} = target
+  const host = addressOf(service.host)
+  const label: Label = {run, time: timing.now(), configFile: settings.file, computer: os.hostname(), host}
+  const options = {isResumed, onTask: (task: string) => state.setTask(run, service.name, task)}
+  const all = earlierBackups(autopilot, service)
+  const earlier = all.filter((backup, index) => backup.run !== all[index - 1]?.run && backup.run !== run)
+  const refusal = state.lastStep(service.name, 'backup', run)?.result?.reason
+  const context = {
+    run,
+    earlier,
+    ...defined({acceptedRefusal: accept && typeof refusal === 'string' ? refusal : undefined}),
+  }
+
+  const stored = storeReplica(autopilot, target, {label, options}, (upload) =>
+    safeTry(async function* () {
+      const captured = yield* drivers.source(service).capture(context, (payload) => upload.write(payload))
+      const {components, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
+      const scope = {service: service.name, kinds: CONTENT_FINDINGS}
+      const found = reconcile(catalog.findings(service.name), scope, findings, timing.now())
+      const changes = accept && earlier.length === 0 ? withEmptyAccepted(found, timing.now()) : found
+      const listed = yield* upload.commit({
+        components,
+        warnings: [...captured.warnings, ...captured.value.warnings],
+        findings: changes.current.filter(({acknowledgedAt}) => acknowledgedAt === undefined),
+        baselines: history.baselines,
+      })
+      return ok({stored: listed, changes, history, cleanupFailure: captured.cleanupFailure})
+    }),
+  )
+  return stored.map(({changes, cleanupFailure, history, stored: listed}) => {
+    state.transaction(() => {
+      recordStored(autopilot, target, listed)
+      catalog.saveHistory(service.name, history)
+      applyFindings(autopilot, changes)
+      reviewTarget(autopilot, target)
+    })
+    return {receipt: listed.receipt, cleanupFailure}
+  })
+}
+
+/**
+ * Refreshes the list of existing backups, so that the next backup is compared with the most recent one. If the primary
+ * destination is empty, for example on a new disk, looks for earlier backups at the copy destinations. Errors are
+ * ignored.
+ */
+async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: ScanBatch | undefined): Promise<void> {
+  const scanned = await scanTarget(autopilot, target, {batch})
+  if (scanned.isErr() || newestIntact(autopilot, target) !== undefined) return
+  const unknown = copyTargets(autopilot.settings, [target.service]).filter(
+    (copy) => autopilot.catalog.scan(copy) === undefined,
+  )
+  await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy)))
+}
+
+function withEmptyAccepted({current, opened, resolved}: FindingChanges, now: number): FindingChanges {
+  const accepted = (findings: FindingChanges['current']) =>
+    findings.map((finding) => (finding.kind === 'component-empty' ? {...finding, acknowledgedAt: now} : finding))
+  return {current: accepted(current), opened: accepted(opened), resolved}
+}
+
+function unfinishedRestore({settings, state}: Autopilot, service: ServiceSettings): ServiceStep | undefined {
+  return [service, ...servicesSharingFiles(service, settings.services)]
+    .flatMap(({name}) => state.openRestores(name))
+    .find(({result}) => result?.inPlace === true)
+}
+
+/**
+ * Builds the error that refuses a backup while a restore is unfinished, so that half-restored data does not become the
+ * newest backup.
+ */
+function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Failure {
+  const message =
+    service === name
+      ? `${name} was not backed up, because its restore was not completed`
+      : `${name} was not backed up, because the restore of ${service} was not completed. Both services use the same files`
+  return failure('refused', message, {
+    hint: `To complete the restore: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
+    details: {reason: 'restore-open', run},
+  })
+}
+
+function stillStoppedFailure(name: string, backup: string, {message}: Failure): Failure {
+  return failure('task-failed', `${name} was backed up, but may still be stopped: ${message}`, {
+    hint: 'Check whether the service is running, and start it if necessary',
+    details: {backup},
+  })
+}

@@ -1,0 +1,57 @@
+import {decideRetention, keepsAll, type Retention} from '../../../domain/backup/retention.js'
+import type {Hold, Replica} from '../../core/state/catalog-records.js'
+import {assess, isUsable} from './verdict.js'
+
+export interface RetentionRules {
+  readonly retention: Retention
+  readonly timeZone: string
+  readonly holds: readonly Hold[]
+  /**
+   * A backup dated after this time (ms since 1970) was made while a clock was wrong. The retention policy neither
+   * counts nor deletes such backups.
+   */
+  readonly until: number
+}
+
+/**
+ * Returns the backups that the retention policy deletes, for one service at one destination. It always keeps:
+ * - the newest intact backup
+ * - backups protected by the user, or because of possible data loss
+ * - backups modified since their last verification
+ * - possibly intact backups in a damaged repository
+ *
+ * The policy is applied to good and damaged backups separately, so a damaged one never displaces a good one.
+ */
+export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRules): Replica[] {
+  const {holds, retention, timeZone, until} = rules
+  if (keepsAll(retention)) return []
+  const counted = replicas.flatMap((replica) => {
+    const {condition, hasChanged, isUncertain} = assess(replica)
+    if (condition === 'missing' || hasChanged || isUncertain || replica.receipt.time > until) return []
+    const group = isUsable({condition}) ? 'good' : 'bad'
+    return {replica, condition, group, time: replica.receipt.time / 1000, protected: replica.protection === 'user'}
+  })
+
+  const newestIntact = newest(counted.flatMap(({condition, replica}) => (condition === 'ok' ? replica : [])))
+  const kept = new Set([newestIntact, ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
+  return decideRetention(counted, retention, timeZone)
+    .filter(({item, mark}) => mark === 'remove' && !kept.has(item.replica))
+    .map(({item}) => item.replica)
+}
+
+/**
+ * Returns the backups at one destination that a `Hold` protects from pruning. Normally, these are the backups from the
+ * run `hold.run`. If none of them is usable, the last usable backup before that run is protected too.
+ */
+export function heldReplicas(replicas: readonly Replica[], hold: Hold): Replica[] {
+  const same = replicas.filter(({receipt}) => receipt.run === hold.run)
+  if (same.some((replica) => isUsable(assess(replica)))) return same
+  const substitute = newest(
+    replicas.filter((replica) => replica.receipt.time <= hold.time && isUsable(assess(replica))),
+  )
+  return substitute === undefined ? same : [...same, substitute]
+}
+
+function newest(replicas: readonly Replica[]): Replica | undefined {
+  return replicas.toSorted((a, b) => b.receipt.time - a.receipt.time)[0]
+}

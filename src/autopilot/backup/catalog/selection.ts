@@ -1,0 +1,109 @@
+import {defined} from '../../../domain/defined.js'
+import {isInFuture} from '../../../domain/time/clock.js'
+import type {Listed} from '../../core/drivers/destination.js'
+import type {Receipt, Replica, Backup} from '../../core/state/catalog-records.js'
+import {assess} from './verdict.js'
+
+export const UNSIGNED = 'is not signed by this machine, so it may have been modified'
+const AWAITS_SERVER = {state: 'unverified', reason: 'the backup server has not verified it yet'} as const
+
+export interface BackupChoice {
+  /** The ID of the backup to choose, complete or shortened. Default: the newest usable backup. */
+  readonly id?: string
+  /** Considers only backups up to this time, in ms since 1970. */
+  readonly before?: number
+}
+
+/** Returns the ID as users see it. An ID that is a SHA-256 is cut to eight characters, as restic and Git do. */
+export function shortBackupId(id: string): string {
+  return /^[\da-f]{64}$/.test(id) ? id.slice(0, 8) : id
+}
+
+/**
+ * Converts a catalog record to a `Backup` for display. Returns undefined if the backup is gone from its destination.
+ */
+export function recordedBackup(service: string, replica: Replica): Backup | undefined {
+  const {condition, isUncertain, reason} = assess(replica)
+  if (condition === 'missing') return undefined
+  const backup = {...replica.receipt, service, state: condition, ...defined({reason, mayBeIntact: isUncertain})}
+  return condition === 'ok' && replica.serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : backup
+}
+
+/**
+ * Builds a `Backup` for a backup that was found at a destination, but belongs to another machine, config file or guest.
+ * The state database has no record of such backups.
+ */
+export function foreignBackup(service: string, listed: Listed, from: string): Backup {
+  const {damage, isAuthentic, origin, receipt, serverVerification} = listed
+  const backup = {...receipt, service, from, ...(!isAuthentic && {isUnauthenticated: true as const})}
+  if (damage !== undefined)
+    return {...backup, state: 'damaged', reason: damage.message, ...(damage.isUncertain && {mayBeIntact: true})}
+  if (isAuthentic) return serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : {...backup, state: 'ok'}
+  if (origin !== undefined) return {...backup, state: 'unverified', reason: 'it may belong to another guest'}
+  return {...backup, state: 'unverified', reason: `it ${UNSIGNED}`, isUnsigned: true}
+}
+
+/**
+ * Selects the backup to restore: the one with the requested ID, or else the newest. Unsigned or damaged backups are a
+ * last resort. If several destinations have the backup, the closest is used.
+ * @param backups ordered by destination, closest first
+ */
+export function selectBackup(backups: readonly Backup[], choice: BackupChoice, now: number): Backup | undefined {
+  const {before = Infinity, id} = choice
+  if (id !== undefined) {
+    const named = backups.filter((backup) => backup.id === id || shortBackupId(backup.id) === id)
+    // Refuse an ambiguous short ID, because anyone who can write to the destination could plant a backup with the same
+    // short ID.
+    const isAmbiguous = named.some((backup) => backup.id !== named[0]?.id)
+    return isAmbiguous ? undefined : named.sort((a, b) => distrustRank(a) - distrustRank(b))[0]
+  }
+
+  // The real age of a backup with a date in the future is unknown.
+  const rank = (backup: Backup): number => 2 * distrustRank(backup) + Number(isInFuture(backup.time, now))
+  let best: Backup | undefined
+  for (const backup of backups) {
+    if (backup.time > before || distrustRank(backup) === NEVER_SELECTED_RANK) continue
+    if (best === undefined || rank(backup) < rank(best) || (rank(backup) === rank(best) && isNewer(backup, best)))
+      best = backup
+  }
+
+  return best
+}
+
+/** True if a backup belongs to this service, was made by this installation, and has no known fault. */
+export function isTrusted(backup: Backup): boolean {
+  return distrustRank(backup) === 0
+}
+
+/**
+ * True if `backup` is newer than `other`. Backups from the same run count as equally old, even if their timestamps
+ * differ.
+ */
+export function isNewer(backup: Receipt, other: Receipt): boolean {
+  return backup.run !== other.run && backup.time > other.time
+}
+
+const NEVER_SELECTED_RANK = 4
+
+function distrustRank({from, isUnauthenticated, mayBeIntact, state}: Backup): number {
+  if (state === 'damaged') return mayBeIntact ? 3 : NEVER_SELECTED_RANK
+  if (isUnauthenticated) return 2
+  return from === undefined ? 0 : 1
+}
+
+/**
+ * Returns the warnings to show before a backup is restored.
+ * @param askedPlace the destination that the user asked for
+ */
+export function backupWarnings(backup: Backup, now: number, askedPlace?: string): string[] {
+  const {from, isUnauthenticated, mayBeIntact, place, state, time} = backup
+  const id = shortBackupId(backup.id)
+  const doubts: string[] = []
+  if (place !== undefined && place !== askedPlace) doubts.push(`using the copy in ${place}`)
+  if (from !== undefined) doubts.push(`backup ${id} originally came from ${from}`)
+  if (isUnauthenticated && backup.checksum !== undefined) doubts.push(`${id} ${UNSIGNED}`)
+  if (state === 'damaged') doubts.push(`${id} ${mayBeIntact ? 'may be' : 'is'} damaged`)
+  if (isInFuture(time, now))
+    doubts.push(`${id} has a date in the future, so other backups may be newer; to choose one, use --before WHEN`)
+  return doubts
+}

@@ -1,0 +1,375 @@
+import type {AuditCode} from '../../../domain/audit/codes.js'
+import {defined} from '../../../domain/defined.js'
+import {isWithin} from '../../core/programs/paths.js'
+import type {Component} from '../../core/settings/component.js'
+import type {Health, HealthState} from '../../core/settings/health.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../../core/settings/target.js'
+import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
+import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
+import {isPlaceholder, type Finding, type Receipt} from '../../core/state/catalog-records.js'
+import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
+import {testHistory} from './test-outcome.js'
+import type {Condition} from './verdict.js'
+
+/** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
+export interface Evidence {
+  readonly what: string
+  readonly where?: string
+  readonly at: string
+}
+
+export interface ServiceStatus {
+  readonly name: string
+  /** Current name of a guest that was renamed. */
+  readonly guest?: string
+  readonly type: string
+  /** The overall state of the service. `unknown` means that a check could not run. */
+  readonly state: 'ok' | 'problem' | 'unknown'
+  readonly evidence: readonly Evidence[]
+  /**
+   * The backup state of the service. `off` means that backups are disabled. `gone` means that the guest was deleted,
+   * and its backups are kept.
+   */
+  readonly backup: Condition | 'gone' | 'off'
+  /** Time, age and size of the newest usable backup. */
+  readonly backupTime?: string
+  readonly backupAgeSeconds?: number
+  readonly sizeBytes?: number
+  /** The disks, volumes, paths or databases of the service that are not in the newest backup. */
+  readonly leftOut?: readonly Component[]
+  /** Warnings from the programs that made the newest backup. */
+  readonly warnings?: readonly string[]
+  readonly findings?: readonly FindingStatus[]
+  /** Number of updates that the last check found. */
+  readonly updates?: number
+  /**
+   * Result of the last restore test, including tests in disaster recovery drills. It stays `failed` until a test
+   * passes.
+   */
+  readonly restoreTest?: 'failed' | 'not-testable' | 'ok'
+  /** Why the last restore test could not run. This does not mean that the backup is faulty. */
+  readonly notTestable?: string
+  /** Time and duration of the last restore test that passed or failed. */
+  readonly restoreTestedAt?: string
+  readonly restoreSeconds?: number
+  /** Set if the last restore test passed without starting the service, or without checking one of its databases. */
+  readonly restoreTestPartial?: true
+  /** Result of the last health check. */
+  readonly health?: HealthState
+  readonly checkedAt?: string
+  /** The most urgent reason why the service's state is not `ok`. */
+  readonly problem?: string
+  /** Why the backup is unverified. Set only if `problem` already holds a more urgent message. */
+  readonly backupDoubt?: string
+  readonly copies?: readonly CopyStatus[]
+}
+
+/** The status of a service's newest backup copy at one destination. */
+export interface CopyStatus {
+  readonly place: string
+  readonly state: Condition
+  /** Time of the backup that was copied. */
+  readonly time?: string
+  readonly ageSeconds?: number
+  readonly problem?: string
+}
+
+/** An unacknowledged problem or notice, as `--json` and the dashboard show it. */
+export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kind' | 'message' | 'severity'> {
+  /** The code of a finding of the backup audit. */
+  readonly code?: AuditCode
+  readonly nextSteps: readonly string[]
+  readonly openedAt: string
+  /** The run IDs of the backups that are protected from pruning because of this problem. */
+  readonly heldRuns?: readonly string[]
+  readonly holdExpiresAt?: string
+}
+
+interface StatusView extends CatalogView {
+  readonly state: AutopilotState
+}
+
+const iso = (time: number): string => new Date(time).toISOString()
+
+/** Returns the status of all services from recorded data, without sending requests. `refreshTargets` updates that data. */
+export function serviceStatus(
+  view: StatusView,
+  now: number,
+  checked: ReadonlyMap<string, Health> = new Map(),
+): ServiceStatus[] {
+  const {catalog, settings, state} = view
+  const updates = state.updates()
+  const allFindings = catalog.openFindings()
+  return settings.services.map((service) => {
+    const {name, type} = service
+    const isBackedUp = service.backup || service.isGone === true
+    const primary = primaryTarget(settings, service)
+    const stored = targetStatus(view, primary, now)
+    const backup = backupState(service, stored)
+    const targets = service.backup ? copyTargets(settings, [service]) : []
+    const copied = targets.map((target) => ({target, status: targetStatus(view, target, now)}))
+    const copies = copied.map(({status, target}) => copyStatus(state, target, status))
+    const findings = service.backup ? findingsAbout(allFindings, service, targets) : []
+    const unsaved = service.backup ? addedPaths(service, stored.newest) : []
+    const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
+    // Health checks from before a guest was deleted no longer matter.
+    const health = service.isGone ? undefined : checked.get(name)
+    const {obstacle, tested} = testHistory(state, name)
+    const isDatedAhead = backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
+
+    const problems = [
+      interruptedRestore(state, name),
+      health?.state === 'maintenance' ? undefined : health?.problem,
+      stepProblem(failedStep(state, service, catalog.owningJob(primary) && stored.newest?.time)),
+      backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
+      findings.find(({severity}) => severity === 'problem')?.message,
+      service.backup && catalog.scan(primary)?.isUnscheduled ? UNSCHEDULED : undefined,
+      unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
+      backup === 'missing' ? lostPrimary(copies) : undefined,
+      copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
+    ].filter((problem) => problem !== undefined)
+    const backupDoubt =
+      backup === 'unverified' && !isDatedAhead
+        ? `cannot check its backups: ${stored.reason ?? 'they were not scanned yet'}`
+        : undefined
+    const doubt = backupDoubt ?? copies.find((copy) => copy.state === 'unverified')?.problem
+    const isProblem = problems.length > 0 || backup === 'missing' || backup === 'stale'
+    const isCertain = doubt === undefined ? 'ok' : 'unknown'
+
+    return {
+      name,
+      type,
+      state: isProblem ? 'problem' : isCertain,
+      backup,
+      evidence: [
+        ...(isBackedUp ? evidenceOf(view, primary, stored) : []),
+        ...copied.flatMap(({status, target}) => evidenceOf(view, target, status)),
+        ...(health ? [{what: `health checks: ${health.state}`, at: iso(health.checkedAt)}] : []),
+      ],
+      ...defined({
+        leftOut: nonEmpty([...excluded, ...unsaved]),
+        warnings: nonEmpty(stored.newest?.warnings ?? []),
+        findings: nonEmpty(findings.map((finding) => findingStatus(finding, now))),
+        backupTime: stored.newest && iso(stored.newest.time),
+        backupAgeSeconds: stored.ageSeconds,
+        sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
+        updates: updates.get(name)?.filter((update) => update.state === undefined).length,
+        restoreTest: testResult(tested, obstacle),
+        notTestable: obstacle,
+        restoreTestedAt: tested?.endedAt === undefined ? undefined : iso(tested.endedAt),
+        restoreSeconds: tested?.result?.seconds,
+        restoreTestPartial: tested?.result?.partial,
+        health: health?.state,
+        checkedAt: health && iso(health.checkedAt),
+        guest: service.guestName,
+        problem: problems[0] ?? doubt,
+        backupDoubt: problems.length > 0 ? backupDoubt : undefined,
+        copies: nonEmpty(copies),
+      }),
+    }
+  })
+}
+
+export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {
+  return state !== 'ok'
+}
+
+/**
+ * Returns the backup state to show to users. Even an intact, recent backup is shown as `problem` if its restore test
+ * failed or it has an unresolved problem, such as an unusable database.
+ */
+export function backupVerdict({
+  backup,
+  findings = [],
+  restoreTest,
+}: ServiceStatus): ServiceStatus['backup'] | 'problem' {
+  const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === undefined)
+  return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
+}
+
+/**
+ * Returns the state of a backup copy to show to users. Even an intact copy is shown as `problem` while its destination
+ * has an open problem.
+ */
+export function copyVerdict({findings = []}: ServiceStatus, {place, state}: CopyStatus): Condition | 'problem' {
+  const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === place)
+  return state === 'ok' && hasProblem ? 'problem' : state
+}
+
+/** True if a service is still being backed up: its backups are enabled, and its guest was not deleted. */
+export function hasBackups({backup}: ServiceStatus): boolean {
+  return backup !== 'off' && backup !== 'gone'
+}
+
+/**
+ * Returns the unacknowledged problems and notices to show in the status of a service, including those about its
+ * destinations.
+ */
+export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): Finding[] {
+  if (!service.backup) return []
+  const copies = copyTargets(settings, [service])
+  return findingsAbout(catalog.openFindings(), service, copies)
+}
+
+/** Returns the audit's findings that concern no service: those about a job, or about guests outside the config file. */
+export function clusterFindings({catalog}: CatalogView, now: number): FindingStatus[] {
+  return catalog
+    .openFindings(ALL_SERVICES)
+    .filter(({audit}) => audit?.faults.every(({service}) => service === undefined))
+    .map((finding) => findingStatus(finding, now))
+}
+
+export function findingStatus(finding: Finding, now: number): FindingStatus {
+  const {destination, holds = [], id, kind, message, openedAt, severity} = finding
+  const expiry = holdExpiry(finding, now)
+  return {
+    id,
+    kind,
+    severity,
+    message,
+    nextSteps: adviceFor(finding),
+    openedAt: iso(openedAt),
+    ...defined({
+      code: finding.audit?.code,
+      destination,
+      heldRuns: nonEmpty(holds.map(({run}) => run)),
+      holdExpiresAt: expiry === undefined ? undefined : iso(expiry),
+    }),
+  }
+}
+
+/**
+ * Checks a service's latest backup, update and restore test, and returns the first that failed or was abandoned.
+ * Ignores backups that could not run and will be retried, for example because the host was offline.
+ * @param jobBackupAt time of a Proxmox job's newest backup in ms since 1970, which makes up for earlier failed backups
+ */
+export function failedStep(
+  state: AutopilotState,
+  {isGone, name}: ServiceSettings,
+  jobBackupAt = 0,
+): ServiceStep | undefined {
+  if (isGone) return undefined
+  const attempt = state.lastAttempt(name, 'backup')
+  const backup = (attempt?.startedAt ?? 0) < jobBackupAt ? undefined : attempt
+  const steps = [backup, newestStep(state, name, 'update', 'rollback'), testHistory(state, name).tested]
+  return steps.find(
+    (step) =>
+      step !== undefined && step.outcome !== 'ok' && (step.state === 'done' || !state.activeRuns().has(step.run)),
+  )
+}
+
+function testResult(tested: ServiceStep | undefined, obstacle: string | undefined): ServiceStatus['restoreTest'] {
+  if (tested?.outcome === 'failed') return 'failed'
+  return obstacle === undefined ? tested && 'ok' : 'not-testable'
+}
+
+/**
+ * Describes an interrupted restore of a service, if there is one. It leaves the service stopped or half restored, and
+ * blocks its backups.
+ */
+function interruptedRestore(state: AutopilotState, name: string): string | undefined {
+  const step = state.openRestores(name).find(({result}) => result?.inPlace === true)
+  if (step === undefined || state.busy().has(name)) return undefined
+  return `the last restore was not completed. To complete it: homelab autopilot resume ${step.run}`
+}
+
+/** Returns the message for a service that has no backups at the primary destination, but still has copies elsewhere. */
+function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
+  const places = copies.filter(({time}) => time !== undefined).map(({place}) => place)
+  if (places.length === 0) return undefined
+  return `the primary destination has no backups of this service; copies exist only in ${places.join(', ')}. Connect or replace the primary destination, then run: homelab autopilot backup run`
+}
+
+function stepProblem(step: ServiceStep | undefined): string | undefined {
+  if (step === undefined) return undefined
+  return step.state === 'done' ? String(step.result?.message) : `run ${step.run} has not finished`
+}
+
+function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): ServiceStatus['backup'] {
+  if (!isGone) return backup ? state : 'off'
+  // The guest was deleted, so do not report its backups as overdue or missing. It cannot be backed up any more, and the
+  // user may have removed its backups on purpose.
+  return state === 'ok' || state === 'stale' || state === 'missing' ? 'gone' : state
+}
+
+function copyStatus(records: AutopilotState, {destination, name}: Target, status: TargetStatus): CopyStatus {
+  const {ageSeconds, newest, state} = status
+  const place = destination.name
+  const last = records.lastStep(name, 'copy')
+  const failed = last !== undefined && last.state === 'done' && last.outcome !== 'ok' ? stepProblem(last) : undefined
+  const reason = status.reason ?? (destination.isSynced ? 'check the sync job on its backup server' : failed)
+  const summaries = {
+    damaged: `${place} has a damaged copy`,
+    missing: `${place} has no copy`,
+    stale: `${place} has only an old copy of the backup`,
+    unverified: `the state and age of the backup copies in ${place} are unknown`,
+  }
+  const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
+  return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}
+}
+
+function findingsAbout(findings: readonly Finding[], service: ServiceSettings, copies: readonly Target[]): Finding[] {
+  return findings.flatMap((finding): Finding[] => {
+    if (finding.audit === undefined) return concernsService(finding, service, copies) ? [finding] : []
+    // A failed job is only a warning for a guest that has been backed up since.
+    const faults = finding.audit.faults.filter((fault) => fault.service === service.name)
+    const severity = faults.some((fault) => fault.severity === 'problem') ? 'problem' : 'notice'
+    return faults.length === 0 ? [] : [{...finding, severity}]
+  })
+}
+
+function concernsService(
+  {destination, kind, service, subject}: Finding,
+  {name}: ServiceSettings,
+  copies: readonly Target[],
+): boolean {
+  // A permission problem lists the affected services in `subject`, one per line. An empty list means that all services
+  // are affected.
+  if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
+    return subject.split('\n').includes(name)
+  // Ignore problems with a destination that has been removed from the config file.
+  const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)
+  return isConfigured && (service === name || service === ALL_SERVICES)
+}
+
+/** Returns the paths that were added to the config file after the newest backup. */
+function addedPaths({name, paths}: ServiceSettings, newest: Receipt | undefined): Component[] {
+  const components = newest?.components ?? []
+  if (components.every(({leftOut}) => leftOut !== undefined)) return []
+  return paths
+    .filter((path) => !components.some((component) => isWithin(path, component.name)))
+    .map((path) => ({
+      name: path,
+      leftOut: 'the path was added after the last backup',
+      remedy: `homelab autopilot backup run ${name}`,
+    }))
+}
+
+/**
+ * Returns the evidence for the status of a service's latest backup at one destination, such as when it was last listed
+ * and verified.
+ */
+function evidenceOf({catalog}: CatalogView, target: Target, {evidence, newest}: TargetStatus): Evidence[] {
+  const {address, seenAt} = catalog.scan(target) ?? {}
+  const noun = target.destination.isPrimary ? 'backup' : 'copy'
+  const where = defined({where: address})
+  if (evidence.length === 0) return seenAt === undefined ? [] : [{what: `no ${noun}`, ...where, at: iso(seenAt)}]
+  return evidence.flatMap((observation) => {
+    const at = iso(observation.at)
+    if (observation.kind === 'scanned')
+      return {what: newest ? `${noun} ${newest.id}` : `no intact ${noun}`, ...where, at}
+    if (observation.kind === 'scan-failed') return []
+    if (observation.kind === 'damaged') return {what: `read failed: ${observation.message}`, ...where, at}
+    return {what: `${noun} was ${observation.kind}`, ...where, at}
+  })
+}
+
+function newestStep(state: AutopilotState, name: string, kind: RunKind, otherKind: RunKind): ServiceStep | undefined {
+  const [first, second] = [state.lastStep(name, kind), state.lastStep(name, otherKind)]
+  return (first?.run ?? '') > (second?.run ?? '') ? first : second
+}
+
+function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {
+  return items.length === 0 ? undefined : items
+}

@@ -1,0 +1,60 @@
+import type {Finding, FindingDraft, Hold} from '../../core/state/catalog-records.js'
+
+const MAX_QUOTED_LENGTH = 160
+const SINCE = ' since '
+
+/** Makes a file name or a warning safe and short enough for an alert. */
+export function quoted(text: string): string {
+  const half = MAX_QUOTED_LENGTH / 2
+  const short = text.length > MAX_QUOTED_LENGTH ? `${text.slice(0, half)}…${text.slice(-half)}` : text
+  return short.replaceAll(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/gu, '?')
+}
+
+/**
+ * Formats a file name for an alert, so that it cannot pass for advice from homelab. A name with sentence or shell
+ * punctuation is put in double quotes. A colon before a space becomes `?`, because `: ` introduces suggested commands.
+ */
+export function quotedPath(path: string): string {
+  const name = quoted(path)
+  return /[.:!?]\s|[";|&$`]/.test(name) ? `"${name.replaceAll(/"|:(?=\s)/g, '?')}"` : name
+}
+
+/**
+ * Returns the command that restores a backup that was kept because of suspected data loss. The command restores to a
+ * new folder or guest, so it overwrites nothing.
+ */
+export function restoreCommand(service: string, hold: Hold, isGuest = false): string {
+  const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
+  const target = isGuest ? '' : ` --to ./${service}-${nextSecond.split('T')[0]}`
+  return `homelab autopilot backup restore ${service} --before ${nextSecond}${target}`
+}
+
+/**
+ * Builds the key that identifies a report of lost data, from a path and a run ID. The run ID ensures that a later loss
+ * at the same path gets a new report.
+ */
+export function subjectSince(path: string, {run}: Hold): string {
+  return `${path}${SINCE}${run}`
+}
+
+/** Extracts the path from the subject of a data loss report. The subject is a path, optionally followed by a run ID. */
+export function pathOfSubject(subject: string): string {
+  const end = subject.lastIndexOf(SINCE)
+  return end === -1 ? subject : subject.slice(0, end)
+}
+
+export function isOpen(finding: Finding): boolean {
+  return finding.acknowledgedAt === undefined
+}
+
+/**
+ * Returns an existing backup problem as a new report with the same details. Reporting it again keeps it from being
+ * marked as resolved.
+ */
+export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
+  return {kind, subject, severity, message, nextStep, holds}
+}
+
+export function holdOf({run, time}: Hold): Hold {
+  return {run, time}
+}

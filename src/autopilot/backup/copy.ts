@@ -1,0 +1,316 @@
+import {ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {DAY_MS} from '../../domain/time/duration.js'
+import {nextScheduled} from '../../domain/time/schedule.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {Receipt, Replica} from '../core/state/catalog-records.js'
+import {assess, isUsable} from './catalog/verdict.js'
+import {Runs, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
+import {
+  bundleTargets,
+  CLUSTER_EXPORT,
+  copyTargets,
+  primaryTarget,
+  withExport,
+  type Target,
+} from '../core/settings/target.js'
+import type {Step} from '../core/state/state.js'
+import type {ServiceResult} from './backup.js'
+import {openBackup} from './lookup.js'
+import {ensureBundle, refreshBundle} from './recovery-bundle.js'
+import {reviewTarget} from './findings.js'
+import {probeTargets} from './immutability.js'
+import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
+import {ScanBatch, scanTarget} from './scan.js'
+import {readReplica, refreshTargets, scrubTarget} from './verify.js'
+import {recordStored, storeReplica, type StoreOptions} from './store.js'
+
+export interface CopyResult {
+  readonly service: string
+  /** The name of the destination that the backup was copied to. */
+  readonly place: string
+  readonly backup: string
+  readonly time: string
+  readonly sizeBytes: number
+  /** False if the destination already had the newest backup, so that nothing was copied. */
+  readonly isNew: boolean
+  readonly deleted: readonly string[]
+  readonly warnings?: readonly string[]
+}
+
+declare module '../core/runs/step-data.js' {
+  interface RunData {
+    copy: {progress: never; result: CopyResult}
+  }
+}
+
+/** Performs the runs that copy the newest backups from the primary destination to the other destinations. */
+export class CopyRuns extends Runs<Target, 'copy', StoreOptions> {
+  protected readonly kind = 'copy'
+
+  /**
+   * After a backup run, copies the new backups to all destinations that have no schedule of their own. Adds the copies
+   * to the run's results.
+   */
+  async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<RunResult<ServiceResult>> {
+    const {autopilot} = this
+    const names = new Set(results.map(({target}) => target))
+    const due = this.due().filter(
+      ({destination, service}) => destination.schedule === undefined && names.has(service.name),
+    )
+    const copied = due.length === 0 ? [] : (await this.start(due, options)).results
+    await refreshTargets(
+      autopilot,
+      allCopyTargets(autopilot).filter(({destination}) => destination.isSynced),
+    )
+
+    const withCopies = results.map((result) => {
+      const own = copied.filter(({target}) => target.startsWith(`${result.target}@`))
+      if (!result.ok || own.length === 0) return result
+      const copies = own.flatMap((copy) => (copy.ok ? copy.value.place : []))
+      const copyWarnings = own.flatMap((copy) =>
+        copy.ok ? (copy.value.warnings ?? []) : `not copied to ${copy.target.split('@')[1]}: ${copy.error.message}`,
+      )
+      const warnings = [...(result.value.warnings ?? []), ...copyWarnings]
+      return {...result, value: {...result.value, copies, ...(warnings.length > 0 && {warnings})}}
+    })
+    return {run, results: withCopies}
+  }
+
+  /**
+   * Returns the copies that are due: the destination lacks the service's newest backup, and its scheduled time has
+   * come. Copies wait for a running Proxmox job, and a storage that has its own job gets none.
+   * @param pauseMs time to wait after a failed attempt
+   */
+  due(pauseMs = 0): Target[] {
+    const {autopilot} = this
+    const {catalog, settings, state, timing} = autopilot
+    const now = timing.now()
+    return allCopyTargets(autopilot).filter((target) => {
+      const {isSynced, schedule} = target.destination
+      const primary = primaryTarget(settings, target.service)
+      if (catalog.owningJob(target) !== undefined || catalog.owningJob(primary)?.isRunning) return false
+      const backup = backupToCopy(autopilot, primary)
+      const copies = catalog.replicas(target).filter((copy) => assess(copy).condition === 'ok')
+      if (backup === undefined || isSynced || copies.some(({receipt}) => receipt.run === backup.run)) return false
+      const last = state.lastStep(target.name, 'copy')
+      if (last?.startedAt === undefined) return true
+      // If the last copy failed because of damage, wait a day before retrying. Each attempt verifies the data again,
+      // which can mean downloading an entire cloud repository.
+      const isCostly = pauseMs > 0 && last.result?.kind === 'check-failed'
+      if (last.outcome !== 'ok') return now - last.startedAt >= (isCostly ? DAY_MS : pauseMs)
+      const next =
+        schedule === undefined ? undefined : nextScheduled(schedule, last.startedAt / 1000, settings.timeZone)
+      return next === undefined || next * 1000 <= now
+    })
+  }
+
+  /**
+   * Returns messages that remind the user to run `backup copy`, one for each reachable destination that lacks the
+   * newest backups.
+   */
+  reminders(targets: readonly Target[]): string[] {
+    const {catalog, state} = this.autopilot
+    const behind = this.due().filter(
+      (target) =>
+        targets.some(({name}) => name === target.name) &&
+        !catalog.scan(target)?.failure &&
+        !state.isRunning(target.name),
+    )
+    return [...new Set(behind.map(({destination}) => destination.name))].map((name) => {
+      const services = behind.flatMap(({destination, service}) => (destination.name === name ? service.name : []))
+      return `${name} lacks the newest backup of ${services.join(', ')}; to copy it: homelab autopilot backup copy --to ${name}`
+    })
+  }
+
+  protected targets(names: readonly string[]): Result<readonly Target[], Failure> {
+    const {settings} = this.autopilot
+    const services = withExport(settings).filter(({backup}) => backup)
+    const found = copyTargets(settings, services).filter(({name}) => names.includes(name))
+    const removed = names.find((name) => !found.some((target) => target.name === name))
+    return removed === undefined
+      ? ok(found)
+      : fail(
+          'not-found',
+          `cannot copy backups for ${removed}: this service and destination pair is no longer in ${settings.file}`,
+          {
+            hint: 'To resume copying, add the missing service or backup destination back to the config file',
+          },
+        )
+  }
+
+  /**
+   * Returns an alert if a backup copy is damaged and that has not been reported yet. Other copy failures are retried
+   * without an alert, until the newest copy becomes too old.
+   */
+  protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
+    if (result.isOk() || result.error.kind !== 'check-failed') return undefined
+    const findings = this.autopilot.catalog.openFindings(name.split('@')[0])
+    const isReported = findings.some(({kind}) => kind === 'replica-damaged')
+    return isReported ? undefined : {event: 'backup_failed', failure: result.error}
+  }
+
+  protected override async executeRun(
+    run: string,
+    targets: readonly Target[],
+    options: StoreOptions,
+  ): Promise<RunResult<CopyResult>> {
+    const {autopilot} = this
+    const {results} = await super.executeRun(run, targets, {...options, batch: new ScanBatch(autopilot, targets)})
+    const updated = targets.flatMap((target) => {
+      const result = results.find((candidate) => candidate.target === target.name)
+      return result?.ok === true ? {target, time: Date.parse(result.value.time)} : []
+    })
+    const maintained = await maintainPools(autopilot, run, updated)
+    const completed = this.amend(run, results, (value, name) => {
+      const maintenance = maintained.get(name)
+      return maintenance && withMaintenance(value, maintenance)
+    })
+    // After copying backups to a destination, also update its recovery bundle (the configuration backup). For a rarely
+    // connected disk, this may be the only chance.
+    const reached = new Set(updated.map(({target}) => target.destination.name))
+    const bundles = bundleTargets(autopilot.settings).filter(({destination}) => reached.has(destination.name))
+    for (const target of bundles) await refreshBundle(autopilot, target, {run})
+    await probeTargets(autopilot, targets)
+    return {run, results: completed}
+  }
+
+  protected async work(
+    run: string,
+    target: Target,
+    {batch}: StoreOptions,
+    before: Step<'copy'>,
+  ): Promise<Result<CopyResult, Failure>> {
+    const {autopilot} = this
+    const {destination, name, service} = target
+    if (destination.isSynced)
+      return fail(
+        'not-supported',
+        `${destination.name} gets its copies from a sync job on its backup server, not from the autopilot`,
+      )
+    const last = autopilot.state.lastStep(name, 'copy', run)
+    const isResumed = before.state !== 'planned' || (last !== undefined && last.outcome !== 'ok')
+
+    return safeTry(async function* () {
+      // Build a new recovery bundle for each destination instead of copying one. The bundle for an encrypted
+      // destination contains secrets, which must not reach an unencrypted destination.
+      const {isNew, receipt} = yield* service.name === CLUSTER_EXPORT
+        ? ensureBundle(autopilot, target, {run})
+        : copyNewest(autopilot, target, {batch, isResumed})
+      const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
+      const result = {
+        service: service.name,
+        place: destination.name,
+        backup: receipt.id,
+        time: new Date(receipt.time).toISOString(),
+        sizeBytes: receipt.sizeBytes,
+        isNew,
+        deleted: [],
+      }
+      return ok(withMaintenance(result, maintenance))
+    })
+  }
+}
+
+function withMaintenance(result: CopyResult, {deleted, warnings}: Maintenance): CopyResult {
+  return {...result, deleted, ...(warnings.length > 0 && {warnings})}
+}
+
+/** Returns every combination of a backed-up service and a destination that it is copied to. */
+export function allCopyTargets({settings}: Pick<Autopilot, 'settings'>): Target[] {
+  const services = settings.services.filter(({backup}) => backup)
+  return copyTargets(settings, services)
+}
+
+/**
+ * Fails with `not-supported` if a backup cannot be copied to a destination because of its format.
+ * @param original the backup to copy. If omitted, the check applies to future backups.
+ */
+export function checkCopyable(
+  {drivers, settings}: Autopilot,
+  target: Target,
+  original?: Receipt,
+  batch?: object,
+): Async<void> {
+  return safeTry(async function* () {
+    const primary = yield* drivers.destination(primaryTarget(settings, target.service))
+    const {accepts} = yield* drivers.destination(target)
+    return primary.checkCopyable?.(accepts, original, batch) ?? ok()
+  })
+}
+
+/**
+ * Chooses the newest usable backup to copy. Unless a job makes the backups, prefers the autopilot's own. Copies get
+ * signed, so copying a backup planted by an attacker would make it look authentic.
+ */
+function backupToCopy({catalog}: Autopilot, primary: Target): Receipt | undefined {
+  const usable = catalog.replicas(primary).flatMap((replica) => (isUsable(assess(replica)) ? replica.receipt : []))
+  if (catalog.owningJob(primary) !== undefined) return usable[0]
+  return usable.find(({findings}) => findings !== undefined) ?? usable[0]
+}
+
+function copyNewest(
+  autopilot: Autopilot,
+  target: Target,
+  options: Parameters<typeof ensureCopy>[3],
+): ReturnType<typeof ensureCopy> {
+  const {name} = target.service
+  const primary = primaryTarget(autopilot.settings, target.service)
+  return scanTarget(autopilot, primary).andThen(() => {
+    const original = backupToCopy(autopilot, primary)
+    if (original !== undefined) return ensureCopy(autopilot, target, original, options)
+    const hint = `To make a backup: homelab autopilot backup run ${name}`
+    return fail('not-found', `no verified backup of ${name} found`, {hint})
+  })
+}
+
+/** Copies a backup to a destination, unless an intact copy is already there. */
+function ensureCopy(
+  autopilot: Autopilot,
+  target: Target,
+  original: Receipt,
+  {batch, isResumed}: {readonly batch: ScanBatch | undefined; readonly isResumed: boolean},
+): Async<{readonly receipt: Receipt; readonly isNew: boolean}> {
+  const {catalog, state} = autopilot
+  return safeTry(async function* () {
+    const {destination} = yield* scanTarget(autopilot, target, {batch})
+    const ofBackup = (): Replica[] =>
+      catalog
+        .replicas(target)
+        .filter((replica) => replica.receipt.run === original.run && assess(replica).condition !== 'missing')
+    // This backup may already have a copy that is recorded as intact. Run the daily verification before relying on that
+    // record, so that a damaged copy is replaced right away.
+    if (ofBackup().some((replica) => assess(replica).condition === 'ok'))
+      yield* scrubTarget(autopilot, target, destination)
+    const present = ofBackup()
+    const existing = present.find((replica) => isUsable(assess(replica))) ?? present[0]
+    if (existing !== undefined) {
+      const {receipt} = existing
+      if (assess(existing).condition === 'ok') return ok({receipt, isNew: false})
+      const damage = yield* readReplica(autopilot, target, destination, receipt, 'routine')
+      if (damage === undefined) return ok({receipt, isNew: true})
+    }
+
+    yield* checkCopyable(autopilot, target, original)
+    const payload = yield* openBackup(autopilot, target.service, original)
+    const description = payload.describeOriginal === undefined ? {} : yield* payload.describeOriginal()
+    const {baselines, components, computer, configFile, findings, host, run, time, warnings} = original
+    const label = {run, time, ...defined({computer, configFile, host})}
+    const summary = defined({baselines, components, findings, warnings})
+    const replaces = existing?.receipt
+    const options = {isResumed, summary, original: {...original, ...description}, ...defined({replaces})}
+    const {stored} = yield* storeReplica(autopilot, target, {label, options}, (upload) =>
+      upload
+        .write(payload)
+        .andThen(() => upload.commit(summary))
+        .map((listed) => ({stored: listed})),
+    )
+    state.transaction(() => {
+      recordStored(autopilot, target, stored)
+      reviewTarget(autopilot, target)
+    })
+    return ok({receipt: stored.receipt, isNew: true})
+  })
+}

@@ -1,0 +1,133 @@
+import type {AuditCode} from '../../domain/audit/codes.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {restoreCommand} from './changes/wording.js'
+import {canAcknowledge, isDataLoss} from './catalog/findings.js'
+import type {Finding, FindingKind} from '../core/state/catalog-records.js'
+import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
+import {outageBehind} from '../core/runs/outages.js'
+import type {ProblemEvent, Severity} from '../core/settings/notification.js'
+import {PRIMARY, primaryTarget} from '../core/settings/target.js'
+
+/** The alert title for each kind of backup problem. A title must make sense on its own, on a lock screen. */
+const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
+  'access-missing': () => 'the autopilot must be deployed again',
+  audit: () => 'backups are at risk',
+  'backup-too-old': (noun) => `no recent ${noun}`,
+  'component-empty': () => 'backup may be incomplete',
+  'component-excluded': () => 'backup is incomplete',
+  'component-missing': () => 'data no longer backed up',
+  'component-problem': () => 'backup is incomplete',
+  'data-uncovered': () => 'Docker data is not backed up',
+  'export-failed': () => 'cluster configuration is not exported',
+  'files-corrupted': () => 'files may be corrupted',
+  'files-lost': () => 'files deleted or overwritten',
+  'guest-replaced': () => 'guest was replaced',
+  'history-deleted': (noun) => `${plural(noun)} were deleted`,
+  'low-space': () => 'not enough space',
+  'not-immutable': () => 'copies are not protected from deletion',
+  'not-restorable': () => 'guests cannot be restored with the current credentials',
+  'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
+  'replica-damaged': (noun) => `damaged ${noun}`,
+  'rows-lost': () => 'database lost most of its rows',
+  'shared-disk': () => 'copies are not on a separate disk',
+  'size-dropped': () => 'backup is much smaller than before',
+  'source-warning': () => 'backup finished with a warning',
+}
+
+const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {
+  'backup-damaged': 'damaged backup',
+  'backup-failed': 'backup failed',
+  'backup-missing': 'backup is missing',
+  'job-disabled': 'backup job is disabled',
+  'job-storage-unusable': 'cannot use its storage',
+  'no-job': 'guests are not backed up',
+  'run-failed': 'ended with an error',
+  'run-missed': 'did not run',
+  'run-stuck': 'is stuck',
+  'same-node': 'backups would be lost with the node',
+}
+
+/**
+ * Builds the alert for a backup problem. It suggests the command that fixes the problem, or else the command to
+ * acknowledge it.
+ */
+export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAlert {
+  const {audit, destination, holds = [], id, kind, message} = finding
+  const name = nameOf(finding)
+  const {explanations, hasCommand, step} = splitAdvice(finding.nextStep, safeCommands(finding))
+  const lines = [message, ...explanations]
+  // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
+  if (holds.length > 0)
+    lines.push(`The last backup from before this change is protected from deletion (finding ${id}).`)
+  else if (hasCommand && canAcknowledge(finding))
+    lines.push(`This problem (finding ${id}) stays open until it is fixed or acknowledged.`)
+  const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
+  const fallback =
+    canAcknowledge(finding) && !hasCommand
+      ? nextStep(purpose, 'autopilot', 'ack', id)
+      : nextStep('To see more', ...(audit ? ['proxmox', 'backup', 'audit'] : ['autopilot', 'status']))
+  const lastRun = autopilot.state.lastStep(name, destination === undefined ? 'backup' : 'copy')
+  return {
+    ...subjectOf(finding),
+    event: eventOf(finding),
+    severity: severityOf(finding),
+    name,
+    title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[kind](destination === undefined ? 'backup' : 'copy'),
+    body: lines.join('\n'),
+    nextStep: step ?? fallback,
+    outage:
+      kind === 'backup-too-old' ? (outageBehind(autopilot, lastRun) ?? jobOutage(autopilot, name)) : audit?.outage,
+  }
+}
+
+/** Returns the outage that keeps a Proxmox backup job from backing up a service, according to the health checks. */
+function jobOutage({catalog, health, settings}: Autopilot, name: string): string | undefined {
+  const service = settings.services.find((candidate) => candidate.name === name)
+  if (service === undefined || catalog.owningJob(primaryTarget(settings, service)) === undefined) return undefined
+  const results = health.last()
+  // A stopped guest has no health check that would name its node.
+  const offline = [...results.values()].find(({kind, state}) => (kind === 'api' || kind === 'node') && state === 'down')
+  return results.has(name) ? results.get(name)?.cause?.name : offline?.name
+}
+
+/** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */
+function safeCommands({destination, holds = [], service}: Finding): string[] {
+  const copying = destination === undefined ? [] : [`copy ${service} --to ${destination}`, `adopt ${destination}`]
+  const backups = [`run ${service}`, `list ${service}`, ...copying].map((words) => `backup ${words}`)
+  const restores = holds.flatMap((hold) => [restoreCommand(service, hold), restoreCommand(service, hold, true)])
+  const others = [...backups, 'add copy', 'deploy', 'estimate', 'status', 'validate --online']
+  return [...restores, ...others.map((words) => `homelab autopilot ${words}`)]
+}
+
+function eventOf({audit, kind, severity}: Finding): ProblemEvent {
+  if (audit?.code === 'no-job') return 'backup_notice'
+  if (kind === 'backup-too-old') return 'backup_stale'
+  if (kind === 'prune-failed') return 'copies_kept'
+  return severity === 'problem' ? 'backup_failed' : 'backup_notice'
+}
+
+function severityOf({audit, destination, kind, severity}: Finding): Severity {
+  // A guest without a job is a gap in the setup, and no reason to wake anybody.
+  if (audit?.code === 'no-job') return 'warning'
+  // An overdue copy is only a warning, because the primary destination still has a recent backup.
+  if (kind === 'backup-too-old' && destination !== undefined) return 'warning'
+  return severity === 'problem' || isDataLoss({kind}) ? 'critical' : 'warning'
+}
+
+/** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */
+export function nameOf({audit, destination, service}: Finding): string {
+  if (audit !== undefined) return audit.job === undefined ? 'backup audit' : `job ${audit.job}`
+  return [service, destination].filter(Boolean).join('@') || PRIMARY
+}
+
+/**
+ * Returns the key of the alert for a backup problem. Other backup alerts are keyed by service name, so the `#` prefix
+ * prevents collisions.
+ */
+export function subjectOf({id}: Finding) {
+  return {topic: 'backup', id: `#${id}`} as const
+}
+
+export function plural(noun: 'backup' | 'copy'): string {
+  return noun === 'copy' ? 'copies' : 'backups'
+}

@@ -1,0 +1,335 @@
+import fs from 'node:fs'
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
+import {didYouMean} from '../../domain/text/suggest.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {
+  adviceFor,
+  ALL_SERVICES,
+  canAcknowledge,
+  explainsAge,
+  holdExpiry,
+  isReminderDue,
+  reconcile,
+  type FindingChanges,
+  type FindingScope,
+} from './catalog/findings.js'
+import type {Finding, FindingDraft, FindingKind} from '../core/state/catalog-records.js'
+import {targetStatus} from './catalog/target-status.js'
+import {assess} from './catalog/verdict.js'
+import {CLUSTER_EXPORT, primaryTarget, targetsOf, type Target} from '../core/settings/target.js'
+import {Outbox} from '../notifications/outbox.js'
+import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
+
+/** The kinds of problems that the stored backups at a destination can have: too old, deleted or damaged. */
+export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
+
+/** Saves the current backup problems, and queues alerts for those that are new or resolved. */
+export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
+  const {catalog, state} = autopilot
+  state.transaction(() => {
+    for (const finding of current) catalog.saveFinding(finding)
+    const outbox = autopilot.part(Outbox)
+    for (const finding of opened)
+      if (finding.acknowledgedAt === undefined) outbox.queue(findingAlert(autopilot, finding))
+    for (const finding of resolved) {
+      catalog.forgetFinding(finding)
+      const isAwaited = finding.severity === 'problem' && finding.acknowledgedAt === undefined
+      const isJob = finding.audit?.job !== undefined
+      if (isAwaited || isJob)
+        outbox.queue({
+          event: 'service_recovered',
+          name: nameOf(finding),
+          body: 'the problem is resolved',
+          ...subjectOf(finding),
+        })
+      else outbox.dismiss(subjectOf(finding))
+    }
+  })
+}
+
+export function reportFindings(autopilot: Autopilot, scope: FindingScope, drafts: readonly FindingDraft[]): void {
+  const {catalog, state, timing} = autopilot
+  state.transaction(() =>
+    applyFindings(autopilot, reconcile(catalog.findings(scope.service), scope, drafts, timing.now())),
+  )
+}
+
+export function scopeOf({destination, service}: Target, kinds: readonly FindingKind[]): FindingScope {
+  return {service: service.name, kinds, ...(!destination.isPrimary && {destination: destination.name})}
+}
+
+/**
+ * Updates the alerts about a service's damaged, deleted or overdue backups at one destination. Call it after recording
+ * a check result. While a job is running for the service, no new "overdue" alert is raised, because a backup may be on
+ * its way.
+ */
+export function reviewTarget(autopilot: Autopilot, target: Target): void {
+  review(autopilot, target, () => !autopilot.state.isRunning(target.name))
+}
+
+function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolean): void {
+  const scope = scopeOf(target, REPLICA_FINDINGS)
+  autopilot.state.transaction(() => {
+    // Do not alert about damaged or outdated backups of the cluster's configuration. They are on the same disks as the
+    // services' backups, whose alerts already reveal a failing disk.
+    const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
+    const drafts = isWatched ? replicaFindings(autopilot, target) : []
+    const due = drafts.filter(
+      ({kind}) => kind !== 'backup-too-old' || isAgeReported(autopilot, target) || mayReportAge(),
+    )
+    reportFindings(autopilot, scope, due)
+  })
+}
+
+function isAgeReported({catalog}: Autopilot, target: Target): boolean {
+  const scope = scopeOf(target, [])
+  return catalog
+    .findings(scope.service)
+    .some(({destination, kind}) => kind === 'backup-too-old' && destination === scope.destination)
+}
+
+/**
+ * Reports overdue backups, and destinations that share a disk. Also checks the backups that were kept because of a data
+ * loss, and releases expired ones for pruning.
+ */
+export function reviewAll(autopilot: Autopilot): void {
+  const {settings, state} = autopilot
+  state.transaction(() => {
+    const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+    for (const target of targets) review(autopilot, target, () => true)
+    reviewDisks(autopilot)
+    expireHolds(autopilot)
+  })
+}
+
+/**
+ * Looks up a reported problem by its ID in order to acknowledge it. Fails with `not-found` for an unknown ID, and with
+ * `refused` if the problem must be fixed and cannot be acknowledged.
+ */
+export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<Finding, Failure> {
+  const finding = catalog.findings().find((candidate) => candidate.id === id)
+  if (finding === undefined) {
+    const ids = catalog.openFindings().map((open) => open.id)
+    return fail('not-found', `finding "${id}" not found`, {
+      hint: didYouMean(id, ids) || 'To list the open findings: homelab autopilot status',
+    })
+  }
+
+  return canAcknowledge(finding)
+    ? ok(finding)
+    : fail('refused', `finding ${id} cannot be acknowledged, and stays open until it is fixed: ${finding.message}`, {
+        hint:
+          finding.kind === 'backup-too-old'
+            ? `${finding.nextStep}. To allow older backups, set max_age in the config file`
+            : adviceFor(finding).join('\n  '),
+      })
+}
+
+/**
+ * Marks a reported problem as acknowledged. Any backups that were kept because of it can be pruned after the next
+ * backup.
+ */
+export function acknowledge(autopilot: Autopilot, finding: Finding): void {
+  const {catalog, settings, state, timing} = autopilot
+  state.transaction(() => {
+    catalog.saveFinding({acknowledgedAt: timing.now(), ...finding})
+    autopilot.part(Outbox).dismiss(subjectOf(finding))
+
+    // The acknowledgement covers only the backups that are damaged or missing now. Any further damage is reported
+    // again.
+    const service = settings.services.find(({name}) => name === finding.service)
+    const targets = service === undefined ? [] : targetsOf(settings, service)
+    const target = targets.find((candidate) => scopeOf(candidate, []).destination === finding.destination)
+    if (target === undefined) return
+    for (const replica of catalog.replicas(target)) {
+      const {condition} = assess(replica)
+      if (condition === 'missing' && finding.kind === 'history-deleted') catalog.forget(target, replica.receipt.id)
+      if (condition === 'damaged' && finding.kind === 'replica-damaged')
+        catalog.save(target, {...replica, isAcknowledged: true})
+    }
+
+    reviewTarget(autopilot, target)
+  })
+}
+
+/**
+ * Acknowledges a service's reported backup problems at one destination. This implements the `--accept-changes` flag.
+ */
+export function acknowledgeReported(autopilot: Autopilot, target: Target): void {
+  const {destination, service} = scopeOf(target, [])
+  for (const finding of autopilot.catalog.openFindings(service))
+    if (finding.destination === destination && canAcknowledge(finding)) acknowledge(autopilot, finding)
+}
+
+function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
+  const {destination, service} = target
+  const backupOrCopy = destination.isPrimary ? 'backup' : 'copy'
+  const where = destination.isPrimary ? '' : ` in ${destination.name}`
+  const replicas = autopilot.catalog.replicas(target).map((replica) => ({...replica, ...assess(replica)}))
+  const damaged = replicas.filter(({condition, isAcknowledged}) => condition === 'damaged' && !isAcknowledged)
+  const missing = replicas.filter(({condition}) => condition === 'missing')
+  const drafts: FindingDraft[] = []
+
+  if (damaged[0] !== undefined) {
+    const count = damaged.length === 1 ? `damaged ${backupOrCopy}` : `${damaged.length} damaged ${plural(backupOrCopy)}`
+    // The usual advice for a damaged backup is to back up again. That is pointless if the newest backup is intact.
+    const isSuperseded = replicas[0]?.condition === 'ok'
+    drafts.push({
+      kind: 'replica-damaged',
+      subject: '',
+      severity: 'problem',
+      message: `${count}${where}: ${damaged[0].reason}`,
+      nextStep: isSuperseded
+        ? `The newest ${backupOrCopy} is intact, but check the disk for errors`
+        : (serverRepairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
+    })
+  }
+
+  if (missing.length > 0) {
+    const missingBackups = missing.length === 1 ? `1 ${backupOrCopy}` : `${missing.length} ${plural(backupOrCopy)}`
+    drafts.push({
+      kind: 'history-deleted',
+      subject: '',
+      severity: 'problem',
+      message: `someone else deleted ${missingBackups}${where} that the retention policy should have kept`,
+      nextStep: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
+    })
+  }
+
+  return [...drafts, ...overdueFinding(autopilot, target, drafts.length > 0)]
+}
+
+function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: boolean): FindingDraft[] {
+  const {catalog, settings, state, timing} = autopilot
+  const {destination, name, service} = target
+  // The audit knows why a job failed or did not run. The age still counts where the audit finds no reason.
+  const isAudited = destination.isPrimary || catalog.owningJob(target) !== undefined
+  if (isAudited && explainsAge(catalog.findings(ALL_SERVICES), service.name)) return []
+  if (catalog.owningJob(target)?.isRunning && !isAgeReported(autopilot, target)) return []
+  const now = timing.now()
+  const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)
+  // Swapping in an empty backup disk must not resolve an "overdue backup" alert. Keep the alert open until the disk has
+  // a backup.
+  const isStillOverdue = newest === undefined && isAgeReported(autopilot, target)
+  if (!(isOverdue || isStillOverdue) || (newest === undefined && hasOtherProblem)) return []
+  if (!destination.isPrimary) {
+    // Do not report a copy as overdue if there is no newer backup to copy. The overdue backup has its own alert.
+    const original = targetStatus(autopilot, primaryTarget(settings, service), now).newest
+    if (original === undefined || original.run === newest?.run) return []
+  }
+
+  const last = state.lastStep(name, destination.isPrimary ? 'backup' : 'copy')
+  const failed = last?.outcome === 'ok' ? undefined : last?.result?.message
+  // If listing the destination's backups failed, show that error as the reason why the backup is overdue. It is more
+  // helpful than saying that the backup was not checked recently.
+  const cause = failed ?? (condition === 'stale' ? catalog.scan(target)?.failure?.message : reason)
+  const backupLabel = destination.isPrimary ? 'backup' : `copy in ${destination.name}`
+  const formatTime = zonedTimeFormatter(settings.timeZone)
+  const age = newest ? `the last ${backupLabel} is from ${formatTime(newest.time)}` : `there is no ${backupLabel} yet`
+  return [
+    {
+      kind: 'backup-too-old',
+      subject: '',
+      severity: 'problem',
+      message: cause === undefined ? age : `${age}: ${String(cause)}`,
+      nextStep: destination.isSynced
+        ? 'Check the sync job on the backup server'
+        : `To try now: ${storeCommand(target)}`,
+    },
+  ]
+}
+
+/**
+ * Returns the destinations that had the same device number at their last scan, and so may share a disk. Skips those
+ * already reported. Callers should rescan them before warning, because Linux reuses device numbers.
+ */
+export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
+  const targets = settings.services.flatMap((service) => targetsOf(settings, service))
+  const findings = catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'shared-disk')
+  const reported = new Set(findings.map(({destination}) => destination))
+  const unreported = targets.filter(({destination}) => !reported.has(destination.name))
+  const byDevice = new Map<number, Target[]>()
+  for (const target of unreported) {
+    const {device} = catalog.scan(target) ?? {}
+    if (device !== undefined) byDevice.set(device, [...(byDevice.get(device) ?? []), target])
+  }
+
+  return [...byDevice.values()]
+    .filter((group) => new Set(group.map(({destination}) => destination.name)).size > 1)
+    .flat()
+}
+
+/**
+ * Reports copy destinations that are on the system disk, or on the same disk as another destination. This happens when
+ * a destination's own disk is not mounted.
+ */
+function reviewDisks(autopilot: Autopilot): void {
+  const {catalog, settings} = autopilot
+  const devices = new Map<string, number>()
+  for (const target of settings.services.flatMap((service) => targetsOf(settings, service))) {
+    const {device} = catalog.scan(target) ?? {}
+    if (device !== undefined) devices.set(target.destination.isPrimary ? '' : target.destination.name, device)
+  }
+
+  const disks = new Map([[fs.statSync('/').dev, 'the system disk']])
+  const primary = devices.get('')
+  if (primary !== undefined) disks.set(primary, 'the same disk as the backups')
+  for (const {name} of settings.copies) {
+    const device = devices.get(name)
+    if (device === undefined) continue
+    const sharedDisk = disks.get(device)
+    if (sharedDisk === undefined) disks.set(device, `the same disk as ${name}`)
+    const draft: FindingDraft = {
+      kind: 'shared-disk',
+      subject: '',
+      severity: 'notice',
+      message: `the copies in ${name} are on ${sharedDisk}, and would be lost if that disk fails`,
+      nextStep: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
+    }
+    const scope: FindingScope = {service: ALL_SERVICES, destination: name, kinds: ['shared-disk']}
+    reportFindings(autopilot, scope, sharedDisk === undefined ? [] : [draft])
+  }
+}
+
+function expireHolds(autopilot: Autopilot): void {
+  const {catalog, settings, timing} = autopilot
+  const now = timing.now()
+  for (const finding of catalog.openFindings()) {
+    const expiry = holdExpiry(finding, now)
+    // If a service is no longer backed up, its old backups are never pruned. So do not warn that they will be deleted
+    // soon.
+    const isPruned = settings.services.some(({backup, name}) => backup && name === finding.service)
+    if (expiry === undefined || !isPruned) continue
+    if (expiry <= now) acknowledge(autopilot, finding)
+    else if (isReminderDue(finding, now)) {
+      catalog.saveFinding({...finding, remindedAt: now})
+      const heldBackups = counted(finding.holds?.length ?? 0, 'backup')
+      const expiryDate = zonedTimeFormatter(settings.timeZone)(expiry)
+      const message = `${heldBackups} will be protected from deletion only until ${expiryDate}. The protection was added because of this problem: ${finding.message}`
+      const reminder = findingAlert(autopilot, {...finding, message})
+      autopilot
+        .part(Outbox)
+        .queue({...reminder, title: 'backup loses its deletion protection soon', severity: 'warning'})
+    }
+  }
+}
+
+/** Returns the command that makes a new backup or copy of a service at a destination. */
+export function storeCommand({destination, service}: Target): string {
+  return destination.isPrimary
+    ? `homelab autopilot backup run ${service.name}`
+    : `homelab autopilot backup copy ${service.name} --to ${destination.name}`
+}
+
+/**
+ * Returns the advice for a damaged repository that only its server can repair. Copying again would not help, because
+ * the copy would reuse the damaged data.
+ */
+export function serverRepairHint(target: Target): string | undefined {
+  const {backup, isImmutable, name} = target.destination
+  if (!isImmutable || backup.repository === undefined) return undefined
+  return `${name} is immutable, so it cannot be repaired from this machine. On the backup server, run restic check --read-data and follow its advice. Then, on this machine, verify and store the data again: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
+}

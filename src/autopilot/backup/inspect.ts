@@ -1,0 +1,189 @@
+import {ok, okAsync, Result, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {isInFuture} from '../../domain/time/clock.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {FileStore} from './changes/file-store.js'
+import {FileTable} from './changes/file-table.js'
+import type {FileQuery, WrittenData} from '../core/drivers/destination.js'
+import {backupsToCompare, inspect, type Inspection, type InspectionInput} from './changes/inspection.js'
+import type {Async} from '../core/drivers/payload.js'
+import {
+  FINDING_KINDS,
+  type FileEntry,
+  type Hold,
+  type Label,
+  type Receipt,
+  type Backup,
+} from '../core/state/catalog-records.js'
+import type {Captured} from '../core/drivers/source.js'
+import {isExternalRun} from '../core/settings/run.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {targetsOf} from '../core/settings/target.js'
+import {knownBackups, readFileList} from './lookup.js'
+import {REPLICA_FINDINGS} from './findings.js'
+
+/** The kinds of problems that are found by comparing a new backup with earlier ones. */
+export const CONTENT_FINDINGS = FINDING_KINDS.filter(
+  (kind) =>
+    ![
+      ...REPLICA_FINDINGS,
+      'access-missing',
+      'audit',
+      'data-uncovered',
+      'low-space',
+      'not-immutable',
+      'not-restorable',
+      'prune-failed',
+      'shared-disk',
+    ].includes(kind),
+)
+
+/**
+ * How many earlier backups or copies to try when looking for a readable file list. Each attempt might read a whole
+ * archive.
+ */
+const MAX_ATTEMPTS = 4
+
+type TableReader = (backup: Backup) => Async<FileTable>
+
+/**
+ * Returns the backups of a service at all destinations, newest first. Each backup at the primary destination
+ * comes before its copies.
+ */
+export function earlierBackups(autopilot: Autopilot, service: ServiceSettings): Backup[] {
+  const backups = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
+  const runs = new Set(backups.map(({run}) => run))
+  const byRun = [...runs].map((run) => backups.filter((backup) => backup.run === run))
+  const now = autopilot.timing.now()
+  // Sort backups with a date in the future last. They were made before the clock was set back, so they are not the
+  // latest.
+  const order = ([backup]: readonly Backup[]): number => (isInFuture(backup!.time, now) ? 0 : backup!.time)
+  return byRun.sort((a, b) => order(b) - order(a)).flat()
+}
+
+/**
+ * Compares a new backup with earlier ones, after loading their file lists. Fails only if the file list of the new
+ * backup cannot be read.
+ */
+export function inspectBackup(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  {run, time}: Label,
+  {components, value: written, warnings}: Captured<WrittenData>,
+): Async<Inspection> {
+  const {catalog} = autopilot
+  // Someone else's backup has no list of components, and its size depends on another compression.
+  const earlier = earlierBackups(autopilot, service).filter(
+    (backup) => backup.run !== run && !isExternalRun(backup.run),
+  )
+  return safeTry(async function* () {
+    const files = written.files === undefined ? undefined : yield* readTable(written.files, new FileStore())
+    const readFiles = files && tableReader(autopilot, service, files, written.sameAs)
+    const previous = await previousBackup(earlier, readFiles)
+    const isHere = previous?.files !== undefined && previous.receipt.place === undefined
+    const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
+    const modified = diff?.unwrapOr(undefined)
+    const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
+    // Warn if file contents could not be compared with the previous backup. Comparing only sizes and modification times
+    // can miss ransomware.
+    if (diff?.isErr() === true)
+      current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
+    const findings = catalog.findings(service.name).filter(({kind}) => CONTENT_FINDINGS.includes(kind))
+    const history = catalog.history(service.name)
+    const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))
+    const input = {
+      service: service.name,
+      current: {...current, ...defined({files, modified})},
+      findings,
+      earlier,
+      configuredPaths: service.paths,
+      volatile: service.volatile ?? [],
+      ...defined({previous, history, earlierFiles}),
+    }
+    return Result.fromThrowable(inspect)(input).orElse(() => ok(withoutComparison(input)))
+  })
+}
+
+/**
+ * Returns a fallback result if the comparison with the previous backup crashes, so that the new backup still succeeds.
+ * The previous backup is protected from pruning, so that the next run can retry the comparison.
+ */
+function withoutComparison({current, findings, history, previous}: InspectionInput): Inspection {
+  const recorded = Array.isArray(history?.baselines) ? history.baselines : []
+  const unchecked = previous === undefined ? [] : [{run: previous.receipt.run, time: previous.receipt.time}]
+  return {components: current.components, findings, history: {baselines: [...recorded, ...unchecked]}}
+}
+
+/** Reads a backup's file list into a compact `FileTable`, without keeping an object per file in memory. */
+function readTable(read: (query: FileQuery) => Async<readonly FileEntry[]>, store: FileStore): Async<FileTable> {
+  let table = new FileTable(store)
+  const query: FileQuery = {
+    onStart: () => (table = new FileTable(store)),
+    select: (file) => void table.add(file),
+  }
+  return read(query).map((unselected) => {
+    for (const file of unselected) table.add(file)
+    return table
+  })
+}
+
+/**
+ * Returns a function that reads the file list of an earlier backup. The result is cached, and shared by all copies of
+ * that backup.
+ */
+function tableReader(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  current: FileTable,
+  sameAs: Receipt | undefined,
+): TableReader {
+  const tables = new Map<string, FileTable>(sameAs === undefined ? [] : [[sameAs.run, current]])
+  return (backup) => {
+    const known = tables.get(backup.run)
+    if (known !== undefined) return okAsync(known)
+    const read = readTable((query) => readFileList(autopilot, service, backup, query), current.store)
+    return read.andTee((table) => tables.set(backup.run, table))
+  }
+}
+
+/**
+ * When files go missing, a backup that still has them is protected from pruning. Returns the file list of each such
+ * backup, by run ID. If one copy of a backup is unreadable, the next is tried.
+ */
+async function heldFileLists(
+  earlier: readonly Backup[],
+  holds: readonly Hold[],
+  readFiles: TableReader,
+): Promise<Map<string, FileTable>> {
+  const lists = new Map<string, FileTable>()
+  // Try damaged backups last, but do not skip them. Their file lists are often still readable.
+  const ordered = earlier.toSorted((a, b) => Number(a.state === 'damaged') - Number(b.state === 'damaged'))
+  for (const backup of ordered) {
+    if (lists.has(backup.run) || !holds.some(({run}) => run === backup.run)) continue
+    const files = await readFiles(backup)
+    if (files.isOk()) lists.set(backup.run, files.value)
+  }
+
+  return lists
+}
+
+/**
+ * Returns the backup that a new one is compared with. If the previous backup is damaged, its copies and then older
+ * backups are tried, so that lost files are still detected.
+ */
+async function previousBackup(
+  earlier: readonly Backup[],
+  readFiles: TableReader | undefined,
+): Promise<{readonly receipt: Backup & Receipt; readonly files?: FileTable} | undefined> {
+  const needsFiles = readFiles !== undefined
+  const readable = earlier.filter(({state}) => state !== 'damaged').slice(0, MAX_ATTEMPTS)
+  for (const receipt of readable) {
+    const files = await readFiles?.(receipt)
+    if (files?.isOk() === true) return {receipt, files: files.value}
+  }
+
+  // Prefer to compare with a backup that was itself checked for data loss. If a killed run skipped that check, both
+  // backups could lack the same data without anyone noticing.
+  const receipt = earlier.find(({findings}) => needsFiles || findings !== undefined) ?? earlier[0]
+  return receipt && {receipt}
+}

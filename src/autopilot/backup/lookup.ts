@@ -1,0 +1,238 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {isInFuture} from '../../domain/time/clock.js'
+import {DAY_MS} from '../../domain/time/duration.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {FileQuery} from '../core/drivers/destination.js'
+import type {Async, Payload} from '../core/drivers/payload.js'
+import type {Damage, FileEntry, Finding, Receipt, Backup} from '../core/state/catalog-records.js'
+import {heldReplicas} from './catalog/retention.js'
+import {plannedOfflineMs} from './catalog/schedule.js'
+import {isNewer, isTrusted, recordedBackup, selectBackup, type BackupChoice} from './catalog/selection.js'
+import {assess, isUsable, verdict} from './catalog/verdict.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {copyTargets, primaryTarget, targetsOf, type Target} from '../core/settings/target.js'
+import {reviewTarget} from './findings.js'
+import {scanTarget, type ScanOptions} from './scan.js'
+
+const YEAR_MS = 365 * DAY_MS
+
+/** Returns the recorded backups of a service at one destination, newest first, without contacting the destination. */
+export function knownBackups({catalog}: Autopilot, target: Target): Backup[] {
+  const {name} = target.service
+  const replicas = catalog.replicas(target)
+  const holders = [...catalog.openFindings(name), {id: 'baseline', holds: catalog.history(name)?.baselines ?? []}].map(
+    ({holds = [], id}) => ({id, held: holds.flatMap((hold) => heldReplicas(replicas, hold))}),
+  )
+  return replicas.flatMap((replica) => {
+    const backup = recordedBackup(name, replica)
+    if (backup === undefined) return []
+    const heldBy = holders.flatMap(({held, id}) => (held.includes(replica) ? id : []))
+    return withDestinationName(target, heldBy.length === 0 ? backup : {...backup, heldBy})
+  })
+}
+
+/** Returns a service's newest usable backup at one destination, according to the local backup catalog. */
+export function newestIntact({catalog}: Pick<Autopilot, 'catalog'>, target: Target): Receipt | undefined {
+  return catalog.replicas(target).find((replica) => isUsable(assess(replica)))?.receipt
+}
+
+/**
+ * True if the newest usable backup at a destination is verified and was recently seen there. A disk that is unplugged
+ * as planned is allowed more time.
+ */
+export function isRecentlyVerified({catalog, settings, timing}: Autopilot, target: Target): boolean {
+  const now = timing.now()
+  const newest = catalog.replicas(target).find((replica) => isUsable(assess(replica)))
+  return newest !== undefined && verdict(newest, now, plannedOfflineMs(settings, target, now)).condition === 'ok'
+}
+
+/**
+ * Lists the backups of a service at one destination, newest first, including those made by other installations. Returns
+ * the failures of `scanTarget`.
+ */
+export function listBackups(autopilot: Autopilot, target: Target, options: ScanOptions = {}): Async<Backup[]> {
+  return scanTarget(autopilot, target, options).map(({foreign}) =>
+    [...knownBackups(autopilot, target), ...foreign.map((backup) => withDestinationName(target, backup))].sort(
+      (a, b) => b.time - a.time,
+    ),
+  )
+}
+
+/**
+ * Returns the requested backup, by default the newest usable one. Searches the primary destination first, and the
+ * others only if they may have a newer or more trustworthy backup. Fails with `not-found`, or with the failure of the
+ * first destination searched.
+ * @param choice set `from` to search only the destination with that name
+ */
+export function chooseBackup(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  {from, ...choice}: BackupChoice & {readonly from?: string} = {},
+): Async<Backup> {
+  const {settings, timing} = autopilot
+  const primary = primaryTarget(settings, service)
+  return safeTry(async function* () {
+    const targets =
+      from === undefined
+        ? [primary, ...(await closestFirst(autopilot, service))]
+        : [yield* copyAt(settings, service, from)]
+    const found: Backup[] = []
+    const failures = new Map<Target, Failure>()
+    const best = () => selectBackup(found, choice, timing.now())
+    for (const target of targets) {
+      if (!mayHaveBetterBackup(autopilot, target, best(), choice)) continue
+      const listed = await listBackups(autopilot, target, {withOthers: target === primary && choice.id !== undefined})
+      if (listed.isOk()) found.push(...listed.value)
+      else failures.set(target, listed.error)
+    }
+
+    // If no backup was found, widen the search. Include storages that the service used in the past, and former guests
+    // with the same service name.
+    if (best() === undefined && from === undefined && choice.id === undefined)
+      found.push(...(await listBackups(autopilot, primary, {withOthers: true}).unwrapOr([])))
+    const chosen = best()
+    if (chosen !== undefined) return ok(chosen)
+
+    const [first = primary] = targets
+    const main = failures.get(first) ?? notFound(autopilot, primary, choice, from)
+    failures.delete(first)
+    const others = [...failures].map(([{destination}, {message}]) => `${destination.name}: ${message}`)
+    return err({...main, message: [main.message, ...others].join('; ')})
+  })
+}
+
+/**
+ * Yields the usable copies of a backup at the other destinations, closest first. Each destination is contacted only
+ * when the next copy is requested.
+ */
+export async function* copiesOf(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+): AsyncGenerator<Backup> {
+  for (const target of await closestFirst(autopilot, service)) {
+    if (target.destination.name === backup.place) continue
+    const copies = await listBackups(autopilot, target).unwrapOr([])
+    yield* copies.filter((copy) => copy.run === backup.run && (isTrusted(copy) || copy.mayBeIntact))
+  }
+}
+
+/**
+ * Opens a backup for a restore or a copy. Any damage found while reading it is recorded. Returns the failures of
+ * `Drivers.destination` and `Destination.get`.
+ */
+export function openBackup(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Pick<Backup, 'place'> & Receipt,
+): Async<Payload> {
+  const target = targetOf(autopilot, service, backup)
+  return autopilot.drivers
+    .destination(target)
+    .andThen((destination) => destination.get(backup, (damage) => recordDamage(autopilot, target, backup, damage)))
+}
+
+/** Returns the files in a backup. Fails with `not-supported` for disk images, and with `check-failed` if the backup is damaged. */
+export function readFileList(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Pick<Backup, 'place'> & Receipt,
+  query?: FileQuery,
+): Async<readonly FileEntry[]> {
+  const target = targetOf(autopilot, service, backup)
+  return autopilot.drivers
+    .destination(target)
+    .andThen((destination) => destination.files(backup, query))
+    .orTee(({kind, message}) => {
+      if (kind === 'check-failed') recordDamage(autopilot, target, backup, {message})
+    })
+}
+
+function recordDamage(autopilot: Autopilot, target: Target, {id}: Receipt, damage: Damage): void {
+  autopilot.catalog.observe(target, id, {kind: 'damaged', at: autopilot.timing.now(), ...damage})
+  reviewTarget(autopilot, target)
+}
+
+/**
+ * Returns each unacknowledged data loss alert of a service, together with the backup that was kept from before the
+ * loss.
+ */
+export function heldBackups(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+): {readonly finding: Finding; readonly backup: Backup}[] {
+  const backups = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
+  return autopilot.catalog.openFindings(service.name).flatMap((finding) => {
+    const held = backups.filter((backup) => backup.heldBy?.includes(finding.id) === true && isTrusted(backup))
+    const backup = held.find(({run}) => run === finding.holds?.[0]?.run) ?? held[0]
+    return backup === undefined ? [] : {finding, backup}
+  })
+}
+
+/**
+ * Returns a hint that older backups might still be at a destination's previous folder or URL. Returns undefined unless
+ * that address changed within the last year.
+ */
+export function formerAddressHint({catalog, timing}: Autopilot, target: Target): string | undefined {
+  const addresses = catalog.formerAddresses(target, timing.now() - YEAR_MS)
+  if (addresses.length === 0) return undefined
+  return `Earlier backups of ${target.service.name} are in ${addresses.join(' and ')}. To use them, pass the previous config file to --file`
+}
+
+function mayHaveBetterBackup(
+  autopilot: Autopilot,
+  target: Target,
+  best: Backup | undefined,
+  choice: BackupChoice,
+): boolean {
+  const {catalog, settings, timing} = autopilot
+  const {before = Infinity, id} = choice
+  if (best === undefined) return true
+  if (id !== undefined) return best.state === 'damaged'
+  if (!isTrusted(best)) return true
+  const isBetter = (receipt: Receipt): boolean =>
+    isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
+  const known = knownBackups(autopilot, target)
+  if (known.length > 0) return known.some((backup) => isTrusted(backup) && isBetter(backup))
+  // We do not know which backups this copy destination has. Contact it only if the newest backup is unavailable at the
+  // primary destination.
+  const atPrimary = catalog.replicas(primaryTarget(settings, target.service))
+  return best.place !== undefined || atPrimary.some(({receipt}) => isBetter(receipt))
+}
+
+async function closestFirst({drivers, settings}: Autopilot, service: ServiceSettings): Promise<Target[]> {
+  const measured = await Promise.all(
+    copyTargets(settings, [service]).map(async (target) => {
+      const opened = await drivers.destination(target)
+      return {target, distance: opened.isOk() ? opened.value.distance : Number.MAX_SAFE_INTEGER}
+    }),
+  )
+  return measured.sort((a, b) => a.distance - b.distance).map(({target}) => target)
+}
+
+function copyAt(settings: Autopilot['settings'], service: ServiceSettings, name: string): Result<Target, Failure> {
+  const target = copyTargets(settings, [service]).find(({destination}) => destination.name === name)
+  return target === undefined
+    ? fail('not-found', `${service.name} is not copied to ${name}`, {
+        hint: 'To add a destination for copies: homelab autopilot add copy',
+      })
+    : ok(target)
+}
+
+function notFound(autopilot: Autopilot, primary: Target, {id}: BackupChoice, from: string | undefined): Failure {
+  const {name} = primary.service
+  const hint = formerAddressHint(autopilot, primary) ?? `To list all backups: homelab autopilot backup list ${name}`
+  if (from !== undefined) return {kind: 'not-found', message: `no copy of ${name} found in ${from}`, hint}
+  const message = id === undefined ? `no verified backup of ${name} found` : `backup ${id} of ${name} not found`
+  return {kind: 'not-found', message, hint}
+}
+
+function targetOf({settings}: Autopilot, service: ServiceSettings, {place}: Pick<Backup, 'place'>): Target {
+  const copy = copyTargets(settings, [service]).find(({destination}) => destination.name === place)
+  return copy ?? primaryTarget(settings, service)
+}
+
+function withDestinationName({destination}: Target, backup: Backup): Backup {
+  return destination.isPrimary ? backup : {...backup, place: destination.name}
+}

@@ -1,0 +1,225 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Destination} from '../core/drivers/destination.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {FindingDraft, Receipt, Replica} from '../core/state/catalog-records.js'
+import {expiredReplicas} from './catalog/retention.js'
+import {assess} from './catalog/verdict.js'
+import {Transfers} from '../core/runs/transfers.js'
+import {targetsOf, type Target} from '../core/settings/target.js'
+import {reportFindings, reviewTarget, scopeOf} from './findings.js'
+import {isManaged, ScanBatch, scanTarget} from './scan.js'
+import {protectHeld, scrubTarget} from './verify.js'
+import {updateHolds} from './update-holds.js'
+
+/** A service and the destination at which a backup of it was just stored. */
+export interface UpdatedTarget {
+  readonly target: Target
+  /** Time of the new backup, in ms since 1970. */
+  readonly time: number
+}
+
+/** The result of verifying and pruning a destination after a backup was stored there. */
+export interface Maintenance {
+  /** IDs of the backups that retention has deleted. */
+  readonly deleted: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+const NOTHING: Maintenance = {deleted: [], warnings: []}
+/** A server may prune only weekly, or keep more than the config file says. This many extra backups cause no notice. */
+const TOLERATED_EXTRA_BACKUPS = 30
+
+/**
+ * Verifies and prunes a service's backups right after a new backup, to free space for the next service. Skips
+ * repositories that all services share, which `maintainPools` handles at the end of the run.
+ */
+export async function maintainUnlessPooled(autopilot: Autopilot, updated: UpdatedTarget): Promise<Maintenance> {
+  return (await isPooled(autopilot, updated.target)) ? NOTHING : maintainTarget(autopilot, updated)
+}
+
+/** Lists, verifies and prunes the backups of one service at one destination. */
+export async function maintainTarget(autopilot: Autopilot, updated: UpdatedTarget): Promise<Maintenance> {
+  return (await maintain(autopilot, [updated])).get(updated.target.name) ?? NOTHING
+}
+
+/**
+ * Verifies and prunes the repositories that several services share, once at the end of a run. A service that another
+ * run has locked is skipped until its next backup. Returns the results by `Target.name`.
+ */
+export async function maintainPools(
+  autopilot: Autopilot,
+  run: string,
+  updated: readonly UpdatedTarget[],
+): Promise<Map<string, Maintenance>> {
+  const {signal, state} = autopilot
+  const pools = new Map<string, UpdatedTarget[]>()
+  for (const entry of updated) {
+    const {name} = entry.target.destination
+    if (await isPooled(autopilot, entry.target)) pools.set(name, [...(pools.get(name) ?? []), entry])
+  }
+
+  const results = new Map<string, Maintenance>()
+  for (const members of pools.values()) {
+    if (signal.aborted) break
+    const locked = members.filter(({target}) => state.lock(run, target.name).isOk())
+    for (const [name, maintenance] of await maintain(autopilot, locked)) results.set(name, maintenance)
+    for (const {target} of locked) state.unlock(run, target.name)
+  }
+
+  return results
+}
+
+/**
+ * Frees space at a full destination by deleting the data of failed uploads and the expired backups of all services.
+ * Services that are in use by another step are skipped. Returns the number of deleted backups.
+ */
+export async function reclaimSpace(autopilot: Autopilot, full: Target, destination: Destination): Promise<number> {
+  const {catalog, drivers, settings, state} = autopilot
+  if (!full.destination.prune) return 0
+  await destination.reclaim?.()
+
+  const due: UpdatedTarget[] = []
+  for (const target of settings.services.flatMap((service) => (service.backup ? targetsOf(settings, service) : []))) {
+    if (
+      target.destination.name !== full.destination.name ||
+      target.destination.isPrimary !== full.destination.isPrimary
+    )
+      continue
+    if (target.name !== full.name && state.checkUnlocked(target.name).isErr()) continue
+    const time = catalog.replicas(target).find((replica) => assess(replica).condition === 'ok')?.receipt.time
+    if (time === undefined || expiredAt(autopilot, target, time).length === 0) continue
+    const other = await drivers.destination(target).unwrapOr(undefined)
+    if (other?.folder === destination.folder && other?.isPooled === destination.isPooled) due.push({target, time})
+  }
+
+  let count = 0
+  for (const group of destination.isPooled && due.length > 0 ? [due] : due.map((entry) => [entry]))
+    for (const {deleted} of (await maintain(autopilot, group)).values()) count += deleted.length
+  return count
+}
+
+/**
+ * Returns the backups that the retention policy would delete now: none if a job or the server prunes them.
+ * @param until time of the newest backup, in ms since 1970
+ * @param planned in a dry run, the backups that a real run would have added
+ */
+export function expiredAt(
+  autopilot: Autopilot,
+  target: Target,
+  until: number,
+  planned: readonly Replica[] = [],
+): Receipt[] {
+  return autopilot.catalog.scan(target)?.isPrunedByServer ? [] : beyondRetention(autopilot, target, until, planned)
+}
+
+function beyondRetention(autopilot: Autopilot, target: Target, until: number, planned: readonly Replica[]): Receipt[] {
+  const {catalog, settings} = autopilot
+  const {destination, service} = target
+  if (!destination.prune || catalog.owningJob(target) !== undefined) return []
+  const managed = catalog.replicas(target).filter((replica) => isManaged(autopilot, replica))
+  const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until}
+  const replicas = [...planned, ...managed]
+  const holds = [...catalog.holds(service.name), ...updateHolds(autopilot, target, replicas)]
+  return expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt)
+}
+
+/**
+ * Deletes the expired backups of one service, or of several services that share a repository. Returns their IDs by
+ * `Target.name`.
+ */
+function prune(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Async<Map<string, string[]>> {
+  const {catalog, drivers, state} = autopilot
+  return safeTry(async function* () {
+    // Do not prune while the state database is unavailable. Its temporary substitute may not know which backups are
+    // protected from deletion.
+    if (state.isTemporary) return fail('refused', 'the state database is unavailable')
+    const expired = new Map<Target, Receipt[]>()
+    let destination: Destination | undefined
+    for (const {target, time} of updated) {
+      destination = yield* drivers.destination(target)
+      yield* protectHeld(autopilot, target, destination)
+      expired.set(target, expiredAt(autopilot, target, time))
+    }
+
+    // The database may have failed just now, while the holds were being read.
+    if (state.outage !== undefined) return fail('refused', 'the state database is unavailable')
+    const receipts = [...expired.values()].flat()
+    const label = {name: updated[0]?.target.name ?? '', action: 'pruning'}
+    if (destination !== undefined && receipts.length > 0)
+      yield* autopilot.part(Transfers).track(label, () => destination.delete(receipts))
+    const deleted = new Map<string, string[]>()
+    for (const [target, ofTarget] of expired) {
+      const ids = ofTarget.map(({id}) => id)
+      for (const id of ids) catalog.forget(target, id)
+      deleted.set(target.name, ids)
+    }
+
+    return ok(deleted)
+  })
+}
+
+function isPooled({drivers}: Autopilot, target: Target): Promise<boolean> {
+  return drivers
+    .destination(target)
+    .map((destination) => destination.isPooled === true)
+    .unwrapOr(false)
+}
+
+/**
+ * Lists, verifies and prunes backups. If a service's backups cannot be listed or verified, they are not pruned, because
+ * pruning might then keep damaged backups and delete intact ones.
+ */
+async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[]): Promise<Map<string, Maintenance>> {
+  const targets = updated.map(({target}) => target)
+  const batch = new ScanBatch(autopilot, targets)
+  const failures = new Map<Target, Result<never, Failure>>()
+  for (const target of targets) {
+    const checked = await scanTarget(autopilot, target, {batch}).andThen(({destination}) =>
+      scrubTarget(autopilot, target, destination),
+    )
+    if (checked.isErr()) failures.set(target, err(checked.error))
+  }
+
+  const verified = updated.filter(({target}) => !failures.has(target))
+  const pruned = await prune(autopilot, verified)
+  // If the prune failed, it may have found damage in the repository. List the backups again to record which are
+  // affected.
+  if (pruned.isErr()) for (const {target} of verified) await scanTarget(autopilot, target)
+  const results = targets.map((target) => {
+    const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
+    return [target.name, report(autopilot, target, result)] as const
+  })
+  return new Map(results)
+}
+
+/** Opens or resolves the `prune-failed` notice. A failed prune does not fail the backup. */
+function report(autopilot: Autopilot, target: Target, pruned: Result<string[], Failure>): Maintenance {
+  if (pruned.isErr() && autopilot.signal.aborted) return NOTHING
+  const backupsOrCopies = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
+  const warnings = pruned.isErr() ? [`old ${backupsOrCopies} could not be deleted: ${pruned.error.message}`] : []
+  const drafts = warnings.map((message): FindingDraft => {
+    const nextStep =
+      'The destination will keep filling up until old backups can be deleted again. Check its permissions and free space'
+    return {kind: 'prune-failed', subject: '', severity: 'notice', message, nextStep}
+  })
+  reportFindings(autopilot, scopeOf(target, ['prune-failed']), [...drafts, ...pileUp(autopilot, target)])
+  reviewTarget(autopilot, target)
+  return {deleted: pruned.unwrapOr([]), warnings}
+}
+
+function pileUp(autopilot: Autopilot, target: Target): FindingDraft[] {
+  const {address, isPrunedByServer} = autopilot.catalog.scan(target) ?? {}
+  if (!isPrunedByServer) return []
+  if (beyondRetention(autopilot, target, autopilot.timing.now(), []).length <= TOLERATED_EXTRA_BACKUPS) return []
+  return [
+    {
+      kind: 'prune-failed',
+      subject: 'server',
+      severity: 'notice',
+      message: `old backups are piling up on ${address}`,
+      nextStep: 'Add a prune job on the Proxmox Backup Server. The autopilot does not delete old backups there',
+    },
+  ]
+}

@@ -1,0 +1,256 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {until} from '../../domain/time/until.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {
+  RestoreContext,
+  RestoreResult,
+  RestoreFailure,
+  RestorePlan,
+  RestoreProgress,
+  RestoreRequest,
+  RestoreTarget,
+} from '../core/drivers/restorer.js'
+import {Monitor} from '../monitoring/monitor.js'
+import {isWithin} from '../core/programs/paths.js'
+import {ServiceRuns, type RunOptions} from '../core/runs/service-runs.js'
+import {Transfers} from '../core/runs/transfers.js'
+import type {Outcome} from '../core/settings/run.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import type {Step} from '../core/state/state.js'
+import {openBackup} from './lookup.js'
+import {servicesSharingFiles} from './overlap.js'
+import type {Backup} from '../core/state/catalog-records.js'
+
+/** How long to wait for a restored service to pass its health checks. */
+const STARTUP_MS = 300_000
+const CHECK_PAUSE_MS = 5000
+
+/**
+ * A request to restore a backup. It is recorded before anything changes, so that an interrupted restore can be resumed.
+ */
+export interface RestoreJob extends RestoreTarget {
+  readonly from: Backup
+  /** Set to skip the health checks after the restore, because the caller runs them itself. */
+  readonly skipsHealthCheck?: true
+}
+
+/** A restore request as it is stored in the run history. */
+interface RecordedOrder extends RestoreJob, RestoreProgress {
+  /**
+   * True if an attempt at this restore may have overwritten some of the original data. Absent before the first attempt.
+   */
+  readonly hasBegun?: boolean
+}
+
+type RestoreOptions = Pick<RestoreContext, 'placeGuest'> & RunOptions
+
+declare module '../core/runs/step-data.js' {
+  interface RunData {
+    restore: {progress: RecordedOrder; result: RestoreResult}
+  }
+}
+
+/** Performs restore runs. An interrupted restore can be resumed. */
+export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
+  protected readonly kind = 'restore'
+
+  /**
+   * Validates a restore request and returns its plan, without changing anything.
+   * @param isNamed true if the user chose exactly this backup
+   */
+  preview(service: ServiceSettings, order: RestoreJob, isNamed: boolean): Async<RestorePlan> {
+    const isResumed = this.begun(service, order) !== undefined
+    const request = this.request(service, order, {isNamed, isResumed})
+    const supported = order.part === undefined ? ok() : this.checkPartInPlace(service)
+    return supported.asyncAndThen(() => this.autopilot.drivers.source(service).planRestore(request))
+  }
+
+  /** Fails with `not-supported` if single files of this service cannot be restored in place. */
+  checkPartInPlace(service: ServiceSettings): Result<void, Failure> {
+    if (this.autopilot.drivers.source(service).capabilities.partInPlace) return ok()
+    return fail(
+      'not-supported',
+      `cannot restore single files of ${service.name} in place: it is a guest, or a plugin backs it up`,
+      {
+        hint: 'Use --path with --to DIR and copy the files, or use --in-place without --path',
+      },
+    )
+  }
+
+  /** Records and performs a restore that `preview` has accepted. Fails with a `RestoreFailure`. */
+  async restore(service: ServiceSettings, order: RestoreJob): Promise<Result<RestoreResult, Failure>> {
+    const {signal} = this.autopilot
+    const {results} = await this.executeRun(this.order(service, order), [service], {parallel: 1, signal})
+    const done = results[0]!
+    return done.ok ? ok(done.value) : err(done.error)
+  }
+
+  /** Returns the run ID of an identical restore that was started earlier and has not finished, if there is one. */
+  begun(service: ServiceSettings, order: RestoreJob): string | undefined {
+    return this.unfinished(service).find((open) => isSame(open.order, order))?.run
+  }
+
+  /**
+   * Creates a run for a restore and returns its ID. If an identical restore was interrupted, returns the ID of that run
+   * instead.
+   */
+  order(service: ServiceSettings, order: RestoreJob): string {
+    const {state} = this.autopilot
+    return state.transaction(() => {
+      const same = this.begun(service, order)
+      if (same !== undefined) {
+        // When resuming a recovery, save the target node, storages and bridges again, because the user might have
+        // corrected them since the last attempt.
+        const recorded = this.unfinished(service).find(({run}) => run === same)?.order
+        if (recorded && order.recovery) this.saveProgress(same, service.name, {...recorded, recovery: order.recovery})
+        return same
+      }
+
+      const run = this.plan([service])
+      // An earlier, interrupted restore might have stopped the guest. Carry over the power state that it recorded, so
+      // that a guest that was running is started again.
+      const replaced = order.inPlace ? this.unfinished(service) : []
+      const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
+      const before = inherited && {...inherited, isPartial: true}
+      this.saveProgress(run, service.name, defined({...order, from: withoutSummary(order), before}))
+      return run
+    })
+  }
+
+  protected notice(): undefined {
+    return undefined
+  }
+
+  protected override outcomeOf(failed: RestoreFailure): Outcome {
+    return failed.isPartial === true ? 'unknown' : super.outcomeOf(failed)
+  }
+
+  /**
+   * Marks a failure as `interrupted`, but keeps its message, which tells the user what state the restore left the data
+   * in.
+   */
+  protected override interrupted(_name: string, failed: Failure): Failure {
+    return {...failed, kind: 'interrupted'}
+  }
+
+  protected async work(
+    run: string,
+    service: ServiceSettings,
+    {isScheduled = false, placeGuest}: RestoreOptions,
+    {result: order, upid}: Step<'restore'>,
+  ): Promise<Result<RestoreResult, RestoreFailure>> {
+    const {drivers, state} = this.autopilot
+    if (order?.inPlace === undefined) return fail('not-found', `run ${run} has no record of what to restore`)
+    const request = this.request(service, order, {isNamed: true, isResumed: order.hasBegun !== undefined})
+    const idle = order.inPlace ? this.checkIdle(service) : ok()
+    let recorded: RecordedOrder = order
+    const record = (progress: Partial<RecordedOrder>): void => {
+      recorded = {...recorded, ...progress}
+      this.saveProgress(run, service.name, recorded)
+    }
+
+    const restore = () =>
+      safeTry(async function* () {
+        yield* idle
+        record({hasBegun: order.inPlace})
+        const done = yield* drivers.source(service).restore(request, {
+          isScheduled,
+          progress: defined({before: order.before, staged: order.staged, restored: order.restored, task: upid}),
+          placeGuest,
+          onProgress: record,
+          onTask: (task) => state.setTask(run, service.name, task),
+        })
+        if (order.inPlace)
+          state.closeRestores(service.name, run, ({result}) => result?.inPlace === true && covers(order, result))
+        return ok(done)
+      })
+    const label = {name: service.name, action: 'restoring', expectedBytes: (order.part ?? order.from).sizeBytes}
+    const restored = await this.autopilot.part(Transfers).track(label, restore)
+    // Even if this restore attempt changed nothing, an earlier attempt may have left the service half restored.
+    if (restored.isErr()) return err(order.hasBegun === true ? {isPartial: true, ...restored.error} : restored.error)
+    const isStarted =
+      drivers.source(service).capabilities.startsService === true || recorded.before?.wasRunning === true
+    return order.inPlace && order.part === undefined && order.undo === undefined && isStarted && !order.skipsHealthCheck
+      ? this.checkHealth(service, restored.value)
+      : restored
+  }
+
+  /**
+   * Waits until a restored service passes its health checks. If it does not, fails with `task-failed` rather than
+   * `check-failed`, because the backup itself is intact.
+   */
+  private async checkHealth({name}: ServiceSettings, restored: RestoreResult): Promise<Result<RestoreResult, Failure>> {
+    const {settings, signal, timing} = this.autopilot
+    const checks = settings.monitoring.services.find((service) => service.name === name)
+    if (checks === undefined) return ok(restored)
+    const {summary, ...details} = restored
+    let problem: string | undefined
+    const check = async (): Promise<Result<RestoreResult, Failure> | undefined> => {
+      problem = await this.autopilot.part(Monitor).checkOnce(checks)
+      return problem === undefined ? ok(restored) : undefined
+    }
+    const late = (): Result<never, Failure> =>
+      fail('task-failed', `${name} was restored, but its health check fails: ${problem}`, {
+        hint: `Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
+        details,
+      })
+    return until(check, {clock: timing, deadline: timing.now() + STARTUP_MS, late, pauseMs: CHECK_PAUSE_MS, signal})
+  }
+
+  private request(
+    service: ServiceSettings,
+    {as, from: backup, inPlace, part, recovery, target, undo}: RestoreJob,
+    flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
+  ): RestoreRequest {
+    const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
+    return {backup, open, inPlace, ...defined({as, part, recovery, target, undo}), ...flags}
+  }
+
+  private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {
+    const steps = this.autopilot.state.openRestores(name)
+    return steps.flatMap(({result, run}) => (result?.inPlace === undefined ? [] : {run, order: result}))
+  }
+
+  /** Fails with `locked` if another service with the same files is being backed up or restored. */
+  private checkIdle(service: ServiceSettings): Result<void, Failure> {
+    const {settings, state} = this.autopilot
+    const busy = state.busy()
+    for (const {name} of servicesSharingFiles(service, settings.services)) {
+      const [run] = state.runs(1, busy.get(name) ?? '')
+      if (run?.kind === 'backup' || run?.kind === 'restore') {
+        return fail('locked', `a ${run.kind} of ${name}, which uses the same files, is in progress`, {
+          hint: `To see that run: homelab autopilot runs ${run.id}`,
+        })
+      }
+    }
+
+    return ok()
+  }
+}
+
+/**
+ * Returns the backup without its bulky metadata, such as notes and warnings. A restore does not need it, and it would
+ * clutter the output of `autopilot runs`.
+ */
+function withoutSummary({from: backup, inPlace}: RestoreJob): Backup {
+  const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
+  // Keep the list of backed-up paths (`components`) only for an in-place restore, which needs it.
+  return inPlace && components !== undefined ? {...needed, components} : needed
+}
+
+function isSame(a: RestoreJob, b: RestoreJob): boolean {
+  const isSameTarget = a.inPlace === b.inPlace && a.target === b.target && a.as === b.as && a.undo === b.undo
+  return (
+    a.from.id === b.from.id && a.part?.path === b.part?.path && a.recovery?.vmid === b.recovery?.vmid && isSameTarget
+  )
+}
+
+/**
+ * True if a completed restore covers all the paths of an earlier, interrupted one. No half-restored files remain in
+ * that case.
+ */
+function covers(done: RestoreJob, interrupted: RestoreJob): boolean {
+  return isWithin(interrupted.part?.path ?? '/', done.part?.path ?? '/')
+}

@@ -1,0 +1,351 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Cutoff, Destination, Listed, Listing} from '../core/drivers/destination.js'
+import type {Async} from '../core/drivers/payload.js'
+import {
+  isPlaceholder,
+  type Measurement,
+  type Observation,
+  type Receipt,
+  type Replica,
+  type Backup,
+} from '../core/state/catalog-records.js'
+import {expiredReplicas, heldReplicas} from './catalog/retention.js'
+import {foreignBackup} from './catalog/selection.js'
+import {assess} from './catalog/verdict.js'
+import {addressOf} from '../core/programs/program.js'
+import {isExternalRun, isUnreachableFailure} from '../core/settings/run.js'
+import {isSharedDestination, sharedDestination, targetsBefore, targetsOf, type Target} from '../core/settings/target.js'
+import {applyFindings, reviewTarget} from './findings.js'
+
+/**
+ * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that
+ * Linux sets for host names.
+ */
+const MAX_NAME_LENGTH = 64
+/**
+ * How long one listing of a destination may be reused for other services. A run can take days, so a listing from its
+ * start would be outdated.
+ */
+const MAX_BATCH_AGE_MS = 300_000
+
+/** The label for backups that were made on this machine, but with a different config file. */
+export const OTHER_FILE = 'another config file'
+
+export interface ScanResult {
+  readonly destination: Destination
+  /** The backups at the destination that belong to another machine, config file or guest. */
+  readonly foreign: readonly Backup[]
+}
+
+/**
+ * Lets several services share API requests when their backups are listed. For example, a Proxmox storage is listed only
+ * once for all guests.
+ */
+export class ScanBatch {
+  readonly #before: ReadonlyMap<string, readonly Replica[]>
+  readonly #startedAt: number
+
+  constructor(
+    private readonly autopilot: Autopilot,
+    targets: readonly Target[],
+  ) {
+    this.#before = new Map(targets.map((target) => [target.name, autopilot.catalog.replicas(target)]))
+    this.#startedAt = autopilot.timing.now()
+  }
+
+  /**
+   * Returns the backups that were known for a service and destination before this batch of scans began. Returns
+   * undefined if that list is missing or too old.
+   */
+  replicasBefore({name}: Target): readonly Replica[] | undefined {
+    const isCurrent = Math.abs(this.autopilot.timing.now() - this.#startedAt) < MAX_BATCH_AGE_MS
+    return isCurrent ? this.#before.get(name) : undefined
+  }
+}
+
+export interface ScanOptions {
+  /**
+   * True to also list the service's backups on other storages, and backups of earlier guests that had the same service
+   * name. This may be slow.
+   */
+  readonly withOthers?: boolean
+  readonly batch?: ScanBatch | undefined
+}
+
+/**
+ * Lists a service's backups at one destination, and records which have appeared, changed or disappeared. A failure to
+ * list them is recorded too. Fails with `config-invalid` if the destination turns out to be the same storage as another
+ * destination of the service.
+ */
+export function scanTarget(
+  autopilot: Autopilot,
+  target: Target,
+  {batch, withOthers = false}: ScanOptions = {},
+): Async<ScanResult> {
+  const {catalog, drivers, signal, state} = autopilot
+  // Take the list of known backups before listing the destination. Otherwise, a backup that another process stores in
+  // the meantime would count as missing.
+  const batched = batch?.replicasBefore(target)
+  const before = batched ?? catalog.replicas(target)
+  const known = before.map(({receipt}) => receipt)
+  return safeTry(async function* () {
+    const {cutoff} = autopilot.installation
+    if (cutoff !== undefined && !isOutOfReach(target, cutoff))
+      return fail(
+        'refused',
+        `an intruder could have changed this destination; if it was offline during the break-in, add --trust ${target.destination.name}`,
+      )
+    const destination = yield* drivers.destination(target)
+    const all = yield* destination.list({known, withOthers, ...defined({batch: batched && batch, cutoff})})
+    const listing = {...all, replicas: all.replicas.filter(({receipt}) => receipt.time <= (cutoff?.time ?? Infinity))}
+    yield* checkDistinct(autopilot, target, listing)
+    const foreign = state.transaction(() =>
+      recordListing(autopilot, target, withLaterChanges(listing, before, catalog.replicas(target)), known),
+    )
+    return ok({destination, foreign})
+  }).orTee((failed) => {
+    if (signal.aborted) return
+    const isShared = isSharedDestination(failed)
+    catalog.recordScan(target, {
+      message: failed.message,
+      isOffline: isUnreachableFailure(failed),
+      ...(isShared && {isShared}),
+    })
+  })
+}
+
+function isOutOfReach({destination}: Target, cutoff: Cutoff): boolean {
+  return destination.isImmutable === true || cutoff.trusted.includes(destination.name)
+}
+
+/**
+ * True if this installation made the backup and is therefore allowed to prune it. The check is needed because another
+ * installation might back up the same guest to the same storage.
+ */
+export function isManaged({installation, settings, state}: Autopilot, {isExternal, receipt}: Replica): boolean {
+  const {computer, configFile, run} = receipt
+  if (isExternal) return false
+  // This is the autopilot's copy of someone else's backup.
+  if (isExternalRun(run)) return true
+  // Guest backups do not name their config file. If there are several, only the record of the run proves ownership.
+  if (configFile === undefined && installation.sharesStateFolder === true) return state.runs(1, run).length > 0
+  return state.isOwnRun(run) || (configFile === settings.file && computer === os.hostname())
+}
+
+export function measurementOf({fingerprint, receipt, serverVerification}: Listed): Measurement {
+  const sizeBytes = serverVerification === undefined ? receipt.sizeBytes : undefined
+  return {sizeBytes, checksum: receipt.checksum, fingerprint}
+}
+
+/**
+ * Fails if a destination is really the same storage as another one in the config file. Each backup would count twice,
+ * and pruning the copies would delete the originals.
+ */
+function checkDistinct({catalog, settings}: Autopilot, target: Target, {replicas}: Listing): Result<void, Failure> {
+  const objects = new Set(replicas.flatMap(({objectId, origin}) => (origin === undefined ? (objectId ?? []) : [])))
+  const same = targetsBefore(settings, target).find((other) =>
+    catalog.replicas(other).some(({objectId = ''}) => objects.has(objectId)),
+  )
+  return same === undefined ? ok() : err(sharedDestination(target, same))
+}
+
+function recordListing(autopilot: Autopilot, target: Target, listing: Listing, before: readonly Receipt[]): Backup[] {
+  const {catalog, settings} = autopilot
+  catalog.recordScan(target, listing)
+  const known = new Map(catalog.replicas(target).map((replica) => [replica.receipt.id, replica]))
+  const ofService = targetsOf(settings, target.service).flatMap((other) => catalog.replicas(other))
+  const receipts = ofService.map(({receipt}) => receipt)
+  const foreign: Backup[] = []
+  const adopted: Receipt[] = []
+
+  for (const listed of listing.replicas) {
+    let replica = known.get(listed.receipt.id)
+    if (replica !== undefined && isPlaceholder(replica.receipt) && !isPlaceholder(listed.receipt)) {
+      catalog.forget(target, replica.receipt.id)
+      replica = undefined
+    }
+
+    const origin = replica === undefined ? originOf(autopilot, target, listed, receipts) : undefined
+    if (origin !== undefined) foreign.push(foreignBackup(target.service.name, listed, origin))
+    else recordListed(autopilot, target, listed, replica)
+    if (origin === undefined && replica === undefined && listed.damage === undefined) adopted.push(listed.receipt)
+  }
+
+  const listedIds = new Set(listing.replicas.map(({receipt}) => receipt.id))
+  const gone = before.flatMap(({id}) => (listedIds.has(id) ? [] : (known.get(id) ?? [])))
+  recordDeletedReplicas(autopilot, target, gone, listing.prunesItself === true || listing.job !== undefined)
+  recoverRecords(autopilot, target, adopted, receipts)
+  reviewTarget(autopilot, target)
+  return foreign
+}
+
+/**
+ * Corrects a list of backups that became outdated while it was being fetched. In that time, other processes might have
+ * deleted backups or changed their protection.
+ * @param before the recorded backups from before the list was fetched
+ * @param after the recorded backups now
+ */
+function withLaterChanges(listing: Listing, before: readonly Replica[], after: readonly Replica[]): Listing {
+  const byId = (replicas: readonly Replica[]) => new Map(replicas.map((replica) => [replica.receipt.id, replica]))
+  const [earlier, later] = [byId(before), byId(after)]
+  const replicas = listing.replicas.flatMap((listed): Listed[] => {
+    const [old, current] = [earlier.get(listed.receipt.id), later.get(listed.receipt.id)]
+    if (old === undefined || (current !== undefined && current.protection === old.protection)) return [listed]
+    if (current === undefined) return []
+    const {isProtected: _isProtected, ...unprotected} = listed
+    return [current.protection === undefined ? unprotected : {...unprotected, isProtected: true}]
+  })
+  return {...listing, replicas}
+}
+
+function recordListed({catalog, timing}: Autopilot, target: Target, listed: Listed, known: Replica | undefined): void {
+  const {damage, isExternal, isProtected, isVerified, objectId, receipt, serverVerification} = listed
+  const at = timing.now()
+  const protection = isProtected ? (known?.protection ?? 'user') : undefined
+  const replica: Replica = {receipt, observations: [], ...known, objectId, protection, isExternal, serverVerification}
+  const seen: Observation[] = [{kind: 'listed', at, ...measurementOf(listed), damage}]
+  const after = (): ReturnType<typeof assess> =>
+    assess({receipt: replica.receipt, observations: [...replica.observations, ...seen]})
+  if (isVerified && after().needsRead) seen.push({kind: 'read', at, ...measurementOf(listed)})
+
+  // If a backup has not changed, skip the database write. Its "last seen" time needs no update, because the time of the
+  // whole scan is recorded separately.
+  const last = known?.observations.findLast(({kind}) => kind === 'listed' || kind === 'missing')
+  const isSameListing = JSON.stringify({...last, at}) === JSON.stringify(seen[0])
+  const isUnchanged =
+    isSameListing &&
+    seen.length === 1 &&
+    known?.objectId === objectId &&
+    known?.protection === protection &&
+    known?.isExternal === isExternal &&
+    known?.serverVerification === serverVerification
+  const isNewDamage = known !== undefined && damage !== undefined && assess(known).condition !== 'damaged'
+  if (!isUnchanged || isNewDamage) catalog.save(target, replica, ...seen)
+}
+
+/**
+ * Handles backups that have disappeared from a destination. If the deletion was expected, for example because of
+ * retention, their records are removed. Any other backup is recorded as missing until the user acknowledges the loss.
+ */
+function recordDeletedReplicas(
+  autopilot: Autopilot,
+  target: Target,
+  gone: readonly Replica[],
+  prunesItself: boolean,
+): void {
+  const {catalog, settings, timing} = autopilot
+  const {destination, service} = target
+  const newlyGone = gone.filter((replica) => assess(replica).condition !== 'missing')
+  if (newlyGone.length === 0) return
+  const now = timing.now()
+  const replicas = catalog.replicas(target)
+  const remaining = replicas.filter(({receipt}) => !gone.some((replica) => replica.receipt.id === receipt.id))
+  const rules = {retention: destination.backup.retention, timeZone: settings.timeZone, until: now + CLOCK_TOLERANCE_MS}
+  const holds = catalog.holds(service.name)
+  const expired = expiredReplicas(replicas, {...rules, holds}).map(({receipt}) => receipt.id)
+  // Some storages prune backups on their own, but never protected ones. So a protected backup that has disappeared must
+  // not be treated as expired.
+  const protectedIds = holds
+    .flatMap((hold) => heldReplicas(replicas, hold))
+    .flatMap(({protection, receipt}) => (protection === undefined ? [] : receipt.id))
+
+  for (const replica of newlyGone) {
+    const {receipt} = replica
+    const isPrunedElsewhere = prunesItself || !destination.prune || !isManaged(autopilot, replica)
+    // What a job or the user deletes is their decision. Only the age of the remaining backups matters then.
+    const mayVanish =
+      replica.isExternal === true ||
+      catalog.owningJob(target) !== undefined ||
+      remaining.some((other) => other.receipt.time > receipt.time)
+    const isExpired = isPrunedElsewhere ? !protectedIds.includes(receipt.id) && mayVanish : expired.includes(receipt.id)
+    const {condition} = assess(replica)
+    // Normally, no alert is sent when a damaged backup disappears. The exception is a backup that was kept because of a
+    // data loss: the user must learn that the lost data can no longer be restored.
+    const isAwaited = !replica.isAcknowledged && holds.some(({run}) => run === receipt.run)
+    const isWorthless = condition === 'damaged' && !isAwaited
+    const hasOtherReplica = remaining.some((other) => other.receipt.run === receipt.run)
+    if (isExpired || isWorthless || hasOtherReplica || !service.backup) catalog.forget(target, receipt.id)
+    else catalog.save(target, replica, {kind: 'missing', at: now})
+  }
+}
+
+/**
+ * Returns where a listed backup comes from, such as another machine. Undefined if it belongs to this service and
+ * installation.
+ */
+function originOf(
+  {settings}: Autopilot,
+  {service}: Target,
+  listed: Listed,
+  own: readonly Receipt[],
+): string | undefined {
+  const {computer, configFile, host} = listed.receipt
+  if (listed.origin !== undefined) return listed.origin
+  if (host !== undefined && host !== addressOf(service.host)) return `another host (${host.slice(0, MAX_NAME_LENGTH)})`
+  if (!listed.isAuthentic) {
+    const isNamed = computer !== undefined && computer !== os.hostname()
+    return isNamed ? `another computer (${computer.slice(0, MAX_NAME_LENGTH)})` : 'an unknown computer'
+  }
+
+  if (configFile === undefined || configFile === settings.file) return undefined
+  // The backup was made with a different config file, which may be ours under an old name. Assume so if that file no
+  // longer exists, unless all of our known backups came from other files.
+  const isPredecessor = own.length === 0 || own.some((receipt) => receipt.configFile === configFile)
+  return isPredecessor && !fs.existsSync(configFile) ? undefined : OTHER_FILE
+}
+
+/**
+ * Rebuilds a service's records from the metadata in its backups, after the state database was lost or a run was killed.
+ * This recovers the open problems and the list of backups that must not be pruned.
+ * @param adopted the newly discovered backups
+ * @param known the backups that were already recorded
+ */
+function recoverRecords(
+  autopilot: Autopilot,
+  target: Target,
+  adopted: readonly Receipt[],
+  known: readonly Receipt[],
+): void {
+  const newestOf = (receipts: readonly Receipt[]) => receipts.toSorted((a, b) => b.time - a.time)[0]
+  // Consider only the known backups that have homelab's metadata. A backup on a Proxmox storage has none, so the
+  // metadata may still have to be imported from a copy.
+  const summarized = known.filter(({components}) => components !== undefined)
+  const latest = newestOf(summarized)
+  if (autopilot.catalog.dropUnreadable(target.service.name) && latest !== undefined)
+    recoverHolds(autopilot, target, latest)
+
+  const newest = newestOf(adopted)
+  if (newest === undefined || summarized.some(({run}) => run === newest.run)) return
+  if (latest === undefined || latest.time <= newest.time) recoverHolds(autopilot, target, newest)
+  else recoverGap(autopilot, target, newest)
+}
+
+function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], findings = []}: Receipt): void {
+  const {catalog} = autopilot
+  const recorded = new Set(catalog.findings(service.name).map(({id}) => id))
+  const opened = findings.filter(({id}) => !recorded.has(id)).map((finding) => ({...finding, service: service.name}))
+  applyFindings(autopilot, {current: opened, opened, resolved: []})
+  const history = catalog.history(service.name)
+  const known = (history?.baselines ?? []).filter(({run}) => !baselines.some((baseline) => baseline.run === run))
+  catalog.saveHistory(service.name, {...history, baselines: [...known, ...baselines]})
+}
+
+/**
+ * Handles a backup that turns up after the state database was rebuilt, for example on a disk that was offline. It may
+ * hold the only copy of some files, so it is not pruned until it has been compared with a new backup.
+ */
+function recoverGap(autopilot: Autopilot, target: Target, receipt: Receipt): void {
+  const {catalog} = autopilot
+  const {baselines = [], run, time} = receipt
+  const history = catalog.history(target.service.name)
+  const gap = history?.gap
+  if (history === undefined || gap === undefined || time <= gap.after || time >= gap.before) return
+  catalog.saveHistory(target.service.name, {...history, gap: {...gap, after: time}})
+  recoverHolds(autopilot, target, {...receipt, baselines: [...baselines, {run, time}]})
+}

@@ -1,0 +1,121 @@
+import {err, safeTry} from 'neverthrow'
+import type {Failure} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
+import {formatSize} from '../../domain/text/size.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Destination, Listed, Upload, UploadOptions} from '../core/drivers/destination.js'
+import {withCleanup, type Async} from '../core/drivers/payload.js'
+import type {Label} from '../core/state/catalog-records.js'
+import {assess, intactParent} from './catalog/verdict.js'
+import type {RunOptions} from '../core/runs/service-runs.js'
+import {Transfers} from '../core/runs/transfers.js'
+import type {Target} from '../core/settings/target.js'
+import {storeCommand} from './findings.js'
+import {freeSpace} from './forecast.js'
+import {reclaimSpace} from './prune.js'
+import {measurementOf, scanTarget, type ScanBatch} from './scan.js'
+
+/**
+ * After a backup failed on a full disk, it is retried if cleanup has increased the free space by at least this factor.
+ */
+const MIN_FREE_SPACE_GAIN = 1.1
+
+/** The options for a job that writes backups or backup copies to a destination. */
+export interface StoreOptions extends RunOptions {
+  /** A cache that lets all steps of the run reuse one list of each destination's backups. */
+  readonly batch?: ScanBatch
+}
+
+/**
+ * Stores a backup or a copy at one destination. If the destination is full, deletes expired backups and retries once.
+ * Fails with `no-capacity` if there is still no space, or with the failure of the destination or of `send`.
+ * @param send writes and commits the data
+ */
+export function storeReplica<T extends {readonly stored: Listed}>(
+  autopilot: Autopilot,
+  target: Target,
+  request: {readonly label: Label; readonly options: Omit<UploadOptions, 'parent'>},
+  send: (upload: Upload) => Async<T>,
+): Async<T> {
+  const {catalog, drivers} = autopilot
+  return safeTry(async function* () {
+    const destination = yield* drivers.destination(target)
+    const parent = intactParent(catalog.replicas(target))
+    const action = target.destination.isPrimary ? 'backing up' : 'copying'
+    const expectedBytes = (request.options.original ?? parent)?.sizeBytes
+    const attempt = () =>
+      autopilot
+        .part(Transfers)
+        .track({name: target.name, action, expectedBytes}, () =>
+          destination
+            .begin(request.label, {...request.options, ...(parent && {parent})})
+            .andThen((upload) => withCleanup(send(upload), () => upload.close())),
+        )
+
+    const free = async () => (destination.folder === undefined ? undefined : freeSpace(destination.folder))
+    const freeBefore = (await free()) ?? Infinity
+    let sent = await attempt()
+    if (sent.isErr() && sent.error.kind === 'no-capacity') {
+      const deleted = await reclaimSpace(autopilot, target, destination)
+      // Retry only if space was freed. Otherwise the upload would take just as long and fail again.
+      if (deleted > 0 || ((await free()) ?? 0) > freeBefore * MIN_FREE_SPACE_GAIN) {
+        sent = await attempt()
+        if (sent.isErr() && sent.error.kind === 'no-capacity') await reclaimSpace(autopilot, target, destination)
+      }
+    }
+
+    if (sent.isErr() && sent.error.kind === 'no-capacity' && destination.folder !== undefined)
+      return err(withSpaceDetails(autopilot, target, destination, sent.error, await free()))
+    // The upload failed verification, so older backups may be damaged too. Scan the destination to update their status.
+    if (sent.isErr() && sent.error.kind === 'check-failed') await scanTarget(autopilot, target)
+    return sent
+  })
+}
+
+/** Extends a "disk full" error with the free space, the size of the last backup, and advice on what to do. */
+function withSpaceDetails(
+  {catalog}: Autopilot,
+  target: Target,
+  {folder, isPooled}: Destination,
+  failed: Failure,
+  freeBytes: number | undefined,
+): Failure {
+  if (freeBytes === undefined) return failed
+  const kept = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
+  const {addedBytes, storedBytes} = kept[0]?.receipt ?? {}
+  const lastBytes = storedBytes ?? addedBytes
+  const facts = [
+    `${folder} has ${formatSize(freeBytes)} free`,
+    `the destination keeps ${counted(kept.length, 'backup')} of ${target.service.name}`,
+    ...(lastBytes === undefined ? [] : [`the last backup needed ${formatSize(lastBytes)}`]),
+  ]
+  const remedy = failed.hint ?? 'Free some space, or keep fewer backups'
+  const steps = [
+    kept.length === 0 ? 'Free some space, or use a larger disk' : remedy,
+    `Then run: ${storeCommand(target)}`,
+    ...(isPooled || kept.length === 0 || remedy.includes('restic')
+      ? []
+      : ['The restic backend needs less space, because it stores only changes']),
+  ]
+  const details = {...failed.details, freeBytes, backups: kept.length}
+  return {...failed, message: `${failed.message} (${facts.join('; ')})`, hint: steps.join('. '), details}
+}
+
+/**
+ * Records a backup that was just stored and verified. If the same backup was recorded as missing from this destination,
+ * the new record replaces the old one.
+ */
+export function recordStored({catalog, timing}: Autopilot, target: Target, stored: Listed): void {
+  const {objectId, receipt, serverVerification} = stored
+  for (const replica of catalog.replicas(target)) {
+    const isReplaced = replica.receipt.run === receipt.run && assess(replica).condition === 'missing'
+    if (isReplaced) catalog.forget(target, replica.receipt.id)
+  }
+
+  catalog.save(target, {
+    receipt,
+    objectId,
+    serverVerification,
+    observations: [{kind: 'read', at: timing.now(), ...measurementOf(stored)}],
+  })
+}

@@ -1,0 +1,40 @@
+import type {Autopilot} from '../core/autopilot.js'
+import type {Hold, Replica} from '../core/state/catalog-records.js'
+import {assess, isUsable} from './catalog/verdict.js'
+import {timeOfRun} from '../core/settings/run.js'
+import type {Target} from '../core/settings/target.js'
+
+const RECENT_UPDATES = 200
+
+/**
+ * Returns the backups to protect from pruning after updates:
+ * - Pre-update backups, for rollbacks. They stay for the `keep_snapshot` period, or longer if the update broke the
+ * service.
+ * - The newest regular backups. Otherwise, pre-update backups could use up the `keep_last` limit and push them out.
+ */
+export function updateHolds(
+  {settings, state, timing}: Autopilot,
+  {destination, service}: Target,
+  replicas: readonly Replica[],
+): Hold[] {
+  const updates = state
+    .stepsOf(service.name, RECENT_UPDATES, ['update'])
+    .filter(({result}) => result?.backupRun !== undefined)
+  if (updates.length === 0) return []
+
+  const begun = updates.filter(({result}) => result?.wayBack !== undefined)
+  const rollbackPoints = begun
+    .filter(({endedAt = Infinity, outcome, result}, index) => {
+      const isSettled = outcome === 'ok' || result?.kind === 'rolled-back'
+      return timing.now() - endedAt <= settings.updates.keepMs || (index === 0 && !isSettled)
+    })
+    .flatMap(({result}) => result?.backupRun ?? [])
+    .map((run) => ({run, time: timeOfRun(run)}))
+
+  const backupRuns = new Set(updates.map(({result}) => result?.backupRun))
+  const regular = replicas
+    .filter((replica) => !backupRuns.has(replica.receipt.run) && isUsable(assess(replica)))
+    .map(({receipt}) => receipt)
+    .sort((a, b) => b.time - a.time)
+  return [...rollbackPoints, ...regular.slice(0, destination.backup.retention.last ?? 0)]
+}

@@ -1,0 +1,173 @@
+import type {AppEnvironment} from '../../../config/locations.js'
+import {failure} from '../../../domain/failure.js'
+import type {UncoveredData} from '../../core/drivers/source.js'
+import {isDataLoss} from '../../backup/catalog/findings.js'
+import {backupVerdict, type FindingStatus, type ServiceStatus} from '../../backup/catalog/status.js'
+import type {ServiceResult} from '../../backup/backup.js'
+import {spaceWarning, type DestinationForecast} from '../../backup/forecast.js'
+import {CONTENT_FINDINGS} from '../../backup/inspect.js'
+import type {RunResult} from '../../core/runs/service-runs.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {bundleNotes, exportNotes} from '../../backup/recovery-bundle.js'
+import {CopyRuns} from '../../backup/copy.js'
+import type {DestinationSettings} from '../../core/settings/settings.js'
+import type {Target} from '../../core/settings/target.js'
+
+/** Returns the lines that describe a problem found in a backup, and the commands to deal with it. */
+export function findingLines({id, message, nextSteps, severity}: FindingStatus, service?: string): string[] {
+  const subject = service === undefined ? '' : ` (${service})`
+  return [`${severity} ${id}${subject}: ${message}`, ...nextSteps.map((step) => `  ${step}`)]
+}
+
+/**
+ * Formats the unresolved backup problems of these services. A problem that affects several services is listed once.
+ * @param shown problem messages that were already printed, and are not repeated
+ */
+function openFindingLines(services: readonly ServiceStatus[], shown: readonly string[] = []): string[] {
+  const all = services.flatMap(({findings = [], name}) => findings.map((finding) => ({finding, name})))
+  return [...new Set(all.map(({finding}) => finding.id))].flatMap((id) => {
+    const concerned = all.filter(({finding}) => finding.id === id)
+    const {finding, name} = concerned[0]!
+    const [heading = '', ...steps] = findingLines(finding, concerned.length === 1 ? name : undefined)
+    if (!shown.includes(finding.message)) return [heading, ...steps]
+    return [`next steps for ${concerned.map((entry) => entry.name).join(', ')} (finding ${id}):`, ...steps]
+  })
+}
+
+/**
+ * Returns the lines below the table of `autopilot status`.
+ * @param shown problem messages that were already printed
+ * @param ofCluster the findings that concern no service
+ */
+export function statusNotes(
+  services: readonly ServiceStatus[],
+  shown: readonly string[],
+  ofCluster: readonly FindingStatus[],
+): string[] {
+  // The warning about unlisted guests already covers `no-job`.
+  const others = ofCluster.filter(({code}) => code !== 'no-job').flatMap((finding) => findingLines(finding))
+  return [...openFindingLines(services, shown), ...others, ...notTestableLines(services)]
+}
+
+/** Returns a line for each service whose last restore test could not run, with the reason. */
+function notTestableLines(services: readonly ServiceStatus[]): string[] {
+  return services.flatMap(({name, notTestable}) => (notTestable ? `${name} is not testable: ${notTestable}` : []))
+}
+
+/**
+ * Marks incomplete backups as failed in the command's output, so that scripts notice. Internally they still count as
+ * successful, and are stored, copied and expired like any other backup.
+ */
+export function withProblems({results, run}: RunResult<ServiceResult>): RunResult<ServiceResult> {
+  const judged = results.map((result) => {
+    const open = result.ok ? (result.value.findings ?? []) : []
+    const problems = open.filter(({kind, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(kind))
+    if (!result.ok || problems.length === 0) return result
+    const {backup, findings, service} = result.value
+    const error = failure(
+      'check-failed',
+      `${service} was backed up, but ${problems.map(({message}) => message).join('; ')}`,
+      {
+        hint: problems.flatMap(({nextSteps}) => nextSteps).join('\n  '),
+        details: {run, backup, findings},
+      },
+    )
+    return {ok: false as const, target: result.target, error}
+  })
+  return {run, results: judged}
+}
+
+/** Warns about data that no service backs up, and shows the config lines that would add it. */
+export async function reportUncovered(
+  command: {warning(text: string): Promise<void>},
+  hosts: readonly UncoveredData[],
+): Promise<void> {
+  for (const {host, items = []} of hosts) {
+    for (const {line, title} of items)
+      await command.warning(
+        `${title} on ${host} is not backed up. To back it up, add this line under "services" in the config file: ${line}`,
+      )
+  }
+}
+
+/**
+ * Warns about each destination folder that is too small for its backups. Returns a summary line for each folder that is
+ * large enough.
+ */
+export async function reportSpace(
+  command: {warning(text: string): Promise<void>},
+  forecasts: readonly DestinationForecast[],
+): Promise<string[]> {
+  const fitting: string[] = []
+  for (const forecast of forecasts) {
+    const lack = spaceWarning(forecast)
+    const {space, unknown} = forecast
+    if (lack !== undefined) await command.warning(`${lack.message}. ${lack.nextStep}`)
+    else if (space !== undefined && forecast.neededBytes !== undefined) {
+      const share = Math.max(1, Math.ceil((100 * forecast.neededBytes) / Math.max(1, space.availableBytes)))
+      const uncountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`
+      fitting.push(
+        `the backups will fit in ${space.folder}: they will use about ${share}% of the space${uncountedNote}`,
+      )
+    }
+  }
+
+  return fitting
+}
+
+/**
+ * Returns a warning if a destination is configured as immutable, but the autopilot has no way to test that it refuses
+ * deletions.
+ */
+export function immutabilityWarning({backup, isImmutable, name}: DestinationSettings): string[] {
+  const address = backup.repository ?? backup.root
+  if (!isImmutable || address === undefined || /^(?:rest|s3):/.test(address)) return []
+  const cause = address.startsWith('/')
+    ? 'it is a local folder, where root can always delete backups'
+    : 'only rest: and s3: repositories and Proxmox Backup Servers can be tested for immutability'
+  return [
+    `cannot verify that ${name} is immutable, because ${cause}. The status will report this as a problem. Set "prune: false" instead of "immutable: true"`,
+  ]
+}
+
+/**
+ * Returns the reminders that `autopilot status` prints. They concern the printed recovery kit, backup copies, and the
+ * backups of the cluster's configuration.
+ */
+export async function statusReminders(
+  autopilot: Autopilot,
+  copies: readonly Target[],
+  environment: AppEnvironment,
+): Promise<string[]> {
+  const {kitReminders} = await import('../../restore/kit/kit.js')
+  return [
+    ...(await kitReminders(autopilot, environment)),
+    ...autopilot.part(CopyRuns).reminders(copies),
+    ...bundleNotes(autopilot),
+    ...exportNotes(autopilot),
+  ]
+}
+
+/** Warns once for each machine or site whose loss would leave services without any backup. */
+export async function reportUnprotected(
+  command: {warning(text: string): Promise<void>},
+  unprotected: readonly {readonly lost: string; readonly service: string}[],
+): Promise<void> {
+  for (const lost of new Set(unprotected.map((entry) => entry.lost))) {
+    const names = unprotected.flatMap((entry) => (entry.lost === lost ? entry.service : []))
+    await command.warning(
+      `${names.join(', ')}: all backups would be lost together with ${lost}; to add another destination: homelab autopilot add copy`,
+    )
+  }
+}
+
+/** Returns the text that describes a service's problem. If the backup is `unverified`, the text also says why. */
+export function problemText({backupDoubt, problem = ''}: ServiceStatus): string {
+  return backupDoubt === undefined ? problem : `${problem}; ${backupDoubt}`
+}
+
+/** Returns the BACKUP column of `autopilot status`. An intact backup does not hide that the service has lost data. */
+export function backupText(status: ServiceStatus): string {
+  const verdict = backupVerdict(status)
+  return verdict === 'ok' && status.findings?.some(isDataLoss) ? 'ok (possible data loss)' : verdict
+}

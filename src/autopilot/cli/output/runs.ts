@@ -1,0 +1,158 @@
+import {asTime} from '../../../cli/output/human.js'
+import {formatDuration} from '../../../domain/time/duration.js'
+import {counted} from '../../../domain/text/lines.js'
+import {formatSize} from '../../../domain/text/size.js'
+import {quoted} from '../../backup/changes/wording.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
+import type {BackupPreview, ServiceResult} from '../../backup/backup.js'
+import type {CopyResult} from '../../backup/copy.js'
+import {upgradedText, type UpgradedNode} from '../../updates/nodes/runs.js'
+import type {RestoreResult, TestGuest} from '../../core/drivers/restorer.js'
+import {keptImages} from '../../platforms/docker/compose/types.js'
+import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/runs.js'
+import type {PowerResult} from '../../platforms/power.js'
+import type {Rollback} from '../../updates/rollback.js'
+import type {UpdateResult} from '../../updates/update.js'
+import type {UpdatePreview} from '../../updates/preview.js'
+import {type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/settings/update.js'
+import {isInstallable} from '../../updates/found.js'
+import {leftOutText} from '../../core/settings/component.js'
+import {findingLines} from './findings.js'
+import type {RunTexts} from '../command.js'
+
+export const BACKUPS: RunTexts<ServiceResult> = {
+  title: 'back up services',
+  done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = []}) {
+    const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
+    const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
+    const id = shortBackupId(backup)
+    const text = withWarnings(`${service}: backed up (${formatSize(sizeBytes)}): ${id}${copied}${pruned}`, [
+      ...leftOut.map((component) => leftOutText(component)),
+      ...warnings.filter((warning) => !findings.some(({message}) => message.includes(quoted(warning)))),
+    ])
+    return [text, ...findings.flatMap((finding) => findingLines(finding))].join('\n  ')
+  },
+  nothing: 'nothing to back up',
+}
+
+export const COPIES: RunTexts<CopyResult> = {
+  title: 'copy backups',
+  done({backup, deleted, isNew, place, service, sizeBytes, warnings = []}) {
+    const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
+    const what = isNew ? `copied to ${place}` : `is already in ${place}`
+    return withWarnings(`${service}: ${shortBackupId(backup)} ${what} (${formatSize(sizeBytes)})${pruned}`, warnings)
+  },
+  nothing: 'nothing to copy: these services have no second destination. To add one: homelab autopilot add copy',
+}
+
+export const UPDATES: RunTexts<UpdateResult> = {
+  title: 'update services',
+  done({backup, service, updates, waiting = [], warnings = [], wayBack}) {
+    const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
+    const undo = wayBack === undefined ? '' : `\n  to undo the update: homelab autopilot rollback ${service}`
+    const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
+    const text = `${service}: ${updates.length === 0 ? nothing : `${updatesText(updates)}${saved}${undo}`}`
+    return withWarnings([text, ...waitingLines(waiting)].join('\n  '), warnings)
+  },
+  nothing: 'nothing to update',
+}
+
+export const ROLLBACKS: RunTexts<Rollback> = {
+  title: 'roll back services',
+  done: ({restored, service, time, wayBack}) => {
+    const headline = hasOnlyImages(service, wayBack)
+      ? `${service}: rolled back to its images from ${asTime(time)}`
+      : `${service}: rolled back to its state from ${asTime(time)}`
+    return restored ? `${headline}\n${restored.summary}` : headline
+  },
+  nothing: 'nothing to roll back',
+}
+
+const changed = ({service, status}: PowerResult): string => `${service}: ${status}`
+
+export const STARTS: RunTexts<PowerResult> = {title: 'start services', done: changed, nothing: 'nothing to start'}
+
+export const STOPS: RunTexts<PowerResult> = {title: 'stop services', done: changed, nothing: 'nothing to stop'}
+
+export const RESTORES: RunTexts<RestoreResult> = {
+  title: 'restore services',
+  done: ({summary}) => summary,
+  nothing: 'nothing to restore',
+}
+
+export const RESTORE_TESTS: RunTexts<RestoreTestResult> = {
+  title: 'test restores',
+  done: ({backup, checks, place, service, ...result}) =>
+    `${service}: ${shortBackupId(backup)}${place === undefined ? '' : ` in ${place}`} ${testOutcome(result)} (${checks.join(', ')})`,
+  nothing: 'nothing to test',
+}
+
+export const UPGRADES: RunTexts<UpgradedNode> = {
+  title: 'upgrade nodes',
+  done: (upgraded) => `${upgraded.node}: ${upgradedText(upgraded)}`,
+  nothing: 'nothing to upgrade',
+  stopsAtFailure: true,
+  isLong: true,
+}
+
+/** Describes a planned backup for `backup run --dry-run`. */
+export function backupPreviewText({delete: expired, destination, service}: BackupPreview): string {
+  const pruned =
+    expired.length === 0 ? '' : `, and delete the expired backups ${expired.map((id) => shortBackupId(id)).join(', ')}`
+  return `would back up ${service} to ${destination}${pruned}`
+}
+
+/** Describes a planned test for `restore-test --dry-run`. */
+export function testPreviewText({backup, place, service}: TestPreview): string {
+  const preview = `would test the restore of ${service} from ${shortBackupId(backup)}`
+  return place === undefined ? preview : `${preview} in ${place}`
+}
+
+/** Describes a planned update for `update --dry-run`. */
+export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, updates}: UpdatePreview): string {
+  const minAgeClause = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
+  const lines = [
+    `would install the updates of ${service}${minAgeClause}, and roll back if the service is unhealthy afterwards`,
+  ]
+  if (backupTo === false)
+    lines.push('would not back up the service first (backup: false), so a rollback could not restore its data')
+  else if (backupTo !== undefined)
+    lines.push(
+      `would back up the service to ${backupTo} first, and restore that backup if rolling back to the old images is not enough`,
+    )
+  if (strategy === 'helper-script') lines.push('would download a script from the internet and run it as root')
+  const ready = updates.filter((update) => isInstallable(update))
+  if (ready.length > 0) lines.push(`the last update check found ${updatesText(ready)}`)
+  return [...lines, ...waitingLines(updates.filter(({state}) => state === 'waiting'))].join('\n  ')
+}
+
+/** Lists the updates that are still too new to install, grouped into lines such as `waiting until TIME: UPDATES`. */
+function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
+  const titleOf = ({reason = '', waitingUntil}: AvailableUpdate): string =>
+    waitingUntil === undefined ? `waiting (${reason})` : `waiting until ${asTime(waitingUntil)}`
+  const titles = new Set(waiting.map((update) => titleOf(update)))
+  return [...titles]
+    .sort()
+    .map((title) => `${title}: ${updatesText(waiting.filter((update) => titleOf(update) === title))}`)
+}
+
+/** Describes a planned rollback, for example `roll back dns to its state from DATE`. */
+export function rollbackText(service: string, {id, time}: RollbackPoint): string {
+  const date = asTime(new Date(time).toISOString())
+  return hasOnlyImages(service, id)
+    ? `roll back ${service} to its Docker images from ${date}, and keep its data`
+    : `roll back ${service} to its state from ${date}`
+}
+
+/** True if a rollback point consists only of Docker images, so that a rollback does not change the service's data. */
+export function hasOnlyImages(service: string, rollbackPoint: string): boolean {
+  return rollbackPoint.startsWith(`${keptImages(service)}/`)
+}
+
+function withWarnings(text: string, warnings: readonly string[]): string {
+  return [text, ...warnings.map((warning) => `  warning: ${warning}`)].join('\n')
+}
+
+export function sweptText({name}: TestGuest): string {
+  return `deleted the test guest ${name} left over from an earlier run`
+}

@@ -1,0 +1,153 @@
+import {confirm, type ChangeFlags} from '../../cli/change.js'
+import {saveSecret} from '../../cli/resource/secrets.js'
+import {stagedRecords} from '../../cli/resource/staged-records.js'
+import {EXIT_CODES} from '../../domain/failure.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Cutoff} from '../core/drivers/destination.js'
+import {rememberRecoveryFile} from '../config/load.js'
+import type {HeldBackup} from '../restore/recover/backups.js'
+import {planWithGuests} from '../restore/recover/guests.js'
+import {recordedPlan, resultOf} from '../restore/recover/records.js'
+import {recoveryReport} from '../restore/recover/report.js'
+import {RecoveryRuns, type RecoveryOptions} from '../restore/recover/runs.js'
+import {searchStorages} from '../restore/recover/search.js'
+import {addStorages, missingStorages} from '../restore/recover/storages.js'
+import {STEPS, type RecoveryPlan, type RecoveryRequest} from '../restore/recover/types.js'
+import type {Bundle} from '../restore/bundle/bundle.js'
+import {AutopilotCommand} from './command.js'
+import {datedId} from './held-backups.js'
+import {checkTrusted} from './cutoff.js'
+import {installAutopilot, startCommand} from '../restore/recover/finish.js'
+import {addStoredGuests, type OpenedRecovery} from '../restore/recover/open.js'
+import {withCutoff, type RecoveryHost} from '../restore/recover/read-bundle.js'
+import {isComplete, planDocument, planText, reportText} from './output/recovery.js'
+import {currentContext} from './cluster-context.js'
+
+/** Base class for the commands that plan or run a recovery. */
+export abstract class RecoveryCommand extends AutopilotCommand {
+  protected recoveryHost(): RecoveryHost {
+    const trust = (question: string): Promise<boolean> => this.unwrap(this.prompt.confirm(question, '--kit', false))
+    return {
+      environment: this.environment,
+      signal: this.signal,
+      file: this.file,
+      context: this.globals.context,
+      contextName: async (typed) => (await currentContext(this.environment, typed))?.name,
+      open: (settings) => this.openWith(settings, 'read'),
+      trust: this.prompt.possible ? trust : undefined,
+    }
+  }
+
+  /** Returns a read-only `Autopilot` for the temporary config of a recovery. */
+  protected async openRecovered(
+    {bundle, configFile, destination}: OpenedRecovery,
+    cutoff: Cutoff | undefined,
+  ): Promise<Autopilot> {
+    const settings = await this.unwrap(this.load({file: configFile}))
+    this.unwrap(checkTrusted(settings, cutoff))
+    const withGuests = cutoff && {...cutoff, guests: bundle.guests}
+    return withCutoff(await this.openWith(settings, 'read'), withGuests, destination)
+  }
+
+  /**
+   * Adds the backup storages before the plan is made, because their contents decide which guests it offers.
+   * @returns the names of the storages that were added
+   */
+  protected async addBackupStorages(
+    autopilot: Autopilot,
+    bundle: Bundle,
+    {map}: RecoveryRequest,
+    flags: ChangeFlags,
+  ): Promise<string[]> {
+    const pve = this.unwrap(await autopilot.cluster())
+    const missing = await this.unwrap(missingStorages(pve, bundle))
+    if (missing.length === 0) return []
+    const nodeMap = map.filter((entry) => entry.startsWith('node:'))
+    const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], nodeMap))
+    const names = missing.map(({storage}) => storage).join(', ')
+    await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
+    for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
+      await this.warning(`cannot add ${subject}: ${message}`)
+    const remaining = new Set((await this.unwrap(missingStorages(pve, bundle))).map(({storage}) => storage))
+    return missing.map(({storage}) => storage).filter((storage) => !remaining.has(storage))
+  }
+
+  /** Asks whether to start the recovery. Ends the command otherwise, and names the storages that it has added. */
+  protected async confirmStart(added: readonly string[], flags: ChangeFlags): Promise<void> {
+    const question = 'Start the recovery?'
+    if (added.length === 0 || flags.yes === true) return confirm(this, question, flags)
+    if (await this.unwrap(this.prompt.confirm(question, '--yes'))) return
+    this.fail('refused', `cancelled: nothing was restored, but the added storages remain: ${added.join(', ')}`)
+  }
+
+  /** Asks whether to restore the backup from before a data loss. */
+  protected async prefersHeld(service: string, {backup, finding}: HeldBackup): Promise<boolean> {
+    await this.warning(`${service}: ${finding.message}`)
+    const question = `Restore the earlier backup ${datedId(backup)} instead of the newest one?`
+    return this.unwrap(this.prompt.confirm(question, '--yes', false))
+  }
+
+  /** Searches one or all storages, and adds their guests to the recovery's bundle and temporary config. */
+  protected async findGuests(autopilot: Autopilot, opened: OpenedRecovery, storage?: string): Promise<OpenedRecovery> {
+    const bundle = await this.unwrap(searchStorages(autopilot.fresh(), opened.bundle, storage))
+    this.unwrap(addStoredGuests(this.recoveryHost(), autopilot.settings, bundle))
+    return {...opened, bundle}
+  }
+
+  /** Prints a recovery plan. The exit code is 10 if the plan would not restore everything. */
+  protected showPlan(plan: RecoveryPlan): object {
+    if (!isComplete(plan)) this.endWith(EXIT_CODES['check-failed'])
+    return this.present(planDocument(plan), {text: planText(plan)})
+  }
+
+  /** Runs the remaining steps of a recorded recovery, and prints its report. */
+  protected carryOut(autopilot: Autopilot, opened: OpenedRecovery, run: string): Promise<object> {
+    const {environment, signal} = this
+    const options: RecoveryOptions = {
+      parallel: 1,
+      signal,
+      bundle: opened.bundle,
+      since: autopilot.timing.now(),
+      install: (plan) => installAutopilot(opened, plan).andTee(() => rememberRecoveryFile(environment, undefined)),
+      applySettings: async () => ({
+        staged: stagedRecords(environment, (await this.unwrap(this.clusterContext(autopilot.settings))).endpoints),
+        keepSecret: (name, secret) =>
+          saveSecret(name, secret, environment).map((file) => this.note(`the secret of ${name} is saved in ${file}`)),
+      }),
+    }
+    const open = autopilot.state.steps(run).filter(({outcome}) => outcome !== 'ok' && outcome !== 'failed')
+    return this.report(
+      autopilot,
+      open.length,
+      {title: 'recover', done: () => '', nothing: '', isLong: true},
+      (onDone, onPhase) => this.unwrap(autopilot.part(RecoveryRuns).resume(run, {...options, onDone, onPhase})),
+      () => {
+        const value = recoveryReport(autopilot, run)
+        const exitCode = value.ok ? 0 : EXIT_CODES.partial
+        return {value, text: reportText(value), ...(!signal.aborted && {exitCode})}
+      },
+    )
+  }
+
+  /** After a complete recovery, prints the report and offers to start the autopilot the same way it ran before. */
+  protected async offerStart(
+    autopilot: Autopilot,
+    {bundle}: OpenedRecovery,
+    run: string,
+    report: object,
+  ): Promise<void> {
+    const {state} = autopilot
+    const {installedFile} = resultOf(state, run, STEPS.install)
+    const isWhole = recordedPlan(state, run)!.request.only.length === 0 && recoveryReport(autopilot, run).ok
+    if (!isWhole || installedFile === undefined || !this.prompt.possible || this.format !== 'table') return
+    await this.printNow(report)
+    const [command, ...flags] = startCommand(bundle)
+    const line = ['homelab', 'autopilot', command, ...flags].join(' ')
+    this.note('\nTwo autopilots would run every job twice, and delete backups that the other one needs.')
+    const question = `Has the old autopilot stopped permanently? If you answer yes, "${line}" starts the new one.`
+    if (!(await this.unwrap(this.prompt.confirm(question, line, false)))) return
+    const {context} = this.globals
+    const selectors = [`--file=${installedFile}`, ...(context === undefined ? [] : [`--context=${context}`])]
+    await this.handOver(`autopilot:${command}`, [...flags, ...selectors])
+  }
+}

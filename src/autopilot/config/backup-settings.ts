@@ -1,0 +1,158 @@
+import {dictionary} from '../../domain/dictionary.js'
+import {defined} from '../../domain/defined.js'
+import {KEEP_RULES, type Retention} from '../../domain/backup/retention.js'
+import {shellLine} from '../../domain/text/shell-words.js'
+import {parseSize} from '../../domain/text/size.js'
+import {parseDuration} from '../../domain/time/duration.js'
+import {parseReadBack} from '../backup/catalog/read-back.js'
+import type {BackupSettings, DestinationSettings} from '../core/settings/settings.js'
+import {secretOf, variablesOf, type ConfigContext} from '../core/config-context.js'
+import type {RawBackup} from './schema.js'
+
+const DEFAULT_SCHEDULE = '03:30'
+const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
+/**
+ * Minimum number of backups that the `retention_days` setting always keeps. Otherwise all backups could expire while
+ * new ones keep failing.
+ */
+const MIN_KEPT = 3
+
+export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings {
+  const {direct_storage: direct, proxmox_backup_server: server} = raw
+  const enabled = <T extends {readonly enabled?: boolean | undefined}>(part: T | undefined): T | undefined =>
+    part?.enabled === false ? undefined : part
+  return {
+    schedule: raw.schedule ?? DEFAULT_SCHEDULE,
+    ...defined({
+      storage: raw.storage,
+      root: raw.root,
+      path: enabled(direct)?.path,
+      server: enabled(server) && {server: server?.server ?? '', datastore: server?.datastore ?? ''},
+      repository: raw.repository,
+      repositoryPassword: secretOf(raw, 'repository_password', reading),
+      maxAgeMs: raw.max_age === undefined ? undefined : parseDuration(raw.max_age).unwrapOr(undefined),
+      readBack: raw.read_back === undefined ? undefined : parseReadBack(raw.read_back).unwrapOr(undefined),
+      compressionLevel: raw.compression_level,
+      fallbackCompression: raw.compression_algorithm === undefined ? ('gzip' as const) : undefined,
+      variables: raw.environment_file === undefined ? undefined : variablesOf(raw.environment_file, reading),
+    }),
+    nodePaths: dictionary(enabled(direct)?.node_paths ?? {}),
+    backend: backendOf(raw),
+    retention: retentionOf(raw),
+    compression: raw.compression === false ? 'none' : (raw.compression_algorithm ?? 'zstd'),
+  }
+}
+
+function backendOf({backend, repository}: RawBackup): BackupSettings['backend'] {
+  return backend ?? (repository === undefined ? 'files' : 'restic')
+}
+
+function retentionOf({retention, retention_days: days}: RawBackup): Retention {
+  if (retention !== undefined)
+    return defined(Object.fromEntries(KEEP_RULES.map((rule) => [rule, retention[`keep_${rule}`]])))
+  return days === undefined ? DEFAULT_RETENTION : {last: MIN_KEPT, daily: days}
+}
+
+/** The keys of `backup` that copy destinations inherit unless they set their own value. */
+const INHERITED = ['compression', 'compression_algorithm', 'compression_level'] as const
+
+/** Returns the copy destinations from `backup.copies` and the sync jobs. */
+export function copiesOf(raw: RawBackup, reading: ConfigContext): DestinationSettings[] {
+  const {copies = []} = raw
+  const inherited = {backend: backendOf(raw), ...defined(Object.fromEntries(INHERITED.map((key) => [key, raw[key]])))}
+  const copied = copies.map(({immutable, name, place, prune, rate, schedule, services, ...own}) => ({
+    name,
+    prune: prune !== false && immutable !== true,
+    ...defined({schedule, location: place}),
+    ...(immutable === true && {isImmutable: true as const}),
+    ...(services !== undefined && {services: [services].flat()}),
+    ...(rate !== undefined && {bytesPerSecond: parseSize(rate).unwrapOr(0)}),
+    backup: backupOf(
+      {...inherited, ...(own.repository !== undefined && {backend: 'restic' as const}), ...own},
+      reading,
+    ),
+  }))
+  const synced = syncJobs(raw).map(({name, place, schedule, target}): DestinationSettings => ({
+    name,
+    schedule,
+    prune: false,
+    isSynced: true,
+    ...defined({location: place}),
+    backup: backupOf({proxmox_backup_server: target}, reading),
+  }))
+  return [...copied, ...synced]
+}
+
+function syncJobs({proxmox_backup_server: source}: RawBackup) {
+  const jobs = source?.enabled === false ? [] : (source?.sync_jobs ?? [])
+  return jobs.map(({name, place, schedule = 'daily', target_datastore: datastore, target_server: server}, at) => {
+    const isFirst = jobs.findIndex((other) => other.target_datastore === datastore) === at
+    return {
+      name: name ?? (isFirst ? datastore : `${datastore}-${at + 1}`),
+      place,
+      schedule,
+      target: {server, datastore},
+    }
+  })
+}
+
+const RESTIC_KEYS = /^(?:repository|environment_file)/
+
+/**
+ * Returns the keys in the config file's `backup` section that have no effect because of other settings, each with the
+ * reason.
+ */
+export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
+  const isRestic = backendOf(raw) === 'restic'
+  return Object.keys(raw).flatMap((key) => {
+    const reason =
+      !isRestic && RESTIC_KEYS.test(key)
+        ? 'this setting applies only to the restic backend'
+        : key === 'retention_days' && raw.retention !== undefined
+          ? 'backup.retention overrides it'
+          : undefined
+    return reason === undefined ? [] : [[`backup.${key}`, reason] as const]
+  })
+}
+
+/**
+ * Returns one warning per sync job, which lists the commands to set up that job. Sync jobs run on the Proxmox Backup
+ * Server, so the autopilot cannot create them.
+ */
+export function syncCommands(raw: RawBackup = {}): string[] {
+  const {datastore = '', server = ''} = raw.proxmox_backup_server ?? {}
+  return syncJobs(raw).map(({name, schedule, target}, index) => {
+    const id = `homelab-${index + 1}`
+    const serverCommands = [
+      ['remote', 'create', id, '--host', server, '--auth-id', 'USER@pbs', '--password', 'PASSWORD'],
+      [
+        'sync-job',
+        'create',
+        id,
+        '--remote',
+        id,
+        '--remote-store',
+        datastore,
+        '--store',
+        target.datastore,
+        '--schedule',
+        schedule,
+      ],
+    ].map((words) => shellLine(['proxmox-backup-manager', ...words]))
+    const clusterCommand = shellLine([
+      'homelab',
+      'proxmox',
+      'storage',
+      'add',
+      'pbs',
+      name,
+      '--server',
+      target.server,
+      '--datastore',
+      target.datastore,
+      '--username',
+      'USER@pbs',
+    ])
+    return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server. Run once on ${target.server}: ${serverCommands.join(' && ')}. To let the autopilot see the copies, add that server to the cluster: ${clusterCommand}`
+  })
+}

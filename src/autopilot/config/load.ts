@@ -1,0 +1,378 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+
+import {dictionary} from '../../domain/dictionary.js'
+import {CHANNELS} from '../notifications/channels/list.js'
+import {CHECKS} from '../platforms/check-kinds.js'
+import {drillProblems} from '../core/settings/drill.js'
+import {SERVICES} from '../platforms/service-kinds.js'
+import {PRESET_NAMES} from '../platforms/files/presets.js'
+import {dependencyProblems} from '../core/settings/health-check.js'
+import type {KnownGuest} from '../core/settings/known-guest.js'
+import {CLUSTER_EXPORT, copyTargets, destinationsOf, storesFiles} from '../core/settings/target.js'
+import type {AutopilotSettings} from '../core/settings/settings.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {guestLabel} from '../../domain/guest.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {decodeText} from '../../domain/text/decode.js'
+import {guardFile, guardSecretFile} from '../../config/file-guard.js'
+import type {Finding} from '../../config/format/cross-checks.js'
+import {parseChecked, parseEach} from '../../config/format/parse-checked.js'
+import {configFolder, stateFolder, type AppEnvironment} from '../../config/locations.js'
+import {problemsFailure, type Problem} from '../../config/problem.js'
+import {approvedDigest} from '../../config/project-approval.js'
+import {AUTOPILOT_FILE, isFile} from '../../config/autopilot-files.js'
+import {approvedProject} from '../../config/approved-copy.js'
+import {checkFile, checkService} from './validation.js'
+import {esxiProblems} from '../platforms/esxi/config.js'
+import {exportService} from './bundle-service.js'
+import {unusedExcept} from './guest-services.js'
+import {autopilotSchema, keysAt, serviceSchema, type RawAutopilot, type RawService} from './schema.js'
+import {autopilotSettings, holdsPlainSecret} from './settings.js'
+import {replaceFile} from '../../config/replace-file.js'
+
+const SYSTEM_FOLDER = '/etc/homelab-autopilot'
+
+export interface AutopilotOptions {
+  /** The value of `--file`. */
+  readonly file: string | undefined
+  readonly timeZone: string
+  readonly signal: AbortSignal
+  /** Text to validate instead of the contents of the config file. */
+  readonly text?: string
+  /** Unsaved text for the config files in `services.d`, by path. It is validated instead of the contents on disk. */
+  readonly serviceTexts?: ReadonlyMap<string, string>
+  /** The cluster's guests, which are needed if the config file has `guests: all`. Absent if they are not known yet. */
+  readonly guests?: readonly KnownGuest[]
+  /** Called when the config file in the current folder is ignored because the user has not approved it. */
+  readonly onUnapproved: (file: string) => void
+}
+
+/** Returns the path at which `autopilot init` creates the config file. */
+export function newAutopilotFile(environment: AppEnvironment, file: string | undefined): string {
+  const named = file ?? environment.env.HOMELAB_AUTOPILOT_FILE
+  return named === undefined
+    ? path.join(configFolder(environment), AUTOPILOT_FILE)
+    : path.resolve(environment.cwd, named)
+}
+
+/** Path of the key that signs backups, relative to the config folder. */
+export const SIGNING_KEY = 'secrets/backup-key'
+
+/** Returns the folder for the temporary config files that `autopilot recover` works with. */
+export function recoveryFolder(environment: AppEnvironment): string {
+  return path.join(stateFolder(environment), 'recovery')
+}
+
+/** True for the temporary config file of a recovery. */
+export function isRecoveryFile(environment: AppEnvironment, file: string): boolean {
+  return file.startsWith(`${recoveryFolder(environment)}${path.sep}`)
+}
+
+/**
+ * Returns the path of the signing key for a config file. During a recovery, the recovered key is next to the temporary
+ * config file.
+ */
+export function signingKeyFile(environment: AppEnvironment, file: string): string {
+  return path.join(isRecoveryFile(environment, file) ? path.dirname(file) : configFolder(environment), SIGNING_KEY)
+}
+
+/** True if commands find a config file at this path without `--file`. */
+export function isDefaultFile(environment: AppEnvironment, file: string): boolean {
+  return [configFolder(environment), SYSTEM_FOLDER].some((folder) => file === path.join(folder, AUTOPILOT_FILE))
+}
+
+/** Returns the contents of a config file, or undefined if the file does not exist. */
+export function existingText(file: string): string | undefined {
+  return fs.existsSync(file) ? decodeText(fs.readFileSync(file), file).unwrapOr('') : undefined
+}
+
+/**
+ * Loads the config file and the `services.d` folder next to it. If `homelab config trust` has saved an approved copy,
+ * loads that copy instead, and fails if it is gone.
+ * Fails with `not-found` if there is no config file, and with `config-invalid` if a file is unreadable or invalid.
+ */
+export function loadAutopilot(
+  environment: AppEnvironment,
+  options: AutopilotOptions,
+): ResultAsync<AutopilotSettings, Failure> {
+  return new ResultAsync(Promise.resolve(load(environment, options)))
+}
+
+function load(environment: AppEnvironment, options: AutopilotOptions): Result<AutopilotSettings, Failure> {
+  const file = findAutopilotFile(environment, options)
+  if (file.isErr()) return err(file.error)
+  const approved = approvedProject(file.value, environment)
+  const source = approved?.locate() ?? file
+  if (source.isErr()) return err(source.error)
+  const text = options.text === undefined ? read(file.value, source.value, environment) : ok(options.text)
+  const parse = (crossChecks: (value: unknown) => Finding[]): Result<RawAutopilot, Problem[]> =>
+    text.andThen((content) =>
+      parseChecked<RawAutopilot>(content, file.value, {
+        schema: autopilotSchema,
+        knownKeys: (at) => keysAt(autopilotSchema, at),
+        remedyAt: remedyFor,
+        replacementAt: (at) => REMOVED_KEYS[at.join('.').replace(/^global\./, '')],
+        crossChecks,
+      }),
+    )
+  // Skip the file permission check for config text that is not saved yet, because saving sets safe permissions.
+  const main = parse(checkFile).andThen((raw) =>
+    options.text === undefined ? checkSecretPermissions(file.value, raw, environment) : ok(raw),
+  )
+  const more = serviceFiles(source.value).map((copy) => {
+    const original = path.join(path.dirname(file.value), 'services.d', path.basename(copy))
+    const replaced = options.serviceTexts?.get(original)
+    return servicesIn(original, replaced === undefined ? read(original, copy, environment) : ok(replaced))
+  })
+  const problems = [main, ...more].flatMap((result): Problem[] => (result.isErr() ? result.error : []))
+  if (main.isErr() || problems.length > 0) return err(invalid(problems))
+  const listed = autopilotSettings(
+    main.value,
+    more.flatMap((services) => services.unwrapOr([])),
+    {
+      file: file.value,
+      approved,
+      home: environment.home,
+      env: environment.env,
+      uid: environment.uid,
+      signal: options.signal,
+      timeZone: options.timeZone,
+    },
+    options.guests,
+  )
+  const hasFiles = destinationsOf(listed).some(({backup}) => storesFiles(backup))
+  const isExported = listed.isExportEnabled && (listed.monitoring.cluster || hasFiles)
+  const state = listed.stateDir ?? path.join(stateFolder(environment), 'autopilot')
+  const settings = isExported ? {...listed, clusterExport: exportService(listed, state)} : listed
+  // With the setting `guests: all`, the list of services changes with the cluster. A reference to an unknown service is
+  // then only a warning, so that deleting a guest cannot make the config file invalid.
+  const areAll = settings.guests === undefined
+  const duplicateServices = duplicates(settings.services.map(({name}) => name))
+  // The primary destination is named `backup`, so no copy destination may use that name.
+  const duplicateDestinations = duplicates(['backup', ...settings.copies.map(({name}) => name)])
+  const top = {...main.value.global, ...main.value}
+  const written = [...(top.services ?? []), ...more.flatMap((services) => services.unwrapOr([]))]
+  const crossFileProblems = [
+    ...esxiProblems(top.esxi_hosts ?? [], written),
+    ...duplicateServices.map((name) => ({
+      message: `there are two services named ${name}`,
+      remedy: duplicateNameRemedy(name, options),
+    })),
+    ...duplicateDestinations.map((name) => ({
+      message: `there are two destinations named ${name}`,
+      remedy: 'rename one of them in backup.copies',
+    })),
+    ...dependencyProblems(settings.monitoring.services, areAll).map((message) => ({
+      message,
+      remedy: 'correct the depends_on setting of the service',
+    })),
+    ...(areAll ? copyProblems(settings) : []).map((message) => ({
+      message,
+      remedy: 'correct the entry in backup.copies',
+    })),
+  ]
+  const list = [...(main.value.drills === undefined ? ['global'] : []), 'drills']
+  const drills = drillProblems(settings, areAll).map((problem) => ({...problem, path: [...list, ...problem.path]}))
+  // Parse the config file again to report the problems in its `drills` section, because only the parser knows their
+  // line numbers.
+  const located = drills.length === 0 ? undefined : parse(() => drills)
+  const all = [
+    ...crossFileProblems.map((problem): Problem => ({file: file.value, ...problem})),
+    ...(located?.isErr() === true ? located.error : []),
+  ]
+  if (all.length > 0) return err(invalid(all))
+  const {guests} = options
+  if (areAll || guests === undefined) return ok(settings)
+  const unknown = dependencyProblems(settings.monitoring.services)
+  const unused = unusedExcept(guests, top)
+  return ok({...settings, warnings: [...settings.warnings, ...unknown, ...copyProblems(settings), ...unused]})
+}
+
+/**
+ * Finds mistakes in the config file that would prevent backups from being copied, such as a reference to a renamed
+ * service.
+ */
+function copyProblems({copies, services, skipped}: AutopilotSettings): string[] {
+  return copies.flatMap((destination) => {
+    const {repository, root, server, storage} = destination.backup
+    if ((repository ?? root ?? server ?? storage) === undefined)
+      return [`the destination ${destination.name} has no root, repository or storage`]
+    return (destination.services ?? []).flatMap((name) => {
+      const service = services.find((other) => other.name === name)
+      if (service === undefined && name !== CLUSTER_EXPORT && skipped.every((other) => other.name !== name))
+        return [`the destination ${destination.name} lists ${name}, which is not a service in the config file`]
+      const isPossible = service?.backup !== true || copyTargets({copies: [destination]}, [service]).length > 0
+      return isPossible
+        ? []
+        : [
+            `the destination ${destination.name} lists the service ${name}, but a Proxmox storage can only hold backups of Proxmox guests`,
+          ]
+    })
+  })
+}
+
+function duplicates(names: readonly string[]): string[] {
+  return names.filter((name, index) => names.indexOf(name) !== index)
+}
+
+function duplicateNameRemedy(name: string, {guests = []}: AutopilotOptions): string {
+  const guest = guests.find(({isGone, service}) => service === name && !isGone)
+  return guest === undefined
+    ? 'rename one of the services'
+    : `rename the service in the config file, because ${guestLabel(guest)} already uses that name`
+}
+
+function invalid(problems: readonly Problem[]): Failure {
+  return problemsFailure(
+    'config-invalid',
+    'autopilot config file',
+    problems,
+    'to check again: homelab autopilot validate',
+  )
+}
+
+/**
+ * Returns the path of the config file that commands use, without reading it. Fails with `not-found` if there is none. A
+ * config file in the current folder counts only if the user has approved it.
+ */
+export function findAutopilotFile(
+  environment: AppEnvironment,
+  {file, onUnapproved}: Pick<AutopilotOptions, 'file' | 'onUnapproved'>,
+): Result<string, Failure> {
+  const named = file ?? environment.env.HOMELAB_AUTOPILOT_FILE
+  if (named !== undefined) return ok(path.resolve(environment.cwd, named))
+  const projectFile = path.join(environment.cwd, AUTOPILOT_FILE)
+  const own = newAutopilotFile(environment, undefined)
+  const hasProjectFile = isFile(projectFile) && projectFile !== own
+  if (hasProjectFile && approvedDigest(projectFile, environment) !== undefined) return ok(projectFile)
+  const found = [own, path.join(SYSTEM_FOLDER, AUTOPILOT_FILE), existingText(recoveryPointer(environment)) ?? ''].find(
+    (candidate) => fs.existsSync(candidate),
+  )
+  if (found === undefined) {
+    return hasProjectFile
+      ? fail('not-found', `the config file ${projectFile} is not approved yet`, {
+          hint: `To use it: homelab config trust ${shellWord(projectFile)}`,
+        })
+      : fail('not-found', 'no autopilot config file found', {hint: 'To create one: homelab autopilot init'})
+  }
+
+  if (hasProjectFile) onUnapproved(projectFile)
+  return ok(found)
+}
+
+/**
+ * Remembers the temporary config file of a disaster recovery. Commands such as `runs` and `resume` use it until the
+ * real config file is installed.
+ */
+export function rememberRecoveryFile(environment: AppEnvironment, file: string | undefined): void {
+  const pointer = recoveryPointer(environment)
+  if (file === undefined) return fs.rmSync(pointer, {force: true})
+  fs.mkdirSync(path.dirname(pointer), {recursive: true, mode: 0o700})
+  replaceFile(pointer, file, environment.unique())
+}
+
+function recoveryPointer(environment: AppEnvironment): string {
+  return path.join(stateFolder(environment), 'recovery-config-path')
+}
+
+/**
+ * Reads a config file after checking that other users cannot change it.
+ * @param source the path to read: the saved copy that the user approved, or the file itself
+ */
+function read(file: string, source: string, {uid}: AppEnvironment): Result<string, Problem[]> {
+  try {
+    const problems = guardFile(fs.existsSync(file) ? file : source, uid)
+    if (problems.length > 0) return err(problems)
+    return decodeText(fs.readFileSync(source), file).mapErr(({hint = '', message}) => [{file, message, remedy: hint}])
+  } catch (error) {
+    const code = (error as NodeJS.ErrnoException).code ?? String(error)
+    const missing = code === 'ENOENT'
+    return err([
+      {
+        file,
+        message: missing ? 'does not exist' : `cannot be read (${code})`,
+        remedy: missing ? 'to create it: homelab autopilot init' : 'check the permissions of the file',
+      },
+    ])
+  }
+}
+
+function checkSecretPermissions<T>(file: string, value: T, {uid}: AppEnvironment): Result<T, Problem[]> {
+  const open = holdsPlainSecret(value) && fs.existsSync(file) ? guardSecretFile(file, uid) : []
+  return open.length > 0 ? err(open) : ok(value)
+}
+
+/** Returns the paths of the files in the `services.d` folder next to a config file. */
+export function serviceFiles(file: string): string[] {
+  const folder = path.join(path.dirname(file), 'services.d')
+  if (!fs.existsSync(folder)) return []
+  return fs
+    .readdirSync(folder)
+    .filter((name) => /^[^.].*\.ya?ml$/.test(name))
+    .sort()
+    .map((name) => path.join(folder, name))
+}
+
+/** Reads the services from a file in `services.d`, which may contain one service, a list, or several YAML documents. */
+function servicesIn(file: string, content: Result<string, Problem[]>): Result<readonly RawService[], Problem[]> {
+  return content
+    .andThen((text) =>
+      parseEach<RawService>(text, file, {
+        schema: serviceSchema,
+        knownKeys: (at) => keysAt(serviceSchema, at),
+        remedyAt: remedyFor,
+        crossChecks: (value) => checkService(value),
+      }),
+    )
+    .map(({values}) => values)
+}
+
+const REMOVED_KEYS = dictionary<string>({
+  'backup.destinations': 'move the entries to backup.copies; rename path to root, and replace type with name',
+  'backup.proxmox_backup_server.fingerprint': 'remove it; the Proxmox storage has the fingerprint',
+})
+
+const REMEDIES = dictionary<string>({
+  address: 'use a host name or IP address without https://, e.g. esx1.lan',
+  alert_cooldown: 'use a duration, e.g. 1h',
+  backup_paths: 'use absolute paths, e.g. /etc',
+  duration: 'use a duration, e.g. 2h',
+  external_url: 'use e.g. https://cloud.example.org',
+  format: 'use json, slack, discord, telegram or gotify',
+  host: 'use e.g. root@pve1',
+  hypervisor: 'use "proxmox" or e.g. {host: pve1}; add VMs on other hypervisors under "services"',
+  interval: 'use a duration, e.g. 60s',
+  log_file: 'use an absolute path, e.g. /var/log/homelab-autopilot.log',
+  name: 'use letters, digits, dots, dashes and underscores',
+  on: 'use failure, success, all, or event names such as backup_failed',
+  plugin: 'use the name of a program in plugins.d, without its folder',
+  path: 'use an absolute path, e.g. /mnt/backups',
+  read_back: 'use a percentage or a size per month, e.g. 25% or 50GB, or 0 for none',
+  root: 'use an absolute path, e.g. /mnt/backups',
+  schedule: 'use e.g. "03:30", "sun 03:30", "daily", or a cron line',
+  steps: 'use plain text for a manual step, or e.g. {restore: nextcloud} for a restore',
+  sqlite: 'use a file name, e.g. db.sqlite3',
+  state_dir: 'use an absolute path',
+  timeout: 'use a duration, e.g. 10s',
+  timezone: 'use a time zone name, e.g. Europe/Berlin',
+  uplink: 'use e.g. 1.1.1.1:443',
+  url: 'use e.g. https://cloud.lan',
+})
+
+function listed(names: readonly string[]): string {
+  return `${names.slice(0, -1).join(', ')} or ${names.at(-1)}`
+}
+
+function remedyFor(path: readonly PropertyKey[]): string | undefined {
+  const names = path.filter((part) => typeof part === 'string')
+  const last = String(names.at(-1))
+  if (last === 'type') {
+    if (names.includes('health_checks'))
+      return `use ${listed(CHECKS.flatMap(({settings, type}) => (settings === undefined ? [] : type)))}`
+    return `use ${listed(names.includes('notifications') ? CHANNELS.map(({type}) => type) : [...SERVICES.map(({type}) => type), ...PRESET_NAMES])}`
+  }
+
+  return REMEDIES[last]
+}

@@ -1,0 +1,497 @@
+import path from 'node:path'
+import {inDependencyOrder, type Drill} from '../core/settings/drill.js'
+import {isChecked, type HealthCheck} from '../core/settings/health-check.js'
+import {isSecret, newChannel} from '../notifications/channels/kind.js'
+import {CHANNEL_SECRETS, CHANNELS} from '../notifications/channels/list.js'
+import {isProjectCheck} from '../monitoring/checks/probe.js'
+import {kindOf} from '../platforms/service-kinds.js'
+import {isInCluster} from '../core/settings/target.js'
+import {withoutPreset} from '../platforms/files/presets.js'
+import {EVENT_GROUPS, type NotificationEvent} from '../core/settings/notification.js'
+import {
+  DEPLOY_DEFAULTS,
+  type AutopilotSettings,
+  type BackupSettings,
+  type Channel,
+  type HypervisorLogin,
+  type MonitoringSettings,
+  type RestoreTestSettings,
+  type ServiceChecks,
+  type ServiceSettings,
+} from '../core/settings/settings.js'
+import {DEFAULT_TEST_SCHEDULE} from '../core/settings/test-choice.js'
+import type {KnownGuest} from '../core/settings/known-guest.js'
+import type {UpdateSettings} from '../core/settings/update.js'
+import {parseVmidSpan} from '../../domain/guest/vmid.js'
+import {defined} from '../../domain/defined.js'
+import {parseDuration} from '../../domain/time/duration.js'
+import {commandArguments} from '../core/settings/fields.js'
+import {backupOf, copiesOf, syncCommands, ineffectiveBackupKeys} from './backup-settings.js'
+import {expandHypervisor, type LongForm} from './hypervisor.js'
+import {esxiHostOf, esxiVmOf} from '../platforms/esxi/config.js'
+import {guestServices, guestOverrides, exceptMatcher, serviceFor} from './guest-services.js'
+import {platformOf} from './platforms.js'
+import {pluginOf} from './plugins.js'
+import type {
+  RawAutopilot,
+  RawBackup,
+  RawChannel,
+  RawCommon,
+  RawHealthCheck,
+  RawHypervisor,
+  RawService,
+  RawUpdate,
+} from './schema.js'
+import {secretCommandEnvironment} from '../core/programs/environment.js'
+import type {RawDatabase} from '../platforms/files/settings.js'
+import type {DeclaredDatabase} from '../core/settings/database.js'
+import {secretOf, type ConfigContext} from '../core/config-context.js'
+import {hostOf, type RemoteHost} from '../core/programs/program.js'
+import {secretsOf, type Plugin} from '../core/programs/plugin.js'
+import {kindOf as kindOfCheck, insideCheck} from '../platforms/check-kinds.js'
+
+type RawMonitoring = NonNullable<RawCommon['monitoring']>
+
+const DEFAULT_UPDATE_SCHEDULE = '04:30'
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+const DEFAULT_TEST_VMIDS = '99000-99099'
+const DEFAULT_COOLDOWN_MS = HOUR_MS
+const DEFAULT_TIMEOUT_MS = 10_000
+const DEFAULT_UPLINK = ['1.1.1.1:443', '8.8.8.8:443', '9.9.9.9:443']
+
+/**
+ * Converts a validated config file to settings, filling in all defaults.
+ * @param known the guests of the cluster, for `guests: all`
+ */
+export function autopilotSettings(
+  {global, ...top}: RawAutopilot,
+  more: readonly RawService[],
+  given: ConfigContext,
+  known: readonly KnownGuest[] = [],
+): AutopilotSettings {
+  const raw = expandHypervisor({...global, ...top})
+  const reading = {...given, commandEnv: secretCommandEnvironment(given.env, raw.environment)}
+  const {hypervisor, monitoring, updates} = raw
+  const esxiHosts = raw.esxi_hosts?.map((host) => esxiHostOf(host, reading))
+  const own = [...(raw.services ?? []), ...more].map((service) => ({
+    ...withoutPreset(service),
+    ...defined({esxi: esxiVmOf(service, esxiHosts ?? [])}),
+  }))
+  const listed = own.map((service) => ({name: service.name, type: service.type, ...kindOf(service).read?.(service)}))
+  const guests = guestServices(known, listed, raw)
+  const services = [
+    // Pin each service in the config file to its guest's VMID, so that it still finds the right guest when another one
+    // gets the same name.
+    ...own.map((service) => ({...service, ...defined({vmid: guests.listed.get(service.name)?.vmid})})),
+    ...guests.unlisted.map((guest) => serviceFor(guest)),
+  ]
+  const enabled = services
+    .filter((service) => service.enabled !== false)
+    .map((service) => ({
+      ...serviceOf(service, raw.backup, reading),
+      ...guestOverrides(service.name, guests.unlisted),
+      ...defined({platform: platformOf(service, services)}),
+    }))
+  const login = hypervisor === undefined ? undefined : loginOf(hypervisor, reading)
+  const backup = backupOf(raw.backup ?? {}, reading)
+  return {
+    file: reading.file,
+    ...defined({approved: reading.approved}),
+    ...defined({
+      context: hypervisor?.context,
+      login,
+      esxiHosts,
+      stateDir: raw.state_dir,
+      logFile: raw.log_file,
+      except: raw.except,
+    }),
+    deploy: {...DEPLOY_DEFAULTS, ...raw.deploy},
+    timeZone: raw.timezone ?? reading.timeZone,
+    environment: raw.environment ?? [],
+    programMs: durationMs(raw.program_timeout, 12 * HOUR_MS),
+    backup,
+    hasSystemFiles: raw.backup?.system_files ?? false,
+    isExportEnabled: raw.backup?.export_cluster ?? true,
+    copies: copiesOf(raw.backup ?? {}, reading),
+    monitoring: {
+      ...monitoringOf(monitoring, services, reading),
+      cluster: hypervisor !== undefined || raw.guests !== undefined || enabled.some((service) => isInCluster(service)),
+    },
+    restoreTests: restoreTestsOf(raw.backup?.restore_testing),
+    updates: {
+      mode: updates?.mode ?? 'report',
+      schedule: updates?.schedule ?? DEFAULT_UPDATE_SCHEDULE,
+      windowMs: durationMs(updates?.window, 2 * HOUR_MS),
+      keepMs: durationMs(updates?.keep_snapshot, 24 * HOUR_MS),
+      minAgeMs: durationMs(updates?.min_age, 0),
+      securityMinAgeMs: durationMs(updates?.security_min_age, 0),
+    },
+    ...defined({heartbeat: raw.heartbeat, dashboardUrl: raw.dashboard?.url.replace(/\/+$/, '')}),
+    ...(raw.summary?.enabled !== false && {summarySchedule: raw.summary?.schedule ?? 'sun 18:00'}),
+    cooldownMs: durationMs(monitoring?.alert_cooldown, DEFAULT_COOLDOWN_MS),
+    channels: named(raw.notifications ?? []).map(([name, channel]) => channelOf(name, channel, reading)),
+    ...(raw.guests !== undefined && {guests: {listed, isLeftOut: exceptMatcher(raw.except)}}),
+    services: enabled,
+    skipped: listed.filter((_, index) => own[index]?.enabled === false),
+    drills: drillsOf(raw.drills, services, enabled),
+    warnings: [
+      ...ignoredKeyWarnings(raw),
+      ...services.flatMap((service) => ignoredServiceKeyWarnings(service)),
+      ...enabled.flatMap((service) => untestableCheckWarnings(service)),
+      ...syncCommands(raw.backup),
+      ...missingFolderWarnings(backup, enabled),
+    ],
+  }
+}
+
+/** Warns if services have files to back up but neither `backup.root` nor `backup.repository` is set. */
+function missingFolderWarnings({repository, root}: BackupSettings, services: readonly ServiceSettings[]): string[] {
+  const names = services.filter((service) => service.backup && !isInCluster(service)).map(({name}) => name)
+  if (names.length === 0 || root !== undefined || repository !== undefined) return []
+  return [`${names.join(', ')} cannot be backed up without a destination folder: set backup.root, e.g. /mnt/backups`]
+}
+
+/**
+ * Returns a warning for each health check in the `restore_testing` section that cannot run against a restored service.
+ */
+function untestableCheckWarnings(service: ServiceSettings): string[] {
+  const {compose, name, restoreTest} = service
+  return (restoreTest?.checks ?? []).flatMap((check) => {
+    const reason = isInCluster(service)
+      ? insideCheck(check) === undefined &&
+        'this check needs a network, but the temporary guests of restore tests have none'
+      : compose === undefined
+        ? 'restore tests of file backups compare file contents and run no health checks'
+        : !isProjectCheck(check) && 'only http and tcp checks run in a restored Compose project'
+    return reason === false ? [] : `the ${check.type} check in restore_testing of ${name} has no effect: ${reason}`
+  })
+}
+
+/** Config keys that are accepted for compatibility with other tools, each with the reason why it has no effect. */
+export const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
+  ['hypervisor.cluster.enabled', 'clusters are detected automatically'],
+  ['hypervisor.cluster.name', 'the cluster name is detected automatically'],
+  ['hypervisor.cluster.quorum_required', 'the autopilot never changes a cluster that has no quorum'],
+  ['hypervisor.cluster.migrate_before_update', 'guests are always migrated before their node is upgraded'],
+  ['hypervisor.cluster.max_parallel_updates', 'nodes are always upgraded one at a time'],
+  ['hypervisor.cluster.ha_aware', 'HA guests are detected automatically'],
+  ['hypervisor.cluster.ha_manager', 'HA guests are detected automatically'],
+  ...['port', 'username', 'password', 'password_command', 'password_file', 'password_env', 'verify_ssl'].map(
+    (key) =>
+      [`backup.proxmox_backup_server.${key}`, 'the autopilot reads this setting from the Proxmox storage'] as const,
+  ),
+  ['backup.direct_storage.format', 'Proxmox VE chooses the archive format'],
+  ['backup.direct_storage.shared', 'the autopilot reads this setting from the Proxmox storage'],
+  ['backup.restore_testing.test_environment', 'restored guests are always tested without a network'],
+  [
+    'backup.restore_testing.notifications.include_rto_metrics',
+    'the restore duration is always included in notifications about restore tests',
+  ],
+]
+
+function ignoredKeyWarnings(raw: LongForm): string[] {
+  const {cluster, host, ...login} = raw.hypervisor ?? {}
+  const isContext = host === undefined && (cluster?.nodes ?? []).length === 0
+  const unusedLoginKeys = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
+  return [
+    ...IGNORED_KEYS,
+    ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key applies only if hypervisor.host is set'] as const),
+    ...ineffectiveBackupKeys(raw.backup),
+    ...(raw.guests === undefined ? [['except', 'this key applies only if "guests: all" is set'] as const] : []),
+  ].flatMap(([path, reason]) => {
+    const value = path
+      .split('.')
+      .reduce<unknown>((part, key) => (part as Readonly<Record<string, unknown>> | undefined)?.[key], raw)
+    return value === undefined ? [] : [`${path} has no effect: ${reason}`]
+  })
+}
+
+/** Maps each strategy-specific key in the config file's `update` section to the update strategies that accept it. */
+const STRATEGY_KEYS: readonly (readonly [string, readonly unknown[]])[] = [
+  ['command', ['script']],
+  ['check', ['script', 'helper-script']],
+  ['undo', ['script']],
+  ['plugin', ['plugin']],
+  ['options', ['plugin']],
+  ['timeout', ['plugin']],
+  ['backup', ['compose', 'unraid']],
+]
+
+function ignoredServiceKeyWarnings({name, type, ...service}: RawService): string[] {
+  const update = service.update as Readonly<Record<string, unknown>> | undefined
+  const foreign = STRATEGY_KEYS.flatMap(([key, strategies]) =>
+    update?.[key] === undefined || strategies.includes(update['strategy']) ? [] : key,
+  )
+  return [
+    ...foreign.map((key) => `update.${key} of ${name} has no effect with strategy: ${String(update?.['strategy'])}`),
+    ...(service['node'] === undefined
+      ? []
+      : [`the "node" key of ${name} has no effect: the autopilot detects which node a guest is on`]),
+    ...(service.unit === undefined || kindOf({type}).read?.({name, unit: service.unit})?.unit !== undefined
+      ? []
+      : [`the unit setting of ${name} has no effect with type: ${type}`]),
+  ]
+}
+
+function loginOf(
+  {cluster, host, username, ...raw}: RawHypervisor,
+  reading: ConfigContext,
+): HypervisorLogin | undefined {
+  const nodes = [...(cluster?.nodes ?? [])].sort((a, b) => (a.priority ?? 0) - (b.priority ?? 0))
+  const endpoints = [...new Set([...(host === undefined ? [] : [host]), ...nodes.map((node) => node.host)])]
+  return endpoints.length === 0
+    ? undefined
+    : {endpoints, ...defined({username, password: secretOf(raw, 'password', reading)})}
+}
+
+function monitoringOf(
+  raw: RawMonitoring = {},
+  services: readonly RawService[],
+  reading: ConfigContext,
+): Omit<MonitoringSettings, 'cluster'> {
+  const timeoutMs = durationMs(raw.timeout, DEFAULT_TIMEOUT_MS)
+  const enabled = services
+    .filter((service) => service.enabled !== false)
+    .map((service) => {
+      const checks = checksOf(service, timeoutMs, reading)
+      const server = platformOf(service, services)?.server
+      return server === undefined ? checks : {...checks, dependsOn: [...new Set([server, ...checks.dependsOn])]}
+    })
+  const checked = new Set(enabled.filter((service) => isChecked(service)).map(({name}) => name))
+  // Ignore dependencies on services that have no health checks, because their state is unknown.
+  const unknown = new Set(services.map(({name}) => name).filter((name) => !checked.has(name)))
+  return {
+    services: enabled.map((service) => {
+      const unchecked = service.dependsOn.filter((name) => unknown.has(name))
+      const dependsOn = service.dependsOn.filter((name) => !unknown.has(name))
+      return {...service, dependsOn, ...(unchecked.length > 0 && {uncheckedDependencies: unchecked})}
+    }),
+    intervalMs: durationMs(raw.interval, 60_000),
+    failureThreshold: raw.failure_threshold ?? 3,
+    successThreshold: raw.success_threshold ?? 1,
+    uplink: (raw.uplink ?? DEFAULT_UPLINK).map((text) => {
+      const at = text.lastIndexOf(':')
+      const host = text.slice(0, at).replace(/^\[|\]$/g, '')
+      return {type: 'tcp', host, port: Number(text.slice(at + 1)), timeoutMs}
+    }),
+    maintenance: (raw.maintenance ?? []).map(({duration, schedule, services}) => ({
+      schedule,
+      durationMs: durationMs(duration, 0),
+      ...(services !== undefined && {services: [services].flat()}),
+    })),
+  }
+}
+
+function durationMs(duration: string | undefined, otherwise: number): number {
+  return parseDuration(duration ?? '').unwrapOr(otherwise)
+}
+
+function checksOf(raw: RawService, timeoutMs: number, reading: ConfigContext): ServiceChecks {
+  const {depends_on: dependsOn = [], external_url: url, health_checks: checks, name, type} = raw
+  const kind = kindOf(raw)
+  const own = kind.read?.(raw) ?? {}
+  const host = raw.host === undefined ? undefined : hostOf(raw.host)
+  const usual =
+    checks === undefined ? (kind.checks?.({...own, ...defined({plugin: ownPlugin(raw, reading)})}) ?? []) : []
+  return {
+    name,
+    ...(isInCluster(raw) && checks?.length !== 0 && {guest: {type, ...defined({vmid: own.vmid})}}),
+    checks: [
+      ...usual.map((check): HealthCheck => ({...check, timeoutMs, ...defined({host})})),
+      ...(checks ?? []).map((check) => checkOf(check, {host, timeoutMs, service: raw, reading})),
+    ],
+    dependsOn: [dependsOn].flat(),
+    ...(url !== undefined && {external: {type: 'http', url, timeoutMs}}),
+  }
+}
+
+function checkOf(
+  {timeout, type, ...settings}: RawHealthCheck,
+  defaults: {
+    readonly host: RemoteHost | undefined
+    readonly timeoutMs: number
+    readonly service: RawService
+    readonly reading: ConfigContext
+  },
+): HealthCheck {
+  const {reading, service} = defaults
+  const kind = kindOfCheck({type})
+  const timeoutMs = durationMs(timeout, defaults.timeoutMs)
+  const own = kind.read?.(settings, {
+    name: service.name,
+    hostOf: (host) => defined({host: host === undefined ? defaults.host : hostOf(host)}),
+    pluginOf: (named) => pluginOf(named, reading, ownPlugin(service, reading), timeoutMs),
+  })
+  return {type: kind.type, timeoutMs, ...(own ?? settings)}
+}
+
+function ownPlugin(raw: RawService, reading: ConfigContext): Plugin | undefined {
+  return raw['plugin'] === undefined ? undefined : pluginOf(raw as Readonly<Record<string, unknown>>, reading)
+}
+
+function databaseOf(raw: RawDatabase, reading: ConfigContext): DeclaredDatabase {
+  const {database, engine, image, path, port, server, user} = raw
+  const password = secretOf(raw, 'password', reading)
+  return {engine, ...defined({path: path && normalizePath(path), server, port, user, password, database, image})}
+}
+
+function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: ConfigContext): ServiceSettings {
+  const {backup_paths: paths = [], exclude = [], host, name, post, pre, sqlite, type, update} = raw
+  const test = raw.restore_testing
+  const plugin = ownPlugin(raw, reading)
+  return {
+    name,
+    type,
+    backup: raw.backup ?? backup?.enabled ?? true,
+    paths: paths.map((folder) => normalizePath(folder)),
+    ...kindOf(raw).read?.(raw),
+    ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
+    ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
+    ...(raw.max_age !== undefined && {maxAgeMs: durationMs(raw.max_age, 0)}),
+    ...(backup?.command_timeout !== undefined && {commandMs: durationMs(backup.command_timeout, HOUR_MS)}),
+    // Strip trailing slashes from exclude patterns. With the slash, the backup would still try to open the excluded
+    // folder, which fails for folders such as lost+found.
+    exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
+    ...defined({
+      volatile: raw.volatile?.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
+      update: update && updateOf({host, ...update}, plugin, reading),
+    }),
+    ...(test?.enabled !== false && {
+      restoreTest: {
+        priority: test?.priority ?? 'normal',
+        ...defined({
+          checks: test?.health_checks?.map((check) =>
+            checkOf(check, {host: undefined, timeoutMs: DEFAULT_TIMEOUT_MS, service: raw, reading}),
+          ),
+        }),
+      },
+    }),
+  }
+}
+
+function restoreTestsOf({
+  cleanup_after_test: clean = true,
+  cleanup_delay_minutes: delay = 0,
+  notifications,
+  random_services: perRound,
+  rto_target_minutes: target,
+  schedule = DEFAULT_TEST_SCHEDULE,
+  storage,
+  vmid_range: vmids = DEFAULT_TEST_VMIDS,
+  ...raw
+}: NonNullable<RawBackup['restore_testing']> = {}): RestoreTestSettings {
+  return {
+    ...defined({schedule: raw.enabled === false ? undefined : schedule, storage, perRound}),
+    vmids: parseVmidSpan(vmids)._unsafeUnwrap(),
+    keep: !clean,
+    delayMs: delay * MINUTE_MS,
+    ...(target !== undefined && {targetMs: target * MINUTE_MS}),
+    onSuccess: notifications?.on_success ?? false,
+    onFailure: notifications?.on_failure ?? true,
+  }
+}
+
+/**
+ * Converts the config file's `drills` section (recovery rehearsals) to settings. `restore: all` selects only the
+ * services that have backups enabled. A service without backups is included only if the drill names it.
+ */
+function drillsOf(
+  drills: RawCommon['drills'] = [],
+  services: readonly RawService[],
+  enabled: readonly ServiceSettings[],
+): Drill[] {
+  const needs = services.map(({depends_on: dependsOn = [], name}) => ({name, dependsOn: [dependsOn].flat()}))
+  const stored = enabled.filter(({backup}) => backup).map(({name}) => name)
+  return drills.map(({name, steps = [{restore: 'all'}], target}) => ({
+    name,
+    ...(target !== undefined && {targetMs: durationMs(target, 0)}),
+    steps: steps.map((step) => {
+      if (typeof step === 'string') return step
+      const named = [step.restore].flat().flatMap((selected) => (selected === 'all' ? stored : selected))
+      return {
+        restore: inDependencyOrder(named, needs).filter(
+          (service) => stored.includes(service) || named.includes(service),
+        ),
+      }
+    }),
+  }))
+}
+
+/**
+ * Normalizes a path by removing trailing slashes and `..`, because tar would otherwise restore files to a different
+ * path.
+ */
+function normalizePath(text: string): string {
+  return path.posix.resolve(text)
+}
+
+function minAgesOf({min_age: age, security_min_age: securityAge}: RawUpdate) {
+  return {
+    ...(age !== undefined && {minAgeMs: durationMs(age, 0)}),
+    ...(securityAge !== undefined && {securityMinAgeMs: durationMs(securityAge, 0)}),
+  }
+}
+
+function updateOf(raw: RawUpdate, own: Plugin | undefined, reading: ConfigContext): UpdateSettings {
+  const {check, command = [], host, restart = false, snapshot = true, strategy, undo} = raw
+  const common = {restart, snapshot, ...(host !== undefined && {host: hostOf(host)}), ...minAgesOf(raw)}
+  if (strategy === 'compose' || strategy === 'unraid')
+    return {...common, strategy, ...(raw.backup === false && {backup: false})}
+  if (strategy === 'helper-script') return {...common, strategy, ...defined({check: optionalWords(check)})}
+  if (strategy === 'plugin') return {...common, strategy, plugin: pluginOf(raw, reading, own)}
+  return strategy === 'script'
+    ? {
+        ...common,
+        strategy,
+        command: commandArguments(command),
+        ...defined({check: optionalWords(check), undo: optionalWords(undo)}),
+      }
+    : {...common, strategy}
+}
+
+/** Gives each notification channel a unique name by appending a number to duplicates. */
+function named(channels: readonly RawChannel[]): [string, RawChannel][] {
+  const seen = new Map<string, number>()
+  return channels.map((channel) => {
+    const name = channel.name ?? channel.type
+    const count = (seen.get(name) ?? 0) + 1
+    seen.set(name, count)
+    return [count === 1 ? name : `${name}-${count}`, channel]
+  })
+}
+
+function channelOf(
+  name: string,
+  {name: _, on: events = ['failure', 'summary'], type, ...settings}: RawChannel,
+  reading: ConfigContext,
+): Channel {
+  const on = new Set([events].flat().flatMap((event) => EVENT_GROUPS[event] ?? [event as NotificationEvent]))
+  // Subscribing to failed backups also subscribes the channel to backup warnings, such as suspected data loss.
+  if (on.has('backup_failed')) on.add('backup_notice')
+  const kind = CHANNELS.find((candidate) => candidate.type === type)!
+  const secrets = Object.entries(kind.settings).flatMap(([key, setting]) => {
+    const read = isSecret(setting) ? secretOf(settings, key, reading) : undefined
+    return read === undefined ? [] : [[key, read] as const]
+  })
+  const plugin = 'plugin' in settings ? pluginOf(settings, reading, undefined, MINUTE_MS) : undefined
+  return newChannel(kind, {name, on, ...defined({plugin})}, settings, Object.fromEntries(secrets))
+}
+
+function optionalWords(command: string[] | string | undefined): string[] | undefined {
+  return command === undefined ? undefined : [...commandArguments(command)]
+}
+
+/**
+ * True if the config file contains a plain-text secret, so that other users must not be able to read it. Channel URLs
+ * count as secrets, because they often contain a token.
+ */
+export function holdsPlainSecret(value: unknown, inChannel = false): boolean {
+  if (Array.isArray(value)) return value.some((item) => holdsPlainSecret(item, inChannel))
+  if (typeof value !== 'object' || value === null) return false
+  return Object.entries(value).some(
+    ([key, inner]) =>
+      (typeof inner === 'string' && (inChannel ? CHANNEL_SECRETS.includes(key) : /password$/.test(key))) ||
+      (key === 'options' ? secretsOf(inner).length > 0 : holdsPlainSecret(inner, key === 'notifications')),
+  )
+}

@@ -1,0 +1,191 @@
+import type {Result} from 'neverthrow'
+import type {IgnoreRule} from '../../domain/audit/ignore.js'
+import type {Failure} from '../../domain/failure.js'
+import type {SshSettings} from '../../domain/shell/ssh-command.js'
+import type {Pve, Timing} from '../../repositories/pve.js'
+import type {WaitOptions} from '../../services/operation/wait-options.js'
+import type {Catalog} from './state/catalog.js'
+import type {Cutoff} from './drivers/destination.js'
+import type {FindingDraft} from './state/catalog-records.js'
+import type {BundleContent, Drivers} from './drivers/source.js'
+import type {Programs} from './programs/program.js'
+import type {TransferStatus} from './settings/transfer.js'
+import type {AutopilotSettings, DestinationSettings, ServiceSettings} from './settings/settings.js'
+import type {HealthRecords} from './state/health-records.js'
+import type {AutopilotState} from './state/state.js'
+import type {Alert} from './alert.js'
+import type {CheckKind} from './drivers/check.js'
+import type {HealthCheck} from './settings/health-check.js'
+import type {Updater} from './settings/update.js'
+
+/** `create` lets a command create missing backup folders and the backup signing key. `read` only uses existing ones. */
+export type FolderUse = 'create' | 'read'
+
+/** What earlier folders need from later ones. `wiring.ts` has the implementations. */
+export interface Wiring {
+  /** The class that creates backup sources and destinations. Each `Autopilot` has its own instance. */
+  readonly drivers: new (autopilot: Autopilot) => Drivers
+  readonly outbox: new (autopilot: Autopilot) => AlertQueue
+  readonly updaters: new (autopilot: Autopilot) => UpdaterSource
+  readonly checkKind: (check: HealthCheck) => CheckKind
+  /**
+   * Reports each Proxmox privilege that the deployed autopilot needs but lacks. Returns undefined if the autopilot is
+   * not deployed or the cluster is unreachable.
+   */
+  readonly missingGrants?: (autopilot: Autopilot) => Promise<readonly FindingDraft[] | undefined>
+}
+
+export interface AlertQueue {
+  queue(alert: Alert): void
+}
+
+export interface UpdaterSource {
+  /** Returns the updater of a service. Fails with `refused` if the service has no update strategy. */
+  of(service: ServiceSettings): Promise<Result<Updater, Failure>>
+}
+
+/** The settings, databases, programs and connections that an `Autopilot` instance depends on. */
+export interface Installation extends Wiring {
+  readonly settings: AutopilotSettings
+  readonly state: AutopilotState
+  readonly health: HealthRecords
+  readonly catalog: Catalog
+  /** Folder for data that can be computed again, such as file lists. Absent if nothing may be cached. */
+  readonly cacheFolder?: string
+  /** Folder that holds the state database and the records needed to undo a restore. */
+  readonly stateFolder?: string
+  /** True if the state folder also has the database of another config file. */
+  readonly sharesStateFolder?: boolean
+  /** Folder in which processes share the progress of their transfers. */
+  readonly progressFolder?: string
+  /** Called once per second while transfers are running, and with an empty list after the last one. */
+  readonly onProgress?: (transfers: readonly TransferStatus[]) => void
+  /** The `--file` value to add to commands suggested in alerts. Absent if the config file is at a default path. */
+  readonly customFile?: string
+  readonly programs: Programs
+  /** Environment variables that only restic receives, such as cloud storage credentials. */
+  readonly storageVariables?: Readonly<Record<string, string>>
+  /** Path of the key that signs file backups. Absent if backups are not signed. */
+  readonly keyFile?: string
+  /** Set during a recovery after a break-in, so that only the backups made before the break-in are listed. */
+  readonly cutoff?: Cutoff
+  readonly timing: Timing
+  readonly signal: AbortSignal
+  readonly folderUse: FolderUse
+  /**
+   * Collects the recovery bundle (the configuration needed to rebuild the cluster) to store at a destination. Absent if
+   * no bundles are stored.
+   */
+  readonly bundle?: (autopilot: Autopilot, destination: DestinationSettings) => Promise<Result<BundleContent, Failure>>
+  /** Opens a new connection to the cluster named in the config file. */
+  connect(): Promise<Result<Pve, Failure>>
+  /** Returns the name of the user or API token that logs in to the cluster. */
+  login(): Promise<string>
+  /** Returns the SSH settings for the nodes. SSH is used for operations that the Proxmox API does not offer. */
+  ssh(): Promise<SshSettings | undefined>
+  /** Returns `audit.ignore` of the cluster's context. */
+  auditIgnore?(): Promise<readonly IgnoreRule[] | undefined>
+  waitOptions(timeoutMs: number): WaitOptions
+}
+
+/**
+ * Gives the autopilot's modules their shared dependencies: settings, state database, program runner, clock and cluster
+ * connection.
+ */
+export class Autopilot {
+  readonly #parts = new Map<unknown, unknown>()
+  #cluster: Promise<Result<Pve, Failure>> | undefined
+  #installation: Installation
+  /**
+   * Why the edited config file was rejected, or empty if it was loaded. Absent in commands that do not watch the file.
+   */
+  fileProblem: string | undefined
+  /** Why the last heartbeat request failed, or empty if it succeeded. Absent before the first heartbeat. */
+  heartbeatProblem: string | undefined
+
+  constructor(installation: Installation) {
+    this.#installation = installation
+  }
+
+  get installation(): Installation {
+    return this.#installation
+  }
+
+  get settings(): AutopilotSettings {
+    return this.installation.settings
+  }
+
+  get state(): AutopilotState {
+    return this.installation.state
+  }
+
+  get health(): HealthRecords {
+    return this.installation.health
+  }
+
+  get catalog(): Catalog {
+    return this.installation.catalog
+  }
+
+  get drivers(): Drivers {
+    return this.part(this.installation.drivers)
+  }
+
+  get outbox(): AlertQueue {
+    return this.part(this.installation.outbox)
+  }
+
+  get updaters(): UpdaterSource {
+    return this.part(this.installation.updaters)
+  }
+
+  get programs(): Programs {
+    return this.installation.programs
+  }
+
+  get timing(): Timing {
+    return this.installation.timing
+  }
+
+  get signal(): AbortSignal {
+    return this.installation.signal
+  }
+
+  /** Returns the implementation of a health check's type. */
+  checkKind(check: HealthCheck): CheckKind {
+    return this.installation.checkKind(check)
+  }
+
+  /** Returns the shared instance of a class, creating the instance on first use. */
+  part<T>(type: new (autopilot: Autopilot) => T): T {
+    const known = this.#parts.get(type) as T | undefined
+    const part = known ?? new type(this)
+    this.#parts.set(type, part)
+    return part
+  }
+
+  /** Returns the shared connection to the cluster. If connecting fails, the next call tries again. */
+  async cluster(): Promise<Result<Pve, Failure>> {
+    this.#cluster ??= this.installation.connect()
+    const connected = await this.#cluster
+    if (connected.isErr()) this.#cluster = undefined
+    return connected
+  }
+
+  /**
+   * Switches to reloaded settings. Runs in progress keep the old settings, because each run has its own `Autopilot`.
+   */
+  reload({installation}: Autopilot): void {
+    this.#installation = installation
+    this.#parts.clear()
+    this.#cluster = undefined
+  }
+
+  /**
+   * Returns a new `Autopilot` with the same settings and nothing cached. Each run needs one, because the backup disk
+   * may have been unmounted or the cluster upgraded since the previous run.
+   */
+  fresh(): Autopilot {
+    return new Autopilot(this.installation)
+  }
+}

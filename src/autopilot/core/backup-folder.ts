@@ -1,0 +1,183 @@
+import {spawn} from 'node:child_process'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {trimmedLines} from '../../domain/text/lines.js'
+import {formatSize} from '../../domain/text/size.js'
+import {mountedShare, shareMount} from './settings/location.js'
+
+/**
+ * Detects a folder whose disk is not mounted. Returns the mount point that /etc/fstab lists for it, or undefined if
+ * nothing is missing.
+ * @param fstab the contents of /etc/fstab
+ * @param mounts the contents of /proc/mounts, which has the same format
+ */
+export function unmounted(folder: string, fstab: string, mounts: string): string | undefined {
+  const mounted = new Set(mountsIn(mounts).map(({point}) => point))
+  return mountsIn(fstab)
+    .map(({point}) => point)
+    .find((point) => point.startsWith('/') && !path.relative(point, folder).startsWith('..') && !mounted.has(point))
+}
+
+/**
+ * Returns the `fstab` mount points that are not mounted, except those marked `noauto`.
+ * @param mounts the contents of /proc/mounts
+ */
+export function missingDisks(fstab: string, mounts: string): string[] {
+  const mounted = new Set(mountsIn(mounts).map(({point}) => point))
+  return mountsIn(fstab).flatMap(({options, point}) =>
+    point.startsWith('/') && !mounted.has(point) && !options.split(',').includes('noauto') ? point : [],
+  )
+}
+
+/**
+ * Matches filesystem types that hold real data, even though their mount source may not look like a disk (`/dev/sda1`)
+ * or a share (`nas:/data`).
+ */
+const DISK_TYPES = /^(?:9p|virtiofs|zfs|fuse\.(?!lxcfs|gvfsd|portal).+)$/
+
+/** Returns the mount points of disks and network shares, excluding virtual filesystems such as /proc. */
+export function mountedDisks(mounts: string): string[] {
+  return mountsIn(mounts).flatMap(({point, source, type}) =>
+    /[/:]/.test(source) || DISK_TYPES.test(type) ? point : [],
+  )
+}
+
+interface Mount {
+  readonly source: string
+  readonly point: string
+  readonly type: string
+  readonly options: string
+}
+
+function mountsIn(table: string): Mount[] {
+  const plain = (text: string): string =>
+    text.replaceAll(/\\([0-7]{3})/g, (_, octal: string) => String.fromCharCode(parseInt(octal, 8)))
+  return trimmedLines(table)
+    .filter((line) => !line.startsWith('#'))
+    .map((line) => line.split(/\s+/))
+    .map(([source = '', point = '', type = '', options = '']) => ({source, point: plain(point), type, options}))
+}
+
+const TIMEOUT_MS = 5000
+
+/**
+ * True if a folder's filesystem responds in time. The check runs in a child process, because access to a dead network
+ * share blocks forever.
+ */
+export async function isFolderResponsive(folder: string, timeoutMs = TIMEOUT_MS): Promise<boolean> {
+  const probe = spawn('stat', ['-f', '--', folder], {stdio: 'ignore'})
+  return new Promise((resolve) => {
+    const timer = setTimeout(() => {
+      probe.kill('SIGKILL')
+      probe.unref()
+      resolve(false)
+    }, timeoutMs)
+    for (const event of ['close', 'error'])
+      probe.once(event, () => {
+        clearTimeout(timer)
+        resolve(true)
+      })
+  })
+}
+
+/** Returns the free space of a folder in bytes; undefined if the folder does not exist, or its filesystem reports no size. */
+export function freeBytes(root: string): number | undefined {
+  try {
+    const {bavail, blocks, bsize} = fs.statfsSync(root)
+    return blocks === 0 ? undefined : bavail * bsize
+  } catch {
+    return undefined
+  }
+}
+
+/**
+ * Safety factor for the free space check. The check assumes that the next backups are larger than the last ones by this
+ * factor.
+ */
+const GROWTH = 1.1
+/** Minimum fraction of free disk space for a restic repository, since the size of its next backup is unknown. */
+const MIN_FREE_SHARE = 0.05
+
+/**
+ * Returns a warning if the next backups will not fit into a folder.
+ * @param newest paths of the latest archives without file extensions, used to estimate the space needed; undefined for
+ * a restic repository
+ */
+export function lowSpaceProblem(root: string, newest: readonly string[] | undefined): string | undefined {
+  try {
+    const {bavail, blocks, bsize} = fs.statfsSync(root)
+    const free = bavail * bsize
+    if (newest === undefined)
+      return free >= blocks * bsize * MIN_FREE_SHARE ? undefined : `almost full: only ${formatSize(free)} are free`
+    const needed = newest.reduce((sum, file) => sum + sizeOf(file), 0)
+    return free >= needed * GROWTH
+      ? undefined
+      : `almost full: ${formatSize(free)} are free, and the last backups needed ${formatSize(needed)}`
+  } catch {
+    // If the backup folder is missing, skip the free space check. The next backup will report the missing folder.
+    return undefined
+  }
+}
+
+/** Returns the total size of the files that make up a backup archive, in bytes. */
+function sizeOf(archive: string): number {
+  const folder = path.dirname(archive)
+  const files = fs.existsSync(folder) ? fs.readdirSync(folder) : []
+  return files
+    .filter((name) => name.startsWith(`${path.basename(archive)}.`))
+    .reduce((sum, name) => sum + (fs.lstatSync(path.join(folder, name), {throwIfNoEntry: false})?.size ?? 0), 0)
+}
+
+/**
+ * The statfs type numbers of filesystems that other machines may be able to access: NFS, SMB (3 versions), 9P and FUSE.
+ */
+const SHARED: ReadonlySet<number> = new Set([0x6969, 0x517b, 0xff534d42, 0xfe534d42, 0x01021997, 0x65735546])
+
+/** True if no other user and no other machine can write to a folder. */
+export function isPrivate(folder: string): boolean {
+  const {mode, uid} = fs.statSync(folder)
+  const isOurs = uid === 0 || uid === os.userInfo().uid
+  return isOurs && (mode & 0o022) === 0 && !SHARED.has(fs.statfsSync(folder).type >>> 0)
+}
+
+/** Returns the network share that a folder is on now, such as `nas.lan:/backups`. Never accesses the folder itself. */
+export function shareOf(folder: string): string | undefined {
+  return mountedShare(folder, mountTable())
+}
+
+/** Returns the address of a folder on a network share, such as `nas.lan:/backups/homelab`. Never accesses the folder itself. */
+export function pathInShare(folder: string): string | undefined {
+  const mount = shareMount(folder, mountTable())
+  return mount && `${mount.source}/${path.relative(mount.point, folder)}`
+}
+
+function mountTable(): string {
+  try {
+    return fs.readFileSync('/proc/self/mounts', 'utf8')
+  } catch {
+    return ''
+  }
+}
+
+/**
+ * True if two folders or URLs refer to the same location. The folders do not have to exist yet. This function accesses
+ * the first folder, so it blocks if that folder is on an unresponsive network share.
+ */
+export function isSameAddress(first: string | undefined, second: string | undefined): boolean {
+  if (first === undefined || second === undefined) return false
+  if (!path.isAbsolute(first) || !path.isAbsolute(second)) return first.replace(/\/$/, '') === second.replace(/\/$/, '')
+  // Folders on different network shares cannot be the same. Rule that out before calling `stat`, which would hang on an
+  // unreachable share.
+  return shareOf(first) === shareOf(second) && identityOf(first) === identityOf(second)
+}
+
+function identityOf(folder: string): string {
+  try {
+    const {dev, ino} = fs.statSync(folder, {bigint: true})
+    return `${dev} ${ino}`
+  } catch {
+    const parent = path.dirname(folder)
+    return parent === folder ? folder : `${identityOf(parent)}/${path.basename(folder)}`
+  }
+}

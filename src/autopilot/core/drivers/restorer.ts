@@ -1,0 +1,283 @@
+import type {Difference} from '../../../domain/backup/differences.js'
+import type {Subtree} from '../programs/tar-subtree.js'
+import type {Async, Payload, PayloadForm, ReadFailure} from './payload.js'
+import type {Backup} from '../state/catalog-records.js'
+
+/**
+ * Restores the data of one service. To find out what is supported, callers check `capabilities` and `sandbox` instead
+ * of the service type.
+ */
+export interface Restorer {
+  readonly capabilities: RestoreCapabilities
+  /** Checks a restore and describes it. Changes nothing, and does not read the data of the backup. */
+  planRestore(request: RestoreRequest): Async<RestorePlan>
+  /** Performs a restore, or completes an interrupted one. Fails with a `RestoreFailure`. */
+  restore(request: RestoreRequest, context: RestoreContext): Async<RestoreResult>
+  /**
+   * Returns the latest in-place restore that can be undone. Fails with `not-found` if there is none. This method is
+   * absent if the service type cannot undo restores.
+   */
+  lastRestore?(): Async<UndoableRestore>
+  /**
+   * Boots backups in isolation for restore tests. If absent, a restore test only restores to a folder and compares the
+   * files.
+   */
+  readonly sandbox?: Sandbox
+  /**
+   * True if the guest still exists on its hypervisor. For libvirt, its backed-up disk files must exist too. Implemented
+   * only for non-Proxmox guests.
+   */
+  guestExists?(backup: Backup): Async<boolean>
+}
+
+export interface RestoreCapabilities {
+  /** True if a backup can be restored to a folder on this machine. */
+  readonly toFolder: boolean
+  /** True if a backup can be restored as a new guest next to the original. If so, restores do this by default. */
+  readonly asNewGuest: boolean
+  /** True if the backups are tar archives, whose files can be listed and restored one by one. */
+  readonly hasFiles: boolean
+  /**
+   * Set if a single file or folder can be restored in place. Otherwise, an in-place restore must cover the whole
+   * backup.
+   */
+  readonly partInPlace?: true
+  /**
+   * Set if an in-place restore of the whole backup always starts the service, even if the service was stopped before.
+   */
+  readonly startsService?: true
+}
+
+/**
+ * Where a backup is restored. If neither `inPlace` nor `target` is set, it is restored as a new guest. These field
+ * names are stored in the run history, so do not rename them.
+ */
+export interface RestoreTarget {
+  /** True if the restore overwrites the original guest or files. */
+  readonly inPlace: boolean
+  /** Absolute path of a folder on this machine. */
+  readonly target?: string
+  /**
+   * Name of the new guest. By default, a deleted guest gets its old name, and a clone of an existing guest is called
+   * `NAME-restored`.
+   */
+  readonly as?: string
+  /** Limits an in-place restore to this file or folder. */
+  readonly part?: BackupPart
+  /** The ID of an earlier in-place restore to undo. If this is set, no backup is read. */
+  readonly undo?: string
+  /** Set when a guest is restored to a rebuilt cluster after a disaster. `inPlace` must then be false. */
+  readonly recovery?: Recovery
+}
+
+/**
+ * The VMID, node, storages and bridges for a guest that is restored after a disaster. The guest is not started, and
+ * never replaces an existing guest.
+ */
+export interface Recovery {
+  readonly vmid: number
+  readonly node: string
+  /** Maps old storage and bridge names to new ones. Names that are not listed stay the same. */
+  readonly storages: Readonly<Record<string, string>>
+  readonly bridges: Readonly<Record<string, string>>
+  /** Configuration keys to drop, such as `usb0` or `mp1`. `lxc` stands for all raw LXC options. */
+  readonly without: readonly string[]
+}
+
+export interface UndoableRestore extends Pick<RestoreTarget, 'part'> {
+  readonly id: string
+  readonly backup: Backup
+}
+
+/** A path inside a backup, with the number and total size of the files that it covers. */
+export interface BackupPart extends Subtree {
+  /** Number of files, not counting directories. */
+  readonly files: number
+  readonly sizeBytes: number
+}
+
+/** A backup and a function that opens its data. */
+export interface BackupData {
+  readonly backup: Backup
+  /**
+   * Opens the backup at its destination, and records any damage found while reading it. A resumed restore may skip this
+   * call if it no longer needs the backup's data.
+   */
+  open(): Async<Payload>
+}
+
+export interface RestoreRequest extends BackupData, RestoreTarget {
+  /**
+   * True if the user chose this backup by its ID. That is required to overwrite files from an unsigned backup, or from
+   * one that another installation made.
+   */
+  readonly isNamed: boolean
+  /** True if an earlier attempt at the same restore did not finish, so that its leftovers may be overwritten. */
+  readonly isResumed: boolean
+}
+
+export interface RestorePlan {
+  /** The JSON output of `--dry-run`. */
+  readonly preview: object
+  /** The steps of the restore, as text to display. */
+  readonly text: string
+  readonly warnings: readonly string[]
+  /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
+  readonly confirmation?: {readonly question: string; readonly name?: string}
+}
+
+/** The state of a guest before it is overwritten. */
+export interface OriginalState {
+  readonly wasRunning: boolean
+  /**
+   * The IDs of earlier restore tasks for this guest on the hypervisor. They are recorded so that none is mistaken for
+   * the task of the current restore.
+   */
+  readonly tasks: readonly string[]
+  /**
+   * True if the guest is already partly overwritten, because an earlier restore of a different backup was interrupted.
+   */
+  readonly isPartial?: boolean
+}
+
+/** The progress that a restore records, so that it can be resumed after an interruption. */
+export interface RestoreProgress {
+  /**
+   * The guest's state before the first restore attempt, such as whether it was running. A retry needs the saved value,
+   * because the first attempt may have stopped the guest.
+   */
+  readonly before?: OriginalState
+  /** Location of the hypervisor's temporary copy of the backup. The copy appears there only once it is complete. */
+  readonly staged?: string
+  /**
+   * The result of the restore. It is saved before cleanup starts, so that it survives an interruption during cleanup.
+   */
+  readonly restored?: RestoreResult
+}
+
+export interface RestoreContext {
+  /**
+   * True if the restore runs unattended. If such a restore is interrupted before it has overwritten anything, it is
+   * rolled back instead of resumed.
+   */
+  readonly isScheduled: boolean
+  /**
+   * The progress that earlier attempts at this restore have recorded, including the ID of their last hypervisor task.
+   */
+  readonly progress: RestoreProgress & {readonly task?: string}
+  /** Merges new fields into the recorded progress of the restore. */
+  onProgress(progress: RestoreProgress): void
+  /** Called with the ID of the hypervisor's restore task as soon as that task has started. */
+  onTask(task: string): void
+  /**
+   * Chooses a guest's node, storages and bridges during disaster recovery, given its backed-up configuration. If this
+   * callback is omitted, the restore request supplies them.
+   */
+  readonly placeGuest?: ((savedConfig: string) => Async<Recovery>) | undefined
+}
+
+/** The result of a restore. Each service type adds its own fields for scripts, as plain JSON. */
+export interface RestoreResult {
+  /** A summary for the user of what was restored and where. */
+  readonly summary: string
+  /** ID and ISO 8601 time of the restored backup. A Proxmox restore has the time in `source`. */
+  readonly backup?: string
+  readonly time?: string
+  readonly source?: {readonly time: string}
+  /** The folder that files were restored to. `path` is set if only that file or folder was restored. */
+  readonly target?: string
+  readonly path?: string
+  readonly undoCommand?: string
+  /** ID of the in-place restore that this one has undone. */
+  readonly undone?: string
+  /** The restored guest. */
+  readonly name?: string
+  readonly vmid?: number
+  readonly node?: string
+  /** The settings in which the restored guest differs from its backup. */
+  readonly differences?: readonly Difference[]
+  readonly warnings?: readonly string[]
+}
+
+/** The failure of a restore. The kind `check-failed` always means that the backup is damaged. */
+export interface RestoreFailure extends ReadFailure {
+  /**
+   * Whether the failed restore has changed the service.
+   * - `true`: the service is partly overwritten.
+   * - `false`: neither this attempt nor an earlier one has changed it.
+   * - absent: this attempt changed nothing, but an earlier one may have.
+   */
+  readonly isPartial?: boolean
+}
+
+/** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
+export interface Sandbox {
+  /**
+   * Identifies the cluster or host that runs the test guests. Many services can share it, so cleanup uses this ID to
+   * avoid searching it twice.
+   */
+  readonly scope: string
+  /**
+   * The kind of backup data that the hypervisor can restore without an upload, such as a volume on a Proxmox storage.
+   * Routine restore tests use only destinations that provide it.
+   */
+  readonly form: PayloadForm
+  /** Lists the temporary guests left over from the selected restore test runs. */
+  list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
+  /**
+   * Checks that a restore test is possible, and collects facts about the original guest for comparison with the test
+   * guest. Also works if the original is stopped or deleted.
+   */
+  prepare(): Async<OriginalGuestFacts>
+  /**
+   * Restores a backup as a test guest, labeled with the run ID. If that fails, the incomplete guest is removed.
+   * Failures that cannot be the backup's fault are marked with `notTestable`.
+   */
+  restore(run: string, data: BackupData, baseline: OriginalGuestFacts): Async<TestGuest>
+}
+
+/** Facts about the original guest. A restore test uses them to decide what should work in the restored guest. */
+export interface OriginalGuestFacts {
+  /** The systemd units that have already failed in the original guest. The restore test ignores them. */
+  readonly failedUnits: readonly string[]
+  /** Why commands cannot be run inside the guest, for example: `its guest agent is off`. */
+  readonly silent?: string
+  /**
+   * Why a trial shell command could not run in the original guest before the restore test.
+   * - `refused`: the guest agent responds, but does not run a shell.
+   * - `untried`: the Proxmox user lacks permission to use the guest agent.
+   * - `unknown`: the guest could not be queried.
+   */
+  readonly shell?: 'refused' | 'unknown' | 'untried'
+  /**
+   * Set if the Proxmox user may not run commands in the original guest. If a systemd unit fails in the restore test,
+   * the test then cannot check whether it fails in the original too.
+   */
+  readonly isForbidden?: true
+}
+
+export interface TestGuest {
+  readonly name: string
+  /** The name of the test guest in messages, such as `test-db (VM 900)`. */
+  readonly label: string
+  /** The config keys of the host devices, disks and folders that were left out of the test guest. */
+  readonly lacks?: readonly string[]
+  /** Commands run in a container even if its init hangs, so only `watch` proves that it has booted. */
+  readonly isContainer?: true
+  /**
+   * Isolates the test guest. Fails with `refused` if it could still reach a network, a device or data that is not its
+   * own.
+   */
+  isolate(): Async<void>
+  start(): Async<void>
+  /**
+   * Waits for evidence that the test guest has booted, and describes it. Used for containers, and for VMs in which
+   * commands cannot be run.
+   */
+  watch(signal: AbortSignal): Async<string>
+  /** Runs a shell script in the guest, and returns its output. */
+  execute(script: string): Async<string>
+  /** Returns the guest's screen as a PNG file, or undefined if it cannot be captured. */
+  screenshot?(): Promise<Uint8Array | undefined>
+  delete(): Async<void>
+}

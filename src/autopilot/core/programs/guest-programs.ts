@@ -1,0 +1,93 @@
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {containerNotRunning} from '../../../domain/shell/container-not-running.js'
+import type {SshSettings, SshTarget} from '../../../domain/shell/ssh-command.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Autopilot} from '../autopilot.js'
+import type {Program, Programs} from './program.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {NodeSshService} from '../../../services/node/ssh.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {Service} from '../../../services/service.js'
+import {AgentService} from '../../../services/shell/agent.js'
+
+/** The settings needed to run programs in guests. */
+export interface GuestAccess {
+  /** SSH settings for the nodes. Programs in containers are run over SSH to their node. */
+  readonly ssh: SshSettings | undefined
+  readonly programs: Programs
+  readonly waitOptions: () => WaitOptions
+}
+
+/**
+ * Time limit for any program that runs in a guest. It has to be long enough for updates, whose steps also have shorter
+ * limits of their own.
+ */
+const TIMEOUT_MS = 3_600_000
+/**
+ * Output limit for a program in a container, which could otherwise print forever. For VMs, the guest agent has its own
+ * limit.
+ */
+const MAX_BYTES = 2 ** 22
+
+export async function guestAccess({installation, programs}: Autopilot): Promise<GuestAccess> {
+  return {programs, ssh: await installation.ssh(), waitOptions: () => installation.waitOptions(TIMEOUT_MS)}
+}
+
+/** Runs programs as root in guests: in VMs through the guest agent, in containers through SSH to their node. */
+export class GuestPrograms extends Service {
+  private readonly agent = this.pve.service(AgentService)
+
+  constructor(
+    pve: Pve,
+    private readonly access: GuestAccess,
+  ) {
+    super(pve)
+  }
+
+  /** Runs a program, and returns its output if it succeeds. */
+  async run(guest: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
+    if (guest.type === 'lxc') return this.inContainer(guest, words)
+    const ended = await this.agent.exec(guest, {command: words}, this.access.waitOptions())
+    return ended.andThen(({exitCode, stderr, stdout}) => {
+      if (exitCode === 0) return ok(textOf(stdout))
+      const lastErrors = trimmedLines(textOf(stderr)).slice(-3).join('; ')
+      return fail(
+        'task-failed',
+        `a command in ${guestLabel(guest)} failed${lastErrors === '' ? '' : `: ${lastErrors}`}`,
+      )
+    })
+  }
+
+  /** Runs a command as root on a node over SSH, and returns its output. */
+  onNode(node: string, words: NodeCommand): ResultAsync<string, Failure> {
+    const {programs, ssh} = this.access
+    return new NodeSshService(this.pve, ssh)
+      .target(node)
+      .andThen((target) => new ResultAsync(programs.run(asRoot(target, words), {mostBytes: MAX_BYTES})))
+  }
+
+  private async inContainer(guest: Guest, words: readonly string[]): Promise<Result<string, Failure>> {
+    const result = await this.onNode(guest.node, nodeCommand('runInContainer', guest.vmid, ...words))
+    if (result.isOk() || result.error.kind !== 'unreachable') return result
+    // If the container is stopped, `pct` exits with the same code that ssh uses for a failed connection.
+    const status = await this.guests.status(guest).unwrapOr(undefined)
+    return status === 'stopped' ? err(containerNotRunning({...guest, status})) : result
+  }
+}
+
+/** Returns a program that runs as root on a node. */
+export function asRoot(
+  {host, identityFile, port, user}: SshTarget & {readonly user: string},
+  words: NodeCommand,
+): Program {
+  const [command = '', ...args] = user === 'root' ? words : ['sudo', ...words]
+  return {command, args, host: {destination: `${user}@${host}`, ...defined({port, identityFile})}}
+}
+
+function textOf(bytes: Uint8Array | undefined): string {
+  return Buffer.from(bytes ?? []).toString('utf8')
+}

@@ -1,0 +1,32 @@
+import {ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Programs, RemoteHost} from './program.js'
+
+/**
+ * Runs a shell script on a host, and splits its output at NUL characters. NUL is the separator because file names can
+ * contain line breaks. The first item of `args` becomes `$0`. Returns the failures of `Programs.run`.
+ */
+export function query(
+  script: string,
+  args: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): ResultAsync<string[], Failure> {
+  const printed = new ResultAsync(programs.run({command: 'sh', args: ['-c', script, ...args], host}))
+  return printed.map((text) => text.split('\0').slice(0, -1))
+}
+
+/** Selects the output records of a shell script that start with `tag` and a space. Returns them without that prefix. */
+export function tagged(records: readonly string[], tag: string): string[] {
+  return records.filter((record) => record.startsWith(`${tag} `)).map((record) => record.slice(tag.length + 1))
+}
+
+/** Removes paths that are inside other ones. */
+export function outermost(paths: readonly string[]): string[] {
+  const all = [...new Set(paths)]
+  return all.filter((path) => !all.some((other) => other !== path && isWithin(path, other)))
+}
+
+export function isWithin(path: string, folder: string): boolean {
+  return path.startsWith(folder) && (path.length === folder.length || folder === '/' || path[folder.length] === '/')
+}

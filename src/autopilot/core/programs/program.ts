@@ -1,0 +1,460 @@
+import {spawn, type ChildProcessWithoutNullStreams} from 'node:child_process'
+import {randomUUID} from 'node:crypto'
+import {Transform, type TransformCallback} from 'node:stream'
+import {err, ok, type Result} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
+import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {isTimeLimitAbort, withTimeLimit} from '../../../domain/time/time-limit.js'
+import {abandon, DYING_MS, killProcessGroup, ProgramTimeout} from './ending.js'
+import {currentTransfer} from './progress.js'
+import {countOutput, pipedBytes, StallWatch, usageOf} from './stall.js'
+
+/** A remote host that is reached with OpenSSH. */
+export interface RemoteHost {
+  /** The SSH destination: `root@pve1`, or a host alias from the OpenSSH configuration. */
+  readonly destination: string
+  readonly port?: number
+  readonly identityFile?: string
+}
+
+/**
+ * Parses the SSH destination of a host.
+ * @param text e.g. `root@pve1` or `ssh://root@pve1:22`
+ */
+export function hostOf(text: string): RemoteHost {
+  const [, destination = text, port] = /^(?:ssh:\/\/)?(.*?)(?::(\d+))?$/.exec(text) ?? []
+  return {destination, ...(port !== undefined && {port: Number(port)})}
+}
+
+/** Returns the address under which a host is recorded in backups: its SSH destination and port, or `localhost`. */
+export function addressOf(host: RemoteHost | undefined): string {
+  return host === undefined ? 'localhost' : `${host.destination}${host.port === undefined ? '' : `:${host.port}`}`
+}
+
+export interface Program {
+  readonly command: string
+  readonly args: readonly string[]
+  /** The host on which the program runs over SSH. Absent for this machine. */
+  readonly host?: RemoteHost | undefined
+  /** Environment variables, used for secrets because other users could read them in `args`. Only for local programs. */
+  readonly env?: Readonly<Record<string, string>>
+  /** Working directory. Only for local programs. */
+  readonly cwd?: string
+  /**
+   * Stops the program if it makes no progress for this many ms. Printing status lines does not count as progress. Only
+   * for local programs.
+   */
+  readonly stallMs?: number
+  /** Matches the stderr line that states why the program failed, for programs that print many more lines after it. */
+  readonly cause?: RegExp
+  /** Detaches the program from the terminal. Ctrl-C then reaches only the autopilot, which forwards it as SIGINT. */
+  readonly withoutTerminal?: boolean
+}
+
+/** A started program. The caller reads and writes its streams. */
+export interface Running {
+  readonly process: ChildProcessWithoutNullStreams
+  /** Resolves when the program has ended, or could not be started. */
+  readonly ended: Promise<Ended>
+  /**
+   * Kills the program. If it was started through `Programs.within` or `Programs.cancellable`, also kills its child
+   * processes.
+   */
+  stop(): void
+}
+
+export interface Ended {
+  /** Exit code; absent if the program was killed or not found. */
+  readonly code?: number
+  /** The end of the program's stderr, without trailing line breaks. */
+  readonly stderr: string
+  /** The line of stderr that explains why the program failed: the first one that matches `Program.cause`. */
+  readonly cause?: string | undefined
+  readonly notFound: boolean
+  /** True if the program was killed because of its time limit. */
+  readonly hasTimedOut?: boolean
+  /** True if the program was ended because it made no progress. */
+  readonly hasStalled?: boolean
+  /** Why the program was not started. */
+  readonly refusal?: Failure
+}
+
+const DEFAULT_TIMEOUT_MS = 12 * 3_600_000
+const MAX_STDERR_LENGTH = 4096
+const SSH_FAILED = 255
+/**
+ * The exit code and message prefix that mean a node has refused a command. The autopilot's SSH key is restricted to a
+ * forced command, which allows only certain requests.
+ */
+export const GATE_REFUSAL = {exitCode: 126, prefix: 'homelab-gate: '} as const
+/**
+ * Matches the error from a node that has the autopilot's SSH key, but lacks the script that restricts the key. This
+ * happens if the node was offline during `deploy`: Proxmox VE copies `authorized_keys` to all nodes, but not the
+ * script.
+ */
+const GATE_MISSING = /Can't open perl script ".*\/homelab-gate\//
+
+/** Maximum size of the login banner that a remote shell may print before a program starts, in bytes. */
+const MAX_BANNER_BYTES = 2 ** 20
+/** Marker that is printed over SSH before a program's output, to separate it from any login banner. */
+export const MARK = 'homelab:output'
+
+/**
+ * Drops everything before the output marker. A remote shell may print a login banner, which would otherwise end up in
+ * an archive.
+ */
+class AfterMark extends Transform {
+  #before: Buffer | undefined = Buffer.alloc(0)
+  #left = MAX_BANNER_BYTES
+
+  /**
+   * Creates the stream that strips the SSH login banner.
+   * @param onFlood called once if the banner is too large
+   */
+  constructor(private readonly onFlood: () => void) {
+    super()
+  }
+
+  override _transform(piece: Buffer, _encoding: string, done: TransformCallback): void {
+    if (this.#before === undefined) return done(null, piece)
+    this.#before = Buffer.concat([this.#before, piece])
+    const at = this.#before.indexOf(`${MARK}\n`)
+    if (at < 0) {
+      // A marker line separates the SSH login banner from the program's output. It has not arrived yet, so discard the
+      // data. Keep the last bytes, in case the marker is split across chunks.
+      this.#before = this.#before.subarray(-MARK.length)
+      if (this.#left > 0 && (this.#left -= piece.length) <= 0) this.onFlood()
+      return done()
+    }
+
+    const rest = this.#before.subarray(at + MARK.length + 1)
+    this.#before = undefined
+    done(null, rest)
+  }
+}
+
+/** A cache for the results of external programs. */
+export interface ProgramMemory {
+  /** The state folder, for cached data that must outlive this process. */
+  readonly folder: string
+  /** In-memory cache of results that are expensive to compute. They may contain secrets. */
+  readonly results: Map<string, unknown>
+}
+
+/** Runs external programs on this machine, or on other hosts over SSH. */
+export class Programs {
+  readonly #last = new Set<Promise<unknown>>()
+
+  constructor(
+    private readonly environment: Readonly<Record<string, string | undefined>>,
+    private readonly signal?: AbortSignal,
+    private readonly isLimited = false,
+    /** The default time limit for programs, from the `program_timeout` setting. The `within()` method overrides it. */
+    private readonly timeoutMs = DEFAULT_TIMEOUT_MS,
+    /** The time limit set by the `within` method, in ms. It is also enforced on remote hosts. */
+    private readonly limitMs?: number,
+    /** Returns the simulated hosts if the cluster is a simulator, in which case no program may use real SSH. */
+    readonly simulation: () => SimulatedHosts | undefined = () => undefined,
+    /** Cache for program results. If absent, nothing is cached. */
+    readonly memory?: ProgramMemory,
+  ) {}
+
+  /**
+   * Returns a program runner that sends remote commands to the simulator, if one is in use. The `simulation` callback
+   * provides the simulator.
+   */
+  withSimulation(simulation: Programs['simulation']): Programs {
+    return new Programs(
+      this.environment,
+      this.signal,
+      this.isLimited,
+      this.timeoutMs,
+      this.limitMs,
+      simulation,
+      this.memory,
+    )
+  }
+
+  /** Returns a program runner whose programs keep running after an interruption such as Ctrl-C. */
+  uninterruptible(): Programs {
+    return new Programs(this.environment, undefined, false, this.timeoutMs, undefined, this.simulation, this.memory)
+  }
+
+  /**
+   * Runs a function with a time limit. Programs still running when it expires are killed, along with their child
+   * processes.
+   */
+  async within<T>(limitMs: number, work: (programs: Programs, signal: AbortSignal) => PromiseLike<T>): Promise<T> {
+    return withTimeLimit(
+      limitMs,
+      (end) =>
+        work(new Programs(this.environment, end, true, this.timeoutMs, limitMs, this.simulation, this.memory), end),
+      this.signal,
+    )
+  }
+
+  /** Runs `work` without a time limit. `work` can call `cancel` to kill the external programs that it has started. */
+  async cancellable<T>(work: (programs: Programs, cancel: () => void) => PromiseLike<T>): Promise<T> {
+    const cancelled = new AbortController()
+    const cancel = (): void => cancelled.abort()
+    const {environment, memory, signal, simulation, timeoutMs} = this
+    if (signal?.aborted === true) cancel()
+    signal?.addEventListener('abort', cancel)
+    try {
+      return await work(
+        new Programs(environment, cancelled.signal, true, timeoutMs, undefined, simulation, memory),
+        cancel,
+      )
+    } finally {
+      signal?.removeEventListener('abort', cancel)
+    }
+  }
+
+  /** Marks work that must be completed before this process exits, even after an interruption. */
+  async finish<T>(work: Promise<T>): Promise<T> {
+    this.#last.add(work)
+    return work.finally(() => this.#last.delete(work))
+  }
+
+  /** Waits for the work that must complete before this process exits. Such work is registered with `finish`. */
+  async finished(): Promise<void> {
+    await Promise.allSettled(this.#last)
+  }
+
+  /**
+   * Starts a program that streams data. By default, it times out only if the data stops flowing.
+   * @param hasFixedLimit true to limit its total running time
+   */
+  start(program: Program, hasFixedLimit = false): Running {
+    const action = this.simulation() && sshAction(program)
+    if (action === undefined) return this.#spawn(program, hasFixedLimit)
+    const refusal = notSimulated(action)
+    // Simulate a failed SSH connection with a dummy process that exits with an error. A real process is needed, because
+    // callers use its streams.
+    const running = this.#spawn({command: '/bin/sh', args: ['-c', 'exit 1']}, true)
+    return {...running, ended: running.ended.then((end) => ({...end, stderr: refusal.message, refusal}))}
+  }
+
+  #spawn(program: Program, hasFixedLimit: boolean): Running {
+    const {args, cause: pattern, command, cwd, env, host, stallMs, withoutTerminal = false} = program
+    const {isLimited, limitMs, signal} = this
+    const [file, words] =
+      host === undefined ? [command, args] : ['ssh', sshArguments(host, [command, ...args], limitMs)]
+    // Mark a local program with a unique environment variable. Its child processes inherit the variable, so they can be
+    // found and killed. ssh is not marked, because other programs share its background connection.
+    const mark = isLimited && host === undefined ? {AUTOPILOT_PROGRAM: randomUUID()} : undefined
+    const child = spawn(file, words, {
+      env: {...this.environment, LC_ALL: 'C', ...env, ...mark},
+      stdio: ['pipe', 'pipe', 'pipe'],
+      cwd,
+      detached: isLimited || withoutTerminal,
+      killSignal: withoutTerminal ? 'SIGINT' : 'SIGTERM',
+      ...(!isLimited && signal !== undefined && {signal}),
+    })
+    const {stdout} = child
+    countOutput(stdout)
+    countOutput(child.stderr)
+    let problem = ''
+    const onFlood = (): void => {
+      problem = `the shell of ${host?.destination} printed more than 1 MiB before ${command} started`
+      child.kill('SIGKILL')
+    }
+    const afterBanner = host === undefined ? undefined : stdout.pipe(new AfterMark(onFlood))
+    if (afterBanner !== undefined) {
+      Object.defineProperty(child, 'stdout', {value: afterBanner})
+      // Discard unread output when the program exits, as Node does for a child's own stdout.
+      child.once('exit', () => afterBanner.readableFlowing === null && afterBanner.resume())
+      afterBanner.once('close', () => stdout.destroy())
+    }
+
+    let stderr = ''
+    let cause: string | undefined
+    child.stderr.setEncoding('utf8').on('data', (text: string) => {
+      cause ??= pattern && trimmedLines(stderr + text).find((line) => pattern.test(line))
+      stderr = (stderr + text).slice(-MAX_STDERR_LENGTH)
+    })
+    // Write errors are ignored, because a program that ends early closes its input. Its exit code tells whether it failed.
+    child.stdin.on('error', () => {})
+    // Do not time out while data is flowing, either through this program or elsewhere in the same backup or restore.
+    const transfer = currentTransfer()
+    const ownBytes = (): number =>
+      stallMs === undefined ? pipedBytes(child.stdin) + pipedBytes(stdout) : (usageOf(child)?.bytes ?? 0)
+    const movedBytes = (): number => (hasFixedLimit ? 0 : ownBytes() + (transfer?.movedBytes ?? 0))
+    const limit = isLimited ? undefined : new ProgramTimeout(child, this.timeoutMs, movedBytes)
+    const stall =
+      stallMs === undefined
+        ? undefined
+        : // restic removes its locks only after this signal.
+          new StallWatch(child, stallMs, () => (limit === undefined ? child.kill('SIGKILL') : limit.expire('SIGINT')))
+    const ended = new Promise<Ended>((resolve) => {
+      child.on('error', (error: NodeJS.ErrnoException) =>
+        resolve({stderr: error.message, notFound: error.code === 'ENOENT'}),
+      )
+      child.on('close', (code) => {
+        const end = (): void =>
+          resolve({
+            stderr: problem || stderr.trimEnd(),
+            notFound: false,
+            ...(cause !== undefined && {cause}),
+            ...(stall?.isStalled === true && {hasStalled: true}),
+            ...(limit?.hasExpired === true || (code === null && signal !== undefined && isTimeLimitAbort(signal))
+              ? {hasTimedOut: true}
+              : code !== null && {code}),
+          })
+        limit?.clear()
+        if (afterBanner === undefined || afterBanner.readableEnded || afterBanner.destroyed) end()
+        else afterBanner.once('close', end)
+      })
+    })
+    if (!isLimited) return {process: child, ended, stop: () => void child.kill()}
+    let dying: NodeJS.Timeout | undefined
+    const stop = (): void => {
+      killProcessGroup(child, mark && `AUTOPILOT_PROGRAM=${mark.AUTOPILOT_PROGRAM}`)
+      dying ??= setTimeout(abandon, DYING_MS, child)
+    }
+    if (signal?.aborted === true) stop()
+    signal?.addEventListener('abort', stop)
+    void ended.then(() => {
+      clearTimeout(dying)
+      signal?.removeEventListener('abort', stop)
+    })
+    return {process: child, ended, stop}
+  }
+
+  /**
+   * Runs a program to completion, and returns its output. Fails with `not-supported` if it is not installed,
+   * `unreachable` if SSH cannot connect or the program stalls, `permission` if the autopilot's restricted SSH key may
+   * not run it, and `task-failed` otherwise.
+   * @param mostBytes the program is stopped if its output exceeds this size
+   */
+  async run(
+    program: Program,
+    {
+      accepted,
+      input = '',
+      mostBytes = Infinity,
+    }: {readonly accepted?: readonly number[]; readonly input?: string; readonly mostBytes?: number} = {},
+  ): Promise<Result<string, Failure>> {
+    const simulated = this.simulation()
+    if (simulated !== undefined && program.host !== undefined) {
+      const host = program.host.destination.replace(/^.*@/, '')
+      const result = await simulated.run({host, words: [program.command, ...program.args], input: [input]})
+      return result.andThen(({exitCode, stderr, stdout}) => {
+        const end = {code: exitCode, stderr: Buffer.from(stderr).toString().trimEnd(), notFound: false}
+        const failed = failureOfProgram(program, end, accepted)
+        return failed === undefined ? ok(Buffer.from(stdout).toString()) : err(failed)
+      })
+    }
+
+    const {ended, process: child, stop} = this.start(program, true)
+    const parts: Buffer[] = []
+    let left = mostBytes
+    child.stdout.on('data', (part: Buffer) => {
+      left -= part.length
+      if (left >= 0) parts.push(part)
+      else stop()
+    })
+    child.stdin.end(input)
+    const end = await ended
+    if (left < 0) return err(failure('task-failed', `${program.command} printed more than ${mostBytes} bytes`))
+    const failed = failureOfProgram(program, end, accepted)
+    return failed === undefined ? ok(Buffer.concat(parts).toString()) : err(failed)
+  }
+}
+
+/**
+ * Describes what a program needs SSH for, such as `use an SFTP repository`, for an error message. Returns undefined if
+ * it does not need SSH.
+ */
+function sshAction({args, command, env = {}, host}: Program): string | undefined {
+  if (host !== undefined) return `transfer data from or to ${host.destination} over SSH`
+  if (/(?:^|\/)(?:ssh|scp|sftp)$/.test(command)) return `run ${command}`
+  // An SFTP repository counts as using SSH, because restic runs ssh to reach it.
+  return [...args, ...Object.values(env)].some((word) => word.startsWith('sftp:'))
+    ? 'use an SFTP repository'
+    : undefined
+}
+
+/**
+ * Shell snippet that kills the program "$@" after $0 seconds. A remote program would otherwise keep running after the
+ * connection closes.
+ */
+export const LIMITED = 'command -v timeout >/dev/null && exec timeout "$0" "$@"; exec "$@"'
+
+/**
+ * Returns the arguments for ssh, with options so that it never prompts for a password or waits forever for an offline
+ * host.
+ * @param limitMs time limit for the program
+ */
+function sshArguments(
+  {destination, identityFile, port}: RemoteHost,
+  words: readonly string[],
+  limitMs: number | undefined,
+): string[] {
+  const limited = limitMs === undefined ? [] : ['sh', '-c', LIMITED, String(Math.ceil(limitMs / 1000))]
+  const options = ['-oBatchMode=yes', '-oConnectTimeout=10', '-oServerAliveInterval=15']
+  const identity = identityFile === undefined ? [] : ['-i', identityFile]
+  return [
+    ...options,
+    ...identity,
+    ...(port === undefined ? [] : ['-p', String(port)]),
+    '--',
+    destination,
+    `echo ${shellWord(MARK)}; ${shellLine([...limited, ...words])}`,
+  ]
+}
+
+/**
+ * Returns the failure of a program; undefined if it succeeded.
+ * @param accepted exit codes that count as success
+ */
+export function failureOfProgram(
+  {command, host}: Program,
+  {cause: causeLine, code, hasTimedOut, hasStalled, notFound, refusal, stderr}: Ended,
+  accepted: readonly number[] = [0],
+): Failure | undefined {
+  if (refusal !== undefined) return refusal
+  if (code !== undefined && accepted.includes(code)) return undefined
+  const where = host === undefined ? '' : ` on ${host.destination}`
+  if (notFound || (host !== undefined && code === 127)) {
+    return failure(
+      'not-supported',
+      `program ${host === undefined || code === 127 ? command : 'ssh'} not found${where}`,
+      {
+        hint: `Install it, e.g. apt install ${command}`,
+      },
+    )
+  }
+
+  if (causeLine !== undefined)
+    return failure('task-failed', `${command}${where} failed: ${causeLine.slice(0, MAX_STDERR_LENGTH)}`)
+  if (hasStalled === true) {
+    const [, cause] = /^.* returned error, retrying after \S+: (.*)/s.exec(stderr) ?? []
+    return failure(
+      'unreachable',
+      `${command} made no progress${cause === undefined ? '' : `: ${trimmedLines(cause)[0]}`}`,
+    )
+  }
+
+  const last = trimmedLines(stderr).slice(-3).join('; ')
+  if (host !== undefined && code === SSH_FAILED) {
+    return failure('unreachable', `cannot connect to ${host.destination}: ${last}`, {
+      hint: `This command must work without a password: ssh ${host.destination} true`,
+    })
+  }
+
+  if (host !== undefined && code === GATE_REFUSAL.exitCode && last.includes(GATE_REFUSAL.prefix))
+    return failure('permission', `${host.destination}: ${last.slice(last.indexOf(GATE_REFUSAL.prefix))}`)
+
+  if (host !== undefined && GATE_MISSING.test(last))
+    return failure(
+      'permission',
+      `the autopilot's SSH access to ${host.destination} was not set up by the last deployment. Run: homelab autopilot deploy`,
+    )
+
+  const stopped = hasTimedOut === true ? 'timed out' : 'was stopped'
+  const how = code === undefined ? stopped : `failed with exit code ${code}`
+  return failure('task-failed', `${command}${where} ${how}${last === '' ? '' : `: ${last}`}`)
+}

@@ -1,0 +1,91 @@
+import {err, ok, type Result} from 'neverthrow'
+import type {Outcome} from '../settings/run.js'
+import {defined} from '../../../domain/defined.js'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
+import {updatesText} from '../settings/update.js'
+
+export interface RunRow {
+  readonly run: string
+  readonly kind: string
+  readonly startedAt: string
+  readonly outcome: Outcome | 'open'
+  readonly ok: number
+  readonly failed: number
+  /** Number of steps that are unfinished or have an unknown result. `autopilot resume` continues them. */
+  readonly open: number
+}
+
+export interface StepRow {
+  readonly service: string
+  readonly outcome: Outcome | Step['state']
+  readonly startedAt?: string
+  readonly endedAt?: string
+  readonly upid?: string
+  /** One-line summary of the step, such as the ID of the new backup or the error message. */
+  readonly summary?: string
+  readonly result?: Step['result']
+  /** The progress messages of the step, oldest first. */
+  readonly phases?: readonly {readonly time: string; readonly text: string}[]
+}
+
+export function runHistory(state: AutopilotState, limit: number): RunRow[] {
+  return state.runs(limit).map((run) => runRow(run))
+}
+
+export function runRow({failed, id, kind, ok: succeeded, startedAt, steps}: Run): RunRow {
+  const open = steps - succeeded - failed
+  const outcome = open > 0 ? 'open' : failed > 0 ? 'failed' : 'ok'
+  return {run: id, kind, startedAt: new Date(startedAt).toISOString(), outcome, ok: succeeded, failed, open}
+}
+
+/**
+ * Returns the interrupted steps of one kind of run, such as updates. Only each service's latest step is considered, and
+ * steps that are still running are omitted.
+ */
+export function interruptedSteps<Kind extends 'update' | 'upgrade'>(
+  state: AutopilotState,
+  kind: Kind,
+  services: readonly string[],
+): ServiceStep<Kind>[] {
+  const active = state.activeRuns()
+  return services.flatMap((service) => {
+    const last = state.lastStep(service, kind)
+    const isOpen = last !== undefined && (last.state === 'started' || last.outcome === 'unknown')
+    return isOpen && !active.has(last.run) && 'phase' in (last.result ?? {}) ? [last] : []
+  })
+}
+
+/** Returns the steps of a run. Fails with `not-found` if the run does not exist. */
+export function runSteps(state: AutopilotState, run: string): Result<StepRow[], Failure> {
+  const steps = state.steps(run)
+  if (steps.length === 0)
+    return err(failure('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'}))
+  return ok(steps.map((step) => stepRow(step)))
+}
+
+/** Summarizes what an update or a rollback changed. */
+function changeSummary({updates, wayBack}: NonNullable<Step['result']> = {}): string | undefined {
+  if (updates !== undefined) return updates.length === 0 ? 'nothing to install' : updatesText(updates)
+  return typeof wayBack === 'string' ? `rolled back to ${wayBack}` : undefined
+}
+
+export function stepRow({endedAt, outcome, phases, result, service, startedAt, state, upid}: Step): StepRow {
+  const time = (value: number | undefined): string | undefined =>
+    value === undefined ? undefined : new Date(value).toISOString()
+  // For an update, show what was installed instead of the ID of the pre-update backup.
+  const backup = result?.updates === undefined ? result?.backup : undefined
+  const summary = backup ?? result?.message ?? (state === 'done' ? changeSummary(result) : phases?.at(-1)?.text)
+  return {
+    service,
+    outcome: outcome ?? state,
+    ...defined({
+      startedAt: time(startedAt),
+      endedAt: time(endedAt),
+      upid,
+      result,
+      summary,
+      phases: phases?.map((phase) => ({...phase, time: new Date(phase.time).toISOString()})),
+    }),
+  }
+}

@@ -1,0 +1,351 @@
+import {err, ok, type Result} from 'neverthrow'
+import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
+import {isUnreachableFailure, newRunId, outcomeOf, type Outcome} from '../settings/run.js'
+import type {ServiceSettings} from '../settings/settings.js'
+import {withExport} from '../settings/target.js'
+import {defined} from '../../../domain/defined.js'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {RunKind, Step} from '../state/state.js'
+import {counted} from '../../../domain/text/lines.js'
+import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
+import type {Autopilot} from '../autopilot.js'
+import {nextStep, splitAdvice} from '../alert.js'
+import {outageBehind, reportedOutage} from './outages.js'
+import type {ProgressOf, ResultOf, StepFailure} from './step-data.js'
+
+export interface RunOptions {
+  readonly parallel: number
+  /** True if the daemon started the run on schedule. The daemon retries missed steps later. */
+  readonly isScheduled?: boolean
+  /** ID of the run that started this one. The parent run holds the service's lock throughout. */
+  readonly parent?: string
+  readonly signal: AbortSignal
+  readonly onDone?: (service: string) => void
+  /** Called with a description of the current phase, for the progress display. */
+  readonly onPhase?: (text: string) => void
+  /** Called with a message that the user should see immediately. */
+  readonly onNote?: (text: string) => void
+}
+
+export interface RunResult<T> {
+  readonly run: string
+  readonly results: readonly TargetResult<T>[]
+}
+
+/**
+ * The alert to send when a job has finished for one service. The service's name and any suggested fix are added later.
+ */
+export type Notice =
+  | {readonly event: GoodNewsEvent; readonly text: string}
+  | {readonly event: ProblemEvent; readonly failure: Pick<Failure, 'hint' | 'message'>}
+
+/**
+ * Base class for runs, which perform one operation on several services or nodes. A run is recorded before it starts, so
+ * that it can be resumed after an interruption. Only one run at a time can work on a service or node.
+ */
+export abstract class Runs<Target extends {readonly name: string}, Kind extends RunKind, Options extends RunOptions> {
+  constructor(protected readonly autopilot: Autopilot) {}
+
+  protected abstract readonly kind: Kind
+  /** True if steps that failed only because a host or storage was unreachable are retried later. */
+  protected readonly retriesMissedSteps: boolean = false
+  /**
+   * If true, no alert is sent when an outage makes the job skip a service. Backups use this, because they have their
+   * own alert for being overdue.
+   */
+  protected readonly alertsByAge: boolean = false
+  /** If true, the job stops at the first service or node that fails. */
+  protected readonly failFast: boolean = false
+
+  /**
+   * Performs or resumes the run's step for one service or node.
+   * @param before the recorded progress of an interrupted attempt
+   */
+  protected abstract work(
+    run: string,
+    target: Target,
+    options: Options,
+    before: Step<Kind>,
+  ): Promise<Result<ResultOf<Kind>, Failure>>
+
+  /** Looks up the services or nodes of a recorded run by their names. */
+  protected abstract targets(names: readonly string[]): Result<readonly Target[], Failure>
+
+  protected abstract notice(result: Result<ResultOf<Kind>, Failure>, name: string): Notice | undefined
+
+  async start(targets: readonly Target[], options: Options): Promise<RunResult<ResultOf<Kind>>> {
+    return this.executeRun(this.plan(targets), targets, options)
+  }
+
+  /**
+   * Records a new run and returns its ID. Call `resume` to start it.
+   * @param isScheduled if true, this run replaces the pending retries of earlier runs
+   */
+  plan(targets: readonly Target[], isScheduled = false): string {
+    const {state, timing} = this.autopilot
+    const run = newRunId(timing.now(), () => timing.random())
+    const names = targets.map(({name}) => name)
+    state.transaction(() => {
+      // A new scheduled run cancels the earlier jobs that are still waiting for a retry. Report each one as missed,
+      // unless it has already raised an alert.
+      for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
+        if (result?.isReported !== true) this.notifyMissed(run, service, failure('locked', String(result?.message)))
+      state.addRun(run, this.kind, names)
+      state.lock(run, runLockName(run))
+    })
+    return run
+  }
+
+  /**
+   * Runs the unfinished steps of a run. If a step has already started a Proxmox task, it waits for that task instead of
+   * starting another. Fails with `not-found` if the run or one of its services no longer exists.
+   */
+  async resume(run: string, options: Options): Promise<Result<RunResult<ResultOf<Kind>>, Failure>> {
+    const steps = this.autopilot.state.steps(run)
+    if (steps.length === 0)
+      return err(failure('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'}))
+    const open = steps.filter((step) => isOpen(step)).map(({service}) => service)
+    const targets = this.targets(open)
+    return targets.isErr() ? err(targets.error) : ok(await this.executeRun(run, targets.value, options))
+  }
+
+  /** Saves how far a step has got, so that `work` can continue there after an interruption. */
+  protected saveProgress(run: string, name: string, progress: ProgressOf<Kind>): void {
+    this.autopilot.state.setProgress(run, name, progress)
+  }
+
+  /** Returns the outcome to record for a failed step. `resume` repeats steps whose outcome is `unknown`. */
+  protected outcomeOf({kind}: Failure): Outcome {
+    return outcomeOf(kind)
+  }
+
+  protected interrupted(name: string, _failed: Failure): Failure {
+    return failure('interrupted', `the ${this.kind} of ${name} was interrupted`)
+  }
+
+  protected async executeRun(
+    run: string,
+    targets: readonly Target[],
+    options: Options,
+  ): Promise<RunResult<ResultOf<Kind>>> {
+    const {state} = this.autopilot
+    state.lock(run, runLockName(run))
+    const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, reportedOutage(step)?.name]))
+    const results = await fanOut(
+      targets,
+      ({name}) => name,
+      async (target) => {
+        const result = await this.step(run, target, options)
+        options.onDone?.(target.name)
+        return result
+      },
+      {...options, failFast: this.failFast},
+    )
+    state.transaction(() => {
+      const steps = state.steps(run)
+      this.reportMissed(run, steps, options.isScheduled === true)
+      const recovered = results.flatMap((result) => (result.ok ? (missed.get(result.target) ?? []) : []))
+      // If a job that failed during an outage has now succeeded, notify the user that the outage is over. Do not leave
+      // this to monitoring, which may be turned off.
+      for (const name of new Set(recovered)) {
+        const count = recovered.filter((cause) => cause === name).length
+        const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
+        this.autopilot.outbox.queue({event: 'service_recovered', name, body})
+      }
+
+      if (steps.every((step) => !isOpen(step))) state.endRun(run)
+      state.unlock(run, runLockName(run))
+    })
+    return {run, results}
+  }
+
+  /**
+   * Changes the recorded results of a run's successful steps.
+   * @param update returns the new result, or undefined to leave it unchanged
+   */
+  protected amend(
+    run: string,
+    results: readonly TargetResult<ResultOf<Kind>>[],
+    update: (value: ResultOf<Kind>, name: string) => ResultOf<Kind> | undefined,
+  ): TargetResult<ResultOf<Kind>>[] {
+    return results.map((result) => {
+      const value = result.ok ? update(result.value, result.target) : undefined
+      if (value === undefined) return result
+      this.autopilot.state.setProgress(run, result.target, value)
+      return {target: result.target, ok: true, value}
+    })
+  }
+
+  /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
+  private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
+    const retry = nextStep('To retry', 'autopilot', 'resume', run)
+    const next = isScheduled ? 'The autopilot keeps retrying until the next scheduled run' : retry
+    const causes = new Map<string, Step[]>()
+    for (const step of missedIn(steps)) {
+      const {isReported, kind, message} = step.result ?? {}
+      const cause = reportedOutage(step)?.name ?? String(message)
+      if (isReported !== true && kind !== 'locked') causes.set(cause, [...(causes.get(cause) ?? []), step])
+    }
+
+    for (const missed of causes.values()) {
+      const names = missed.map(({service}) => service)
+      const {hint = '', message = ''} = missed[0]?.result ?? {}
+      const alert = missed[0] && reportedOutage(missed[0])
+      if (alert !== undefined) {
+        const impact = `Missed ${this.kind}s: ${names.join(', ')}.${isScheduled ? ' The autopilot retries them automatically.' : ''}`
+        const outage = this.autopilot.health.last().get(alert.name)?.cause?.name
+        this.autopilot.outbox.queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
+      } else {
+        // Use the same alert text for every service, so that their notifications are merged into one.
+        const failed = failure('unreachable', message, {hint: [hint, next].filter(Boolean).join('\n')})
+        for (const name of names) this.notifyMissed(run, name, failed)
+      }
+
+      for (const {result, service} of missed)
+        this.autopilot.state.setProgress(run, service, {...result, isReported: true})
+    }
+  }
+
+  private notifyMissed(run: string, name: string, failed: Failure): void {
+    const notice = this.alertsByAge ? undefined : this.notice(err(failed), name)
+    if (notice !== undefined) this.queueAlert(run, name, notice)
+  }
+
+  private queueAlert(run: string, name: string, notice: Notice): void {
+    const {outbox} = this.autopilot
+    if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
+    const {hint = '', message} = notice.failure
+    const {explanations, step} = splitAdvice(hint, [`homelab autopilot resume ${run}`])
+    const outage = outageBehind(this.autopilot, this.autopilot.state.step(run, name))
+    outbox.queue({
+      event: notice.event,
+      name,
+      outage,
+      body: [message, ...explanations].join('\n'),
+      nextStep: step ?? nextStep('To see more', 'autopilot', 'runs', run),
+    })
+  }
+
+  private async step(run: string, target: Target, options: Options): Promise<Result<ResultOf<Kind>, Failure>> {
+    const {state} = this.autopilot
+    const {name} = target
+    const started = state.startStep(run, name, options.parent)
+    if (started.isErr()) {
+      const {details, kind, message} = started.error
+      const isMissed = this.retriesMissedSteps && options.isScheduled === true
+      const isNew = state.step(run, name)?.state === 'planned'
+      // Record that the step could not start, with two exceptions. A partly finished step must stay resumable. And if
+      // another process is executing this same run, that process records the result.
+      if (isNew && details?.['run'] !== run) state.endStep(run, name, isMissed ? 'missed' : 'failed', {message, kind})
+      return err(started.error)
+    }
+
+    // `plan` recorded this run with `this.kind`, so the step holds the data of that kind.
+    const before = started.value
+    if (before.outcome === 'ok') {
+      state.endStep(run, name, 'ok', before.result ?? {})
+      return ok(before.result as ResultOf<Kind>)
+    }
+
+    // A newer run has replaced this step and marked it as failed, so do not resume it.
+    if (before.outcome === 'failed') {
+      state.endStep(run, name, 'failed', before.result ?? {})
+      return err(failure('conflict', `a later run has taken over the ${this.kind} of ${name}`))
+    }
+
+    let last = ''
+    const onPhase = (text: string): void => {
+      if (text === last) return
+      last = text
+      state.addPhase(run, name, text.replace(/^[^:]+: /, ''))
+      options.onPhase?.(text)
+    }
+    const worked = await this.work(run, target, {...options, onPhase}, before as Step<Kind>)
+    const result = worked.mapErr((failed) => (options.signal.aborted ? this.interrupted(name, failed) : failed))
+    const notice = this.notice(result, name)
+    const topic = TOPICS[this.kind]
+    let outcome: Outcome = 'ok'
+    state.transaction(() => {
+      if (result.isOk()) {
+        state.endStep(run, name, 'ok', result.value)
+        state.closeMissed(this.kind, [name], run)
+      } else {
+        const {kind} = result.error
+        // Keep the recorded progress, so that an interrupted step can be resumed.
+        const progress = state.step(run, name)?.result
+        // If a host was unreachable, retry the step later, but only if its work had not begun. An automatic retry
+        // cannot resume half-finished work.
+        const isMissed = this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.phase === undefined
+        outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
+        state.endStep(run, name, outcome, withFailure(progress, result.error))
+        if (isMissed || kind === 'interrupted' || kind === 'terminated') return
+      }
+
+      const {outbox} = this.autopilot
+      if (notice !== undefined) this.queueAlert(run, name, notice)
+      else if (result.isOk() && topic !== undefined && state.messages.isOpen(topic, name))
+        outbox.queue({event: 'service_recovered', name, body: `the last ${this.kind} succeeded`, topic})
+    })
+    return result.mapErr((failed) => ({
+      ...failed,
+      details: {...failed.details, run, outcome},
+    }))
+  }
+}
+
+export abstract class ServiceRuns<Kind extends RunKind, Options extends RunOptions> extends Runs<
+  ServiceSettings,
+  Kind,
+  Options
+> {
+  protected targets(names: readonly string[]): Result<readonly ServiceSettings[], Failure> {
+    const {file} = this.autopilot.settings
+    const services = withExport(this.autopilot.settings)
+    const gone = names.find((name) => !services.some((service) => service.name === name))
+    return gone === undefined
+      ? ok(services.filter(({name}) => names.includes(name)))
+      : err(
+          failure('not-found', `this run includes the service ${gone}, which is not in ${file}`, {
+            hint: 'Add the service to the config file again, or start a new run',
+          }),
+        )
+  }
+}
+
+/** Returns the message of a failure together with its hint. */
+export function failureText({hint, message}: Failure): string {
+  return hint === undefined ? message : `${message}\n${hint}`
+}
+
+/** Adds a failure to the progress of a step, and removes the fields of an earlier attempt's failure. */
+function withFailure(progress: StepFailure | undefined, {details = {}, hint, kind, message}: Failure): StepFailure {
+  const text = (key: string): string | undefined => (typeof details[key] === 'string' ? details[key] : undefined)
+  const cause = {reason: text('reason'), node: text('node'), storage: text('storage'), dependency: text('dependency')}
+  return defined({...progress, kind, message, hint, ...cause})
+}
+
+/** True if a job step is unfinished, or has to be repeated. */
+function isOpen({outcome, state}: Step): boolean {
+  return state !== 'done' || outcome === 'unknown' || outcome === 'missed'
+}
+
+function missedIn(steps: readonly Step[]): Step[] {
+  return steps.filter(({outcome}) => outcome === 'missed')
+}
+
+/** Maps each kind of run to the alert topic for its failures. */
+const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
+  backup: 'backup',
+  copy: 'backup',
+  restore: 'backup',
+  drill: 'restore-test',
+  'restore-test': 'restore-test',
+  rollback: 'update',
+  update: 'update',
+  upgrade: 'update',
+}
+
+/** Name of the lock that shows that a process is working on a run. */
+function runLockName(run: string): string {
+  return `run ${run}`
+}

@@ -1,0 +1,44 @@
+import type {FailureKind} from '../../../domain/failure.js'
+
+/**
+ * The data that each kind of run records for its steps. The file that implements a kind adds its entry with
+ * `declare module`:
+ * - `progress` is saved while a step runs, so that it can be resumed. It is `never` if the kind saves none.
+ * - `result` replaces the progress when the step succeeds, and is what `--json` prints.
+ */
+export interface RunData {}
+
+export type ProgressOf<Kind extends keyof RunData> = RunData[Kind]['progress']
+export type ResultOf<Kind extends keyof RunData> = RunData[Kind]['result']
+
+/** The fields that are added to a step's progress when the step fails. */
+export interface StepFailure {
+  readonly kind?: FailureKind
+  readonly message?: string
+  readonly hint?: string
+  /** A code for the cause, such as `storage-inactive`. */
+  readonly reason?: string
+  /** The node, storage or required service that caused the failure. */
+  readonly node?: string
+  readonly storage?: string
+  readonly dependency?: string
+  /** Set once an alert about a missed step has been queued. */
+  readonly isReported?: true
+  /** Set if a later run has cancelled the retries of a missed step. */
+  readonly wasMissed?: true
+}
+
+/**
+ * The recorded data of a step: its result, its progress, or its failure. Testing a required field, as in
+ * `data.phase !== undefined`, narrows the type to the alternatives that have it.
+ */
+export type StepData<Kind extends keyof RunData> = WithAllKeys<
+  ResultOf<Kind> | (ProgressOf<Kind> & StepFailure) | StepFailure
+>
+
+type KeysOf<Union> = Union extends unknown ? keyof Union : never
+
+/** Lets each member of a union be read with the keys of the other members, which yield undefined. */
+type WithAllKeys<Union, Keys extends PropertyKey = KeysOf<Union>> = Union extends unknown
+  ? Union & {readonly [Key in Exclude<Keys, keyof Union>]?: never}
+  : never

@@ -1,0 +1,113 @@
+import path from 'node:path'
+import {isLinkLocal, isLoopback, isUniqueLocal, parseCidr, parseIp, contains} from '../../../domain/text/ip-address.js'
+import type {BackupSettings, ServiceSettings} from './settings.js'
+
+/** The physical location of a service or destination, used to work out which backups survive a disaster. */
+export interface Location {
+  /** The machines, storages and sites that the data depends on. If any one of them is lost, so is the data. */
+  readonly with: readonly string[]
+  /** True if the location is off-site, and so survives the loss of everything at home. */
+  readonly isElsewhere: boolean
+}
+
+/** The name that disaster scenarios use for the machine that runs the autopilot. */
+export const THIS_MACHINE = 'this-computer'
+export const HOME = 'home'
+/** Name of the disaster scenario in which an attacker destroys everything that root on this machine can reach. */
+export const COMPROMISED = 'compromised'
+
+export function isLost({isElsewhere, with: names}: Location, lost: string): boolean {
+  return lost === HOME ? !isElsewhere : names.includes(lost)
+}
+
+/** Networks that cannot be reached from the internet (IANA IPv4 Special-Purpose Address Registry). */
+const HOME_NETWORKS = [
+  '10.0.0.0/8',
+  '100.64.0.0/10',
+  '172.16.0.0/12',
+  '192.168.0.0/16',
+  '192.0.2.0/24',
+  '198.18.0.0/15',
+  '198.51.100.0/24',
+  '203.0.113.0/24',
+].map((text) => parseCidr(text)!)
+const HOME_NAME = /^[^.]+$|\.(?:fritz\.box|home|home\.arpa|internal|lan|local|localdomain)$/i
+
+/** Returns the physical location of a host. A host with a public name or address counts as off-site. */
+export function hostLocation(host: string): Location {
+  const ip = parseIp(host)
+  const isHere = host === 'localhost' || (ip !== undefined && isLoopback(ip))
+  const isNear =
+    ip === undefined
+      ? HOME_NAME.test(host)
+      : isLinkLocal(ip) || isUniqueLocal(ip) || HOME_NETWORKS.some((network) => contains(network, ip))
+  const short = host.split('.')[0] ?? host
+  return isHere
+    ? {with: [THIS_MACHINE], isElsewhere: false}
+    : {with: ip === undefined && isNear && short !== host ? [host, short] : [host], isElsewhere: !isNear}
+}
+
+/**
+ * For a service that runs outside the Proxmox cluster, returns the name or address of its host. Returns undefined if it
+ * runs on this machine.
+ */
+export function serviceHost({host, runsOn}: ServiceSettings): string | undefined {
+  return runsOn ?? host?.destination.replace(/^.*@/, '')
+}
+
+/**
+ * Returns the host of a remote restic repository. Returns undefined for local paths, and for backends such as `b2:`
+ * whose address has no host.
+ */
+export function repositoryHost(repository: string): string | undefined {
+  const [, scheme = '', rest = ''] = /^(s3|sftp|rest):(.*)$/.exec(repository) ?? []
+  if (scheme === '') return undefined
+  const [, host = ''] = /^(?:\w+:)?(?:\/\/)?(?:[^/@]*@)?(\[[^\]]+\]|[^/:]+)/.exec(rest) ?? []
+  return host.replace(/^\[|\]$/g, '')
+}
+
+/**
+ * Returns the network share that holds a folder, such as `nas.lan:/backups`, or undefined if the folder is on a local
+ * disk.
+ * @param mounts the contents of /proc/self/mounts
+ */
+export function mountedShare(folder: string, mounts: string): string | undefined {
+  return shareMount(folder, mounts)?.source
+}
+
+/** Returns the network share that holds a folder, together with its mount point. */
+export function shareMount(
+  folder: string,
+  mounts: string,
+): {readonly source: string; readonly point: string} | undefined {
+  const found = mounts
+    .split('\n')
+    .map((line) => line.split(' ').map((text) => text.replaceAll(String.raw`\040`, ' ')))
+    .filter(([, point = '']) => folder === point || folder.startsWith(point === '/' ? '/' : `${point}/`))
+    .sort((a, b) => (b[1]?.length ?? 0) - (a[1]?.length ?? 0))
+  const [source = '', point = '', type = ''] = found[0] ?? []
+  return /^(?:nfs4?|cifs|smb3|fuse\.sshfs)$/.test(type) ? {source, point} : undefined
+}
+
+/** Returns the server of a network share. */
+export function shareServer(share: string): string | undefined {
+  return /^(?:\/\/)?(?:[^@/]*@)?(\[[^\]]+\]|[^:/]+)/.exec(share)?.[1]?.replace(/^\[|\]$/g, '')
+}
+
+/**
+ * Returns the address of the restic repository, which may contain credentials. Returns undefined if restic is not
+ * configured.
+ */
+export function repositoryAddress({backend, repository, root}: BackupSettings): string | undefined {
+  if (backend !== 'restic') return undefined
+  return repository ?? (root === undefined ? undefined : path.join(root, 'restic'))
+}
+
+/** Removes the user name and password from the address of a repository. */
+export function withoutLogin(repository: string): string {
+  return repository.replace(/\/\/[^/]*@/, '//')
+}
+
+export function hasPasswordInUrl(text: string): boolean {
+  return /\/\/[^/]*:[^/]*@/.test(text)
+}

@@ -1,0 +1,209 @@
+import {dictionary} from '../../../domain/dictionary.js'
+import {counted, trimmedLines} from '../../../domain/text/lines.js'
+
+/** The category of a problem that causes alerts. A service can have only one unresolved problem in each category. */
+export type Topic = 'backup' | 'channel' | 'finding' | 'health' | 'restore-test' | 'update'
+
+/** Alert severities, highest first. `critical` is for outages and threats to data, and `info` for alerts that need no action. */
+const SEVERITIES = ['critical', 'warning', 'info'] as const
+export type Severity = (typeof SEVERITIES)[number]
+
+/**
+ * The last line of an alert, which suggests one `homelab` command and says what it is for. Create it with `nextStep` or
+ * `splitAdvice`.
+ */
+export type NextStep = string & {readonly brand: 'NextStep'}
+
+interface EventKind {
+  /** The default severity of alerts with this event. */
+  readonly severity: Severity
+  readonly title: string
+  /**
+   * The category of the problem that this notification event reports or resolves. Absent for one-time announcements.
+   */
+  readonly topic?: Topic
+  /** True if the event resolves an open problem. */
+  readonly isEnd?: true
+}
+
+/** The events that cause notifications. */
+export const EVENTS = {
+  backup_success: {severity: 'info', title: 'backed up', topic: 'backup', isEnd: true},
+  backup_failed: {severity: 'warning', title: 'backup failed', topic: 'backup'},
+  backup_stale: {severity: 'critical', title: 'no recent backup', topic: 'backup'},
+  backup_notice: {severity: 'warning', title: 'please review', topic: 'backup'},
+  copies_kept: {severity: 'warning', title: 'old backups not deleted', topic: 'backup'},
+  update_available: {severity: 'info', title: 'update available'},
+  update_success: {severity: 'info', title: 'updated', topic: 'update', isEnd: true},
+  update_failed: {severity: 'warning', title: 'update failed', topic: 'update'},
+  rollback_executed: {severity: 'warning', title: 'rolled back'},
+  service_down: {severity: 'critical', title: 'down', topic: 'health'},
+  check_failed: {severity: 'warning', title: 'cannot be checked', topic: 'health'},
+  service_recovered: {severity: 'info', title: 'recovered', topic: 'health', isEnd: true},
+  external_access_failed: {severity: 'critical', title: 'not reachable from outside', topic: 'health'},
+  disk_space_warning: {severity: 'warning', title: 'almost full', topic: 'health'},
+  quorum_lost: {severity: 'critical', title: 'lost', topic: 'health'},
+  node_down: {severity: 'critical', title: 'down', topic: 'health'},
+  file_not_used: {severity: 'warning', title: 'changes not applied', topic: 'health'},
+  /** This event has no default alert title, because each problem that `homelab doctor` finds has its own title. */
+  cluster_problem: {severity: 'warning', title: '', topic: 'finding'},
+  channel_failed: {severity: 'warning', title: 'delivery failed', topic: 'channel'},
+  restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test', isEnd: true},
+  restore_test_failed: {severity: 'critical', title: 'restore test failed', topic: 'restore-test'},
+  summary: {severity: 'info', title: ''},
+} as const satisfies Readonly<Record<string, EventKind>>
+
+/** The warning for a config file without a notification channel. */
+export const NO_CHANNEL =
+  'no alerts are sent, because the config file has no notification channel. To add one: homelab autopilot add alert'
+
+export type NotificationEvent = keyof typeof EVENTS
+export type GoodNewsEvent = {
+  [Event in NotificationEvent]: (typeof EVENTS)[Event]['severity'] extends 'info' ? Event : never
+}[NotificationEvent]
+export type ProblemEvent = Exclude<NotificationEvent, GoodNewsEvent>
+export const EVENT_NAMES = Object.keys(EVENTS) as NotificationEvent[]
+
+export function kindOfEvent(event: NotificationEvent): EventKind {
+  return EVENTS[event]
+}
+
+/**
+ * True for the events that a channel with `on: failure` receives: all problems, and the message that a service is back
+ * up.
+ */
+export function isFailureEvent(event: NotificationEvent): boolean {
+  return EVENTS[event].severity !== 'info' || event === 'service_recovered'
+}
+
+/** Named groups of events. A notification channel can subscribe to a whole group in its `on` setting. */
+export const EVENT_GROUPS = dictionary<readonly NotificationEvent[]>({
+  all: EVENT_NAMES,
+  failure: EVENT_NAMES.filter((event) => isFailureEvent(event)),
+  success: EVENT_NAMES.filter((event) => !isFailureEvent(event)),
+})
+
+/**
+ * What a notification says about a problem: it has begun (`begins`), is resolved (`ends`), is still ongoing (`lasts`),
+ * or keeps coming back (`unstable`).
+ */
+export type Phase = 'begins' | 'ends' | 'lasts' | 'unstable'
+
+/** One alert for one notification channel. Webhooks, commands and plugins receive these fields as JSON. */
+export interface Notification {
+  /** The notification's ID. It stays the same in every delivery attempt, so that receivers can ignore duplicates. */
+  readonly id: string
+  readonly event: NotificationEvent
+  readonly severity: Severity
+  /** The service, node or other subject of the alert. */
+  readonly service: string
+  /** The complete body of the alert with its line breaks, including the next step. */
+  readonly text: string
+  /** The command suggestion from the last line of the alert's `text`, if there is one. */
+  readonly nextStep?: string
+  /**
+   * A custom title for the alert, used instead of the default title for its event. Use `titleOf` to get the complete
+   * title.
+   */
+  readonly title?: string
+  /** Creation time in ms since 1970. */
+  readonly createdAt: number
+  /**
+   * Whether the problem has begun, continues or has ended. Absent for one-time announcements, such as available
+   * updates.
+   */
+  readonly phase?: Phase
+  /**
+   * The cause of the problem. Notifications are merged into one message if their `phase`, `event` and `cause` all
+   * match.
+   */
+  readonly cause?: string
+}
+
+/** The message that a notification channel sends. A message combines one or more notifications. */
+export interface Message {
+  readonly id: string
+  readonly title: string
+  readonly text: string
+  /**
+   * The highest severity among the notifications in this message. Notification channels derive the message priority
+   * from it.
+   */
+  readonly severity: Severity
+  /** True if the message reports a problem or a recovery from one, as opposed to routine news. */
+  readonly problem: boolean
+  readonly notifications: readonly Notification[]
+  /** Link to the dashboard page of the service, or to the overview. */
+  readonly url?: string
+}
+
+/** Returns the highest of the severities, or `info` for an empty list. */
+export function highestSeverity(severities: readonly Severity[]): Severity {
+  return SEVERITIES.find((severity) => severities.includes(severity)) ?? 'info'
+}
+
+/** Groups notifications by their cause, such as all backups that failed because the same disk was full. */
+export function byCause<N extends Notification>(notifications: readonly N[]): N[][] {
+  const groups = new Map<string, N[]>()
+  for (const notification of notifications) {
+    const {cause, event, id, phase} = notification
+    const key = cause === undefined ? id : `${phase} ${event} ${cause}`
+    groups.set(key, [...(groups.get(key) ?? []), notification])
+  }
+
+  return [...groups.values()]
+}
+
+/**
+ * Combines notifications into one message. If they have different causes, the message is a digest that takes its title
+ * from the most severe alert.
+ */
+export function messageOf(id: string, notifications: readonly Notification[], timeText = isoTime): Message {
+  const severity = highestSeverity(notifications.map((notification) => notification.severity))
+  const problem = notifications.some(({event}) => isFailureEvent(event))
+  const groups = byCause(notifications)
+  const lead = groups.find((group) => group.some((notification) => notification.severity === severity)) ?? []
+  const isDigest = groups.length > 1
+  const entry = (group: readonly Notification[]): string =>
+    `${timeText(group[0]?.createdAt ?? 0)} ${titleOf(group)}: ${textOf(group)}`
+  const title = isDigest ? `${titleOf(lead)}, and ${counted(groups.length - 1, 'other alert')}` : titleOf(lead)
+  const text = isDigest ? groups.map((group) => entry(group)).join('\n\n') : textOf(lead)
+  return {id, title: visible(title), text: visible(text), severity, problem, notifications}
+}
+
+const isoTime = (time: number): string => `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')}Z`
+
+/** Replaces control characters, invisible formatting characters and lone surrogates with spaces. Line breaks are kept. */
+const visible = (text: string): string => text.replaceAll(/(?!\n)[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, ' ')
+
+/** Returns the complete title of notifications with the same cause, such as `db and 2 others: backup failed`. */
+export function titleOf(group: readonly Notification[]): string {
+  const [first] = group
+  if (first === undefined) return ''
+  const names = group.length === 1 ? first.service : `${first.service} and ${counted(group.length - 1, 'other')}`
+  const title = first.title ?? EVENTS[first.event].title
+  const state = first.phase === 'unstable' ? 'unstable' : first.phase === 'lasts' ? `still ${title}` : title
+  return [names, state].filter(Boolean).join(': ')
+}
+
+const MAX_NAMED = 20
+
+/** Joins names with commas. A long list is cut off, and ends with the number of omitted names. */
+export function nameList(names: readonly string[]): string {
+  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
+  return `${names.slice(0, MAX_NAMED).join(', ')}${more}`
+}
+
+/**
+ * Returns the message body for notifications with the same cause. It consists of the lines that they have in common,
+ * the names of the affected services, and the first suggested command.
+ */
+function textOf(group: readonly Notification[]): string {
+  const [first, ...others] = group
+  if (first === undefined || others.length === 0) return first?.text ?? ''
+  const shared = trimmedLines(first.text).filter(
+    (line) => line !== first.nextStep && others.every(({text}) => text.includes(line)),
+  )
+  const affected = `Affected: ${nameList(group.map(({service}) => service))}`
+  return [...shared, affected, first.nextStep ?? []].flat().join('\n')
+}

@@ -1,0 +1,67 @@
+import type {Failure, FailureKind} from '../../../domain/failure.js'
+
+/**
+ * The result of one step of a job. `unknown` means that the step may or may not have completed, for example after an
+ * interruption. `missed` means that a host or storage was unreachable or busy, so the step is retried later.
+ */
+export type Outcome = 'failed' | 'missed' | 'ok' | 'unknown'
+
+const UNDECIDED: ReadonlySet<FailureKind> = new Set(['interrupted', 'outcome-unknown', 'terminated', 'timeout'])
+
+const UNREACHABLE_KINDS: ReadonlySet<FailureKind> = new Set(['no-quorum', 'node-offline', 'unreachable'])
+const UNREACHABLE_REASONS: ReadonlySet<unknown> = new Set([
+  'backup-job',
+  'dependency-down',
+  'folder-away',
+  'restore-open',
+  'storage-inactive',
+  'storage-not-online',
+])
+
+/** True if a failure only means that a cluster, host or storage was unreachable, disconnected or busy. */
+export function isUnreachableFailure({details, kind}: Failure): boolean {
+  return UNREACHABLE_KINDS.has(kind) || UNREACHABLE_REASONS.has(details?.['reason'])
+}
+
+/**
+ * Marks a failure as caused by a dependency that is down. The failed job step is retried later, and an alert is sent
+ * only about the dependency.
+ */
+export function causedBy(dependency: string, failed: Failure): Failure {
+  return {...failed, details: {...failed.details, reason: 'dependency-down', dependency}}
+}
+
+export function outcomeOf(kind: FailureKind): Outcome {
+  return UNDECIDED.has(kind) ? 'unknown' : 'failed'
+}
+
+/** Returns a new run ID such as `20260131-033000-k3v9`. Run IDs sort by time and are short enough to type. */
+export function newRunId(now: number, random: () => number): string {
+  const suffix = Math.floor(random() * 36 ** 4)
+    .toString(36)
+    .padStart(4, '0')
+  return `${timestampOf(now)}-${suffix}`
+}
+
+/**
+ * Returns the run ID for a guest backup that the autopilot did not make, such as `20260131-020004-pve`. It links the
+ * backup to its copies, and no real run has it.
+ * @param time time of the backup, in ms since 1970
+ */
+export function externalRunId(time: number): string {
+  return `${timestampOf(time)}-pve`
+}
+
+export function isExternalRun(run: string): boolean {
+  return run.endsWith('-pve')
+}
+
+function timestampOf(ms: number): string {
+  const [date = '', time = ''] = new Date(ms).toISOString().split('T')
+  return `${date.replaceAll('-', '')}-${time.slice(0, 8).replaceAll(':', '')}`
+}
+
+/** Returns the start time of a run in ms since 1970. */
+export function timeOfRun(run: string): number {
+  return Date.parse(run.replace(/^(\d{4})(\d\d)(\d\d)-(\d\d)(\d\d)(\d\d).*$/, '$1-$2-$3T$4:$5:$6Z'))
+}

@@ -1,0 +1,371 @@
+import type {Result, ResultAsync} from 'neverthrow'
+import type {ApprovedProject} from '../../../domain/access/approved-project.js'
+import type {Retention} from '../../../domain/backup/retention.js'
+import type {Failure} from '../../../domain/failure.js'
+import type {Secret} from '../../../domain/text/secret.js'
+import type {Consistency, DeclaredDatabase} from './database.js'
+import type {Drill} from './drill.js'
+import type {Programs, RemoteHost} from '../programs/program.js'
+import type {HealthCheck} from './health-check.js'
+import type {MaintenanceWindow} from './health.js'
+import type {ListedService, SelectedGuest} from './known-guest.js'
+import type {Message, NotificationEvent} from './notification.js'
+import type {Platform} from './platform.js'
+import type {Plugin} from '../programs/plugin.js'
+import type {VmidSpan} from '../../../domain/guest/vmid.js'
+import type {Priority} from './test-choice.js'
+import type {UpdateSchedule, UpdateSettings} from './update.js'
+
+/** Reads a secret. It is called only when the secret is needed. */
+export type ReadSecret = () => ResultAsync<Secret, Failure>
+
+export const COMPRESSIONS = ['zstd', 'gzip', 'lz4', 'none'] as const
+export type Compression = (typeof COMPRESSIONS)[number]
+
+/** The settings of one service, with defaults filled in. */
+export interface ServiceSettings {
+  readonly name: string
+  readonly type: string
+  readonly backup: boolean
+  /** VMID of the service's guest. If absent, the guest is found by the service name. */
+  readonly vmid?: number
+  /** The guest's current name, if it was renamed. Only set if the config file has `guests: all`. */
+  readonly guestName?: string
+  /** True for a guest that was deleted. Its backups are kept. Only set if the config file has `guests: all`. */
+  readonly isGone?: true
+  /** Overrides `BackupSettings.maxAgeMs`, for example for a laptop that is offline for a week. */
+  readonly maxAgeMs?: number
+  /** Storage for the backups of this guest, instead of the one in `BackupSettings`. */
+  readonly storage?: string
+  /**
+   * Overrides the primary backup destination. Only set for the internal service that backs up the cluster's
+   * configuration.
+   */
+  readonly primary?: BackupSettings
+  /** The host on which the service's files are stored. Default: this machine. Not used for guests. */
+  readonly host?: RemoteHost
+  /**
+   * The NAS system, such as Unraid, that runs on `host`. Only set if the config file lists that NAS as a service of its
+   * own.
+   */
+  readonly platform?: Platform
+  /** Absolute paths to back up. Empty if they are found automatically, as for hosts and Compose projects. */
+  readonly paths: readonly string[]
+  /**
+   * Folders that an in-place restore may write to, in addition to the backed-up paths. For a libvirt VM, they come from
+   * the `backup_paths` setting.
+   */
+  readonly restorePaths?: readonly string[]
+  readonly exclude: readonly string[]
+  /**
+   * Host paths of bind mounts to leave out of the backup. Other mounts below these paths are still backed up. Only for
+   * Docker services.
+   */
+  readonly excludedMounts?: readonly string[]
+  /**
+   * Paths and name patterns of directories whose contents change routinely. They are backed up, but deletions there
+   * raise no data loss alert.
+   */
+  readonly volatile?: readonly string[]
+  /** File name pattern that identifies SQLite databases among the service's files. */
+  readonly sqlite?: string
+  readonly databases?: readonly DeclaredDatabase[]
+  readonly consistency?: Consistency
+  /** The folder or file of the Compose project. Only for services of type `docker`. */
+  readonly compose?: string
+  /** Name of the Compose project. Needed if several projects were started from the same folder or Compose file. */
+  readonly project?: string
+  /**
+   * Name of a container that was started with `docker run`. A service of type `docker` sets either this or `compose`.
+   */
+  readonly container?: string
+  /** The plugin that backs up and restores the service. Only for the service types `plugin` and `plugin-guest`. */
+  readonly plugin?: Plugin
+  /** Name of the virtual machine in libvirt. Only for services of type `libvirt`. */
+  readonly domain?: string
+  /** Name of the guest on its hypervisor. Only for services of type `plugin-guest`. */
+  readonly guest?: string
+  /** Name or address of the hypervisor's host, if the autopilot does not log in to it over SSH. */
+  readonly runsOn?: string
+  /** Name of the systemd unit. Only for services of type `systemd`. */
+  readonly unit?: string
+  /**
+   * The hooks: shell commands that run on the host before and after the backup reads its files. Not used for guests.
+   */
+  readonly pre?: string
+  readonly post?: string
+  /** Time limit for each of the `pre` and `post` hooks, in ms. */
+  readonly commandMs?: number
+  /** Update settings. Absent if the autopilot does not update the service. */
+  readonly update?: UpdateSettings
+  /** Restore test settings. Absent if the service is excluded from restore tests. */
+  readonly restoreTest?: {
+    readonly priority: Priority
+    /** Checks that run inside the restored guest. Default: the health checks of the service. */
+    readonly checks?: readonly HealthCheck[]
+  }
+}
+
+/** The health checks of a service. */
+export interface ServiceChecks {
+  readonly name: string
+  /** The guest that must be running for the service to be healthy. Without a VMID, it is found by the service name. */
+  readonly guest?: {readonly type: string; readonly vmid?: number}
+  readonly checks: readonly HealthCheck[]
+  /** Health check for the service's public URL. Its result is tracked separately from the other checks. */
+  readonly external?: HealthCheck
+  /** Names of the services that this one needs. */
+  readonly dependsOn: readonly string[]
+  /**
+   * The services that this one depends on, but that have no health checks. They are not listed in `dependsOn`, because
+   * their health is unknown.
+   */
+  readonly uncheckedDependencies?: readonly string[]
+}
+
+export interface RestoreTestSettings {
+  /** Schedule for restore tests. Absent if they run only on request. */
+  readonly schedule?: string
+  /** A fixed number of services per run. Absent if each service is tested once a month. */
+  readonly perRound?: number
+  readonly vmids: VmidSpan
+  readonly storage?: string
+  readonly targetMs?: number
+  /** How long the temporary guest of a restore test is kept after the test, in ms. */
+  readonly delayMs: number
+  /** True to keep the temporary guests of a restore test until the next test. */
+  readonly keep: boolean
+  readonly onSuccess: boolean
+  readonly onFailure: boolean
+}
+
+export interface MonitoringSettings {
+  /** True to also monitor the cluster's nodes and storages, and the problems that `homelab doctor` finds. */
+  readonly cluster: boolean
+  readonly services: readonly ServiceChecks[]
+  readonly intervalMs: number
+  readonly failureThreshold: number
+  readonly successThreshold: number
+  /** The health checks that test the internet connection. It counts as up if any of them passes. */
+  readonly uplink: readonly HealthCheck[]
+  readonly maintenance: readonly MaintenanceWindow[]
+}
+
+/**
+ * How much stored backup data is read back each month to detect damage. Either a fraction of the data (1 for all of it)
+ * or a number of bytes.
+ */
+export type ReadBack = {readonly share: number} | {readonly bytes: number}
+
+export interface BackupSettings {
+  /** Backup schedule, as a cron line or a Proxmox VE calendar event. */
+  readonly schedule: string
+  /** Name of the Proxmox storage for backups of guests. */
+  readonly storage?: string
+  /** The Proxmox Backup Server and datastore that guests are backed up to. */
+  readonly server?: {readonly server: string; readonly datastore: string}
+  /** Path of the storage for backups of guests. A different path can be set for each node. */
+  readonly path?: string
+  readonly nodePaths: Readonly<Record<string, string>>
+  /** Local folder for backups of files. */
+  readonly root?: string
+  readonly backend: 'files' | 'restic'
+  /** Address of the restic repository. Default: a folder in `root`, with a generated password stored next to it. */
+  readonly repository?: string
+  readonly repositoryPassword?: ReadSecret
+  readonly retention: Retention
+  /**
+   * Maximum age of the newest backup before it counts as overdue, in ms. Default: two intervals of the backup schedule.
+   */
+  readonly maxAgeMs?: number
+  /** How much stored backup data to read back each month to detect damage. Default: all data every 28 days. */
+  readonly readBack?: ReadBack
+  readonly compression: Compression
+  readonly compressionLevel?: number
+  /**
+   * Fallback compression algorithm, used if the program for the default one is not installed. Absent if the user chose
+   * the algorithm explicitly.
+   */
+  readonly fallbackCompression?: Compression
+  /** Reads the environment variables for restic, such as cloud storage credentials. */
+  readonly variables?: () => Result<Readonly<Record<string, string>>, Failure>
+}
+
+/** Where backups are stored: the primary destination, or one that receives copies. */
+export interface DestinationSettings {
+  readonly name: string
+  /** Set for the primary destination, to which new backups are written before they are copied elsewhere. */
+  readonly isPrimary?: true
+  /** Names of the services whose backups are copied to this destination. If absent, all services are copied. */
+  readonly services?: readonly string[]
+  /** Schedule for copies to this destination. If absent, copies are made after each backup. */
+  readonly schedule?: string
+  readonly bytesPerSecond?: number
+  /** False if retention rules must never delete backups at this destination. */
+  readonly prune: boolean
+  /**
+   * Set if the destination is configured to refuse deletions. Old backups are then never pruned there. The autopilot
+   * tests that the destination really does refuse.
+   */
+  readonly isImmutable?: true
+  /**
+   * Set if the destination is a Proxmox Backup Server that pulls copies with its own sync job. The autopilot only
+   * checks which copies have arrived.
+   */
+  readonly isSynced?: true
+  /** Physical location of the destination, such as `office`. Default: derived from its address. */
+  readonly location?: string
+  /** The storage format and retention rules of this destination. */
+  readonly backup: BackupSettings
+}
+
+/** A notification channel. The channel types are in `notifications/channels/`. */
+export interface Channel {
+  readonly name: string
+  readonly type: string
+  readonly on: ReadonlySet<NotificationEvent>
+  readonly plugin?: Plugin
+  /** Tests the notification channel without sending a message: reads its secrets and connects to its server. */
+  check(): Promise<Result<void, Failure>>
+  /** Tries once to send a message. Fails with `outcome-unknown` if it may have arrived although the server did not answer. */
+  send(message: Message, programs: Programs): Promise<Result<void, Failure>>
+}
+
+/**
+ * A cluster address and login that are written directly in the config file, instead of referring to a saved CLI
+ * context.
+ */
+export interface HypervisorLogin {
+  readonly endpoints: readonly string[]
+  readonly username?: string
+  readonly password?: ReadSecret
+}
+
+/**
+ * The permissions that the config file's `deploy` section can grant. They apply to an autopilot that runs in its own
+ * container.
+ */
+export type DeployOption =
+  | 'inspect_originals'
+  | 'restore_as_new'
+  | 'restore_as_root'
+  | 'restore_in_place'
+  | 'start_stop'
+
+/** The default permissions of a deployed autopilot. */
+export const DEPLOY_DEFAULTS = {
+  restore_as_new: true,
+  restore_in_place: false,
+  restore_as_root: false,
+  start_stop: false,
+  inspect_originals: false,
+  storage_passwords: false,
+} as const
+
+/** The settings from a validated config file, with all defaults filled in. */
+export interface AutopilotSettings {
+  readonly file: string
+  /**
+   * A copy of the config folder, made when the user marked it as trusted. If set, read files and plugins from this
+   * copy, because the originals may have changed since.
+   */
+  readonly approved?: ApprovedProject
+  readonly context?: string
+  readonly login?: HypervisorLogin
+  readonly timeZone: string
+  readonly stateDir?: string
+  readonly logFile?: string
+  /** Names of additional environment variables to pass to hooks, checks and plugins. */
+  readonly environment: readonly string[]
+  /** Default time limit for external programs, in ms. */
+  readonly programMs: number
+  readonly backup: BackupSettings
+  /** The additional destinations to which backups are copied. */
+  readonly copies: readonly DestinationSettings[]
+  readonly monitoring: MonitoringSettings
+  readonly updates: UpdateSchedule
+  readonly restoreTests: RestoreTestSettings
+  /** Minimum time between two notifications about the same event of a service, in ms. */
+  readonly cooldownMs: number
+  readonly channels: readonly Channel[]
+  /** URL of an external monitor, requested after each round of health checks. */
+  readonly heartbeat?: string
+  /** URL of the dashboard for links in alerts, without a trailing slash. */
+  readonly dashboardUrl?: string
+  /** When the daemon sends the weekly summary. Absent if the summary is turned off. */
+  readonly summarySchedule?: string
+  /**
+   * Set if the config file selects all guests (`guests: all`). `listed` holds the services that are also configured by
+   * name. `isLeftOut` is true for a guest that the `except` list excludes.
+   */
+  readonly guests?: {readonly listed: readonly ListedService[]; readonly isLeftOut: (guest: SelectedGuest) => boolean}
+  /** The guests to exclude (names, VMIDs and selectors), exactly as written under `except` in the config file. */
+  readonly except?: readonly (number | string)[]
+  readonly services: readonly ServiceSettings[]
+  /**
+   * False if the `backup.export_cluster` setting turns off the recovery bundle, which is the backup of the cluster's
+   * configuration.
+   */
+  readonly isExportEnabled: boolean
+  /** Set if the recovery bundle (the backup of the cluster's configuration) includes the system files of the nodes. */
+  readonly hasSystemFiles?: boolean
+  /**
+   * A hidden service that backs up the cluster's configuration daily, as the recovery bundle. It is not listed in
+   * `services` and has no status.
+   */
+  readonly clusterExport?: ServiceSettings
+  /** The services that the config file disables with `enabled: false`. */
+  readonly skipped: readonly Pick<ServiceSettings, 'name' | 'type' | 'vmid'>[]
+  readonly drills: readonly Drill[]
+  /**
+   * The operations that the autopilot may perform when it runs in its own container. Each can be allowed for all
+   * guests, none, or the named services. See `deployAllows`.
+   */
+  readonly deploy?: Readonly<Partial<Record<DeployOption, boolean | readonly string[] | undefined>>> & {
+    readonly ssh_from?: readonly string[] | undefined
+    readonly storage_passwords?: boolean | undefined
+  }
+  /** Warnings about the config file, such as settings that have no effect. */
+  readonly warnings: readonly string[]
+}
+
+/** True if the config file permits a deployed autopilot to perform an operation on the guest of a service. */
+export function deployAllows(
+  {deploy}: Pick<AutopilotSettings, 'deploy'>,
+  option: DeployOption,
+  {name}: Pick<ServiceSettings, 'name'>,
+): boolean {
+  const allowed = deploy?.[option] ?? DEPLOY_DEFAULTS[option]
+  return typeof allowed === 'boolean' ? allowed : allowed.includes(name)
+}
+
+/** Returns the selector for a service's guest: its VMID if set, otherwise the service name. */
+export function guestSelector({
+  isGone,
+  name,
+  type,
+  vmid,
+}: {
+  readonly name: string
+  readonly type: string
+  readonly vmid?: number
+  readonly isGone?: true
+}): readonly [type: 'lxc' | 'qemu', selector: string] {
+  // For a deleted guest, use a name that no guest can have: `NAME (deleted)`. Its real name or VMID might belong to a
+  // new guest by now.
+  const selector = isGone ? `${name} (deleted)` : vmid === undefined ? name : `vmid=${vmid}`
+  return [type === 'vm' ? 'qemu' : 'lxc', selector]
+}
+
+/** Returns all plugins that the settings use. */
+export function pluginsOf({channels, monitoring, services}: AutopilotSettings): Plugin[] {
+  const users = [
+    ...channels,
+    ...services,
+    ...services.map(({update}) => update),
+    ...monitoring.services.flatMap(({checks}) => checks),
+  ]
+  return users.flatMap((user) =>
+    user !== undefined && 'plugin' in user ? ((user.plugin as Plugin | undefined) ?? []) : [],
+  )
+}

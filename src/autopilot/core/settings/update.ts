@@ -1,0 +1,218 @@
+import type {Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {RemoteHost} from '../programs/program.js'
+import type {Plugin} from '../programs/plugin.js'
+import {counted} from '../../../domain/text/lines.js'
+
+export const PACKAGE_MANAGERS = ['apt', 'dnf', 'apk'] as const
+export type PackageManager = (typeof PACKAGE_MANAGERS)[number]
+
+/**
+ * How long a new version must have been available before it is installed, in ms. The time counts from when the
+ * autopilot first saw it. A service can override the global values.
+ */
+interface MinAges {
+  readonly minAgeMs?: number
+  readonly securityMinAgeMs?: number
+}
+
+interface UpdateBase extends MinAges {
+  /** False to skip the backup before updating a Compose project or an Unraid container. */
+  readonly backup?: boolean
+  /** Host on which the update runs, through SSH. Default: the guest, or the host of the service. */
+  readonly host?: RemoteHost
+  /** True if a snapshot of the guest must be made before the update. */
+  readonly snapshot: boolean
+  /** True if the guest may be restarted when its updates require it. */
+  readonly restart: boolean
+}
+
+export interface PackageUpdate extends UpdateBase {
+  readonly strategy: PackageManager
+}
+
+/** Updates the images of a Compose project, or the image of a container that Unraid has created. */
+export interface ImageUpdate extends UpdateBase {
+  readonly strategy: 'compose' | 'unraid'
+}
+
+export interface ScriptUpdate extends UpdateBase {
+  readonly strategy: 'script'
+  readonly command: readonly string[]
+  /** Command that prints the available updates, one per line. */
+  readonly check?: readonly string[]
+  /** Command that undoes the update. Used if there is no snapshot to roll back to. */
+  readonly undo?: readonly string[]
+}
+
+/** Runs the `update` command of a container that was created by the Proxmox community scripts. */
+export interface HelperScriptUpdate extends UpdateBase, Pick<ScriptUpdate, 'check'> {
+  readonly strategy: 'helper-script'
+}
+
+export interface PluginUpdate extends UpdateBase {
+  readonly strategy: 'plugin'
+  readonly plugin: Plugin
+}
+
+/** An update that is installed by running a program in the guest or on the service's host. */
+export type ProgramUpdate = HelperScriptUpdate | PackageUpdate | PluginUpdate | ScriptUpdate
+export type UpdateSettings = ImageUpdate | ProgramUpdate
+
+export function isImageUpdate(update: UpdateSettings | undefined): update is ImageUpdate {
+  return update?.strategy === 'compose' || update?.strategy === 'unraid'
+}
+
+/** When the daemon checks for updates or installs them. */
+export interface UpdateSchedule extends MinAges {
+  readonly mode: 'apply' | 'report'
+  /** Update schedule, as a cron line or a Proxmox VE calendar event. */
+  readonly schedule: string
+  /** How long after its scheduled time a missed update may still start, in ms. */
+  readonly windowMs: number
+  /** How long to keep the rollback snapshots or Docker images after a successful update, in ms. */
+  readonly keepMs: number
+}
+
+/**
+ * Returns how long a service waits before it installs a new version (the `min_age` setting), in ms. Returns 0 if it
+ * does not wait.
+ */
+export function minAgeOf(update: UpdateSettings | undefined, defaults: MinAges): number {
+  return update?.minAgeMs ?? defaults.minAgeMs ?? 0
+}
+
+/**
+ * True if a service is updated by a script that has no `check` command. Its available updates then cannot be listed in
+ * advance.
+ */
+export function lacksUpdateCheck(update: UpdateSettings | undefined): boolean {
+  return (update?.strategy === 'script' || update?.strategy === 'helper-script') && update.check === undefined
+}
+
+/**
+ * Why an update cannot simply be installed. `half-installed` means that the package needs repair. `out of reach` means
+ * that a package source was unreachable, so updates may be missing. `waiting` means that the version is more recent
+ * than the `min_age` setting allows.
+ */
+export type UpdateState =
+  | 'half-installed'
+  | 'kept back'
+  | 'not checked'
+  | 'on hold'
+  | 'out of reach'
+  | 'phased'
+  | 'waiting'
+
+/** An available update of a package, an image or a program. */
+export interface AvailableUpdate {
+  readonly name: string
+  readonly installed?: string
+  readonly available?: string
+  /** Why the update is held back or needs attention. Absent for ordinary updates. */
+  readonly state?: UpdateState
+  readonly reason?: string
+  /** Set if the package manager classifies the update as a security update. */
+  readonly isSecurity?: true
+  /**
+   * When a postponed update will have reached its minimum age and may be installed, in ISO 8601. Absent if its age is
+   * unknown.
+   */
+  readonly waitingUntil?: string
+  /** ID of the available Docker image. */
+  readonly imageId?: string
+}
+
+/** When a version of a package, image or program was first seen. */
+export interface Sighting {
+  readonly name: string
+  readonly version: string
+  /** When the version was first seen, in ms since 1970. */
+  readonly firstSeen: number
+}
+
+export interface AgeRule extends Required<MinAges> {
+  /** The current time, in ms since 1970. */
+  readonly now: number
+  /** When each available version was first seen, as recorded by the previous update check. */
+  readonly sightings: readonly Sighting[]
+}
+
+export interface AgedUpdates {
+  readonly updates: readonly AvailableUpdate[]
+  /** When each available update was first seen. This list replaces the one from the previous update check. */
+  readonly sightings: readonly Sighting[]
+}
+
+/**
+ * A snapshot or a set of Docker images from before an update, to which the service can be rolled back. Its name
+ * contains the run ID.
+ */
+export interface RollbackPoint {
+  readonly id: string
+  readonly run: string
+  /** When the rollback point was created, in ms since 1970. */
+  readonly time: number
+}
+
+export interface Applied {
+  readonly warnings: readonly string[]
+  /**
+   * The updates that were actually installed, if known. Another process may have installed some of the available ones
+   * first.
+   */
+  readonly updates?: readonly AvailableUpdate[]
+  /** True if the system has to be restarted to complete the update. */
+  readonly needsRestart?: boolean
+  /** True if the update script reported that there was nothing to install. */
+  readonly isUnchanged?: boolean
+}
+
+/** Lists and installs the updates of one service. */
+export interface Installer {
+  /** Lists the updates that the package sources or registries offer, without installing anything. */
+  available(): Promise<Result<readonly AvailableUpdate[], Failure>>
+  /** Marks available updates as `waiting` if they are more recent than the `min_age` setting allows. */
+  applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>>
+  /**
+   * Installs the updates.
+   * @param again true if an earlier, interrupted attempt may already have started installing them
+   * @param only the versions that may be installed; by default, the newest ones
+   */
+  apply(run: string, again: boolean, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>>
+  /**
+   * How long to retry the readiness check (`probe`) after an update, in ms. Default: as long as health checks are
+   * retried.
+   */
+  readonly probeTimeoutMs?: number | undefined
+  /**
+   * Checks that the service has come back after an update, for example that its guest has restarted. The health checks
+   * run after this.
+   */
+  probe(): Promise<Result<void, Failure>>
+}
+
+/** Creates rollback points for updates, and rolls back to them. */
+export interface RollbackProvider {
+  /**
+   * Creates a rollback point before an update, or returns the one that this update run already created. Returns
+   * undefined if the service does not support rollback points.
+   */
+  createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>>
+  rollBack(to: RollbackPoint): Promise<Result<void, Failure>>
+  /** Lists the rollback points, newest first. */
+  rollbackPoints(): Promise<Result<readonly RollbackPoint[], Failure>>
+  deleteRollbackPoint(to: RollbackPoint): Promise<Result<void, Failure>>
+}
+
+export type Updater = Installer & RollbackProvider
+
+const MAX_NAMED = 10
+
+/** Returns a summary such as `3 updates: libc6, openssl, …`. */
+export function updatesText(updates: readonly AvailableUpdate[]): string {
+  const names = updates
+    .slice(0, MAX_NAMED)
+    .map(({available, name}) => (available === undefined ? name : `${name} ${available}`))
+  return `${counted(updates.length, 'update')}: ${names.join(', ')}${updates.length > MAX_NAMED ? ', …' : ''}`
+}

@@ -1,0 +1,283 @@
+import type {AuditCode} from '../../../domain/audit/codes.js'
+import type {Fault} from '../../../domain/audit/finding.js'
+import type {ArchivedFile} from '../programs/tar.js'
+import type {Component} from '../settings/component.js'
+import {isExternalRun} from '../settings/run.js'
+import type {Condition} from '../../backup/catalog/verdict.js'
+
+/**
+ * The identifying details of a backup, which are known when it starts. They are the same for all copies of the backup.
+ */
+export interface Label {
+  /** ID of the run that made the backup. It identifies the backup across destinations. */
+  readonly run: string
+  /**
+   * When the backup was made, in ms since 1970. For a backup on a Proxmox storage, the time comes from the node's
+   * clock.
+   */
+  readonly time: number
+  /** Path of the config file that the service belongs to. Absent for guests. */
+  readonly configFile?: string
+  /** Host name of the machine that made the backup. */
+  readonly computer?: string
+  /** Host of the backed-up files: `root@nas` or `localhost`. */
+  readonly host?: string
+}
+
+/**
+ * Describes the contents of a backup and the problems found in it. It is signed and stored with every copy of the
+ * backup.
+ */
+export interface Summary {
+  readonly components?: readonly Component[]
+  /** Warnings from tar, restic, vzdump or a plugin. */
+  readonly warnings?: readonly string[]
+  /**
+   * The problems and notices that were open when the backup was made. Some of them, such as data loss, block the
+   * pruning of older backups. They are saved with the backup in case the state database is lost.
+   */
+  readonly findings?: readonly Finding[]
+  /**
+   * The older backups that this backup was compared with, to detect files that disappear gradually. The retention
+   * policy must not delete these older backups.
+   */
+  readonly baselines?: readonly Hold[]
+}
+
+/** The metadata of one backup at one destination. It is written once when the backup is stored, and never updated. */
+export interface Receipt extends Label, Summary {
+  /** The backup's ID at its destination: an archive name, a restic snapshot ID or a Proxmox volume ID. */
+  readonly id: string
+  /** Size of the backed-up data. This is the uncompressed size, if known. */
+  readonly sizeBytes: number
+  /** Size of the archive file. Absent in a deduplicating repository, where backups share their data. */
+  readonly storedBytes?: number
+  /** Size of the data that the repository did not have yet, before compression. Absent for archives. */
+  readonly addedBytes?: number
+  /** SHA-256 of the archive file, or the snapshot ID. Absent if the destination cannot compute one. */
+  readonly checksum?: string
+  /**
+   * The backup's signature, used to detect that a different backup was later stored under the same ID. Recorded only
+   * for destinations that assign backup IDs themselves.
+   */
+  readonly signature?: string
+  /**
+   * The original file name and notes of a guest backup on its Proxmox storage. Set only for copies of such a backup.
+   */
+  readonly volume?: string
+  readonly notes?: string
+}
+
+/** True if a read-only login recorded the guest backup, so that only its ID and time are known. */
+export function isPlaceholder({run, sizeBytes}: Receipt): boolean {
+  return sizeBytes === 0 && isExternalRun(run)
+}
+
+export interface Damage {
+  /**
+   * A sentence that names the backup and describes its damage, for example: `2026-01-31T03-30-00Z.tar.zst has 10 bytes
+   * instead of 4096`.
+   */
+  readonly message: string
+  /**
+   * Set if the repository is damaged, but it is not known whether this backup is affected. Restoring the backup is
+   * still allowed.
+   */
+  readonly isUncertain?: true
+  /**
+   * Set if the data was already wrong when it was stored, so the destination's checksums still match. Later incremental
+   * backups can inherit this damage.
+   */
+  readonly isStoredWrong?: true
+}
+
+/** The measured size and checksum of a stored backup, to compare with the values recorded when it was made. */
+export interface Measurement {
+  /** Absent if the size says nothing about the backup's integrity. */
+  readonly sizeBytes?: number | undefined
+  readonly checksum?: string | undefined
+  /**
+   * A value that changes whenever the stored backup is modified, for example its size combined with its ctime. Absent
+   * if the destination cannot provide one.
+   */
+  readonly fingerprint?: string | undefined
+}
+
+/** The result of verifying a backup by reading it from its destination. */
+export type ReadResult = ({readonly kind: 'read'} & Measurement) | ({readonly kind: 'damaged'} & Damage)
+
+/**
+ * The result of one check of a stored backup. The `verdict` function combines these results to decide whether the
+ * backup is ok.
+ */
+export type Observation = {readonly at: number} & (
+  | ReadResult
+  /** The backup appeared in the destination's listing. Its data was not read. */
+  | ({readonly kind: 'listed'; readonly damage?: Damage | undefined} & Measurement)
+  /** The backup did not appear in the destination's listing. */
+  | {readonly kind: 'missing'}
+  /** The latest successful listing of the destination's backups. */
+  | {readonly kind: 'scanned'}
+  /**
+   * The latest attempt to list the destination failed. `isOffline` means that the only cause was a disconnected disk or
+   * an unreachable server.
+   */
+  | {readonly kind: 'scan-failed'; readonly message: string; readonly isOffline: boolean}
+)
+
+/** One backup at one destination, with its verification results, oldest first. */
+export interface Replica {
+  readonly receipt: Receipt
+  readonly observations: readonly Observation[]
+  /** Identifies the stored file or snapshot, to detect two destinations that are really the same storage. */
+  readonly objectId?: string | undefined
+  /**
+   * Who has protected the backup from deletion at the destination: the autopilot (`hold`) or someone else (`user`).
+   * Absent if it is not protected.
+   */
+  readonly protection?: 'hold' | 'user' | undefined
+  /** See `Listed.isExternal`. */
+  readonly isExternal?: true | undefined
+  /** See `Listed.serverVerification`. */
+  readonly serverVerification?: 'done' | 'pending' | undefined
+  /** Set if the user has acknowledged that the backup is damaged. */
+  readonly isAcknowledged?: true | undefined
+}
+
+/**
+ * Identifies a backup that the retention policy must not delete. At a destination that has no copy of this backup, the
+ * closest earlier backup is protected instead.
+ */
+export type Hold = Pick<Label, 'run' | 'time'>
+
+export const FINDING_KINDS = [
+  // Problems found by comparing a new backup with earlier ones.
+  'component-empty',
+  'component-excluded',
+  'component-missing',
+  'component-problem',
+  'files-lost',
+  'files-corrupted',
+  'guest-replaced',
+  'rows-lost',
+  'size-dropped',
+  'source-warning',
+  // Problems with a backup destination.
+  'backup-too-old',
+  'history-deleted',
+  'low-space',
+  'not-immutable',
+  'prune-failed',
+  'replica-damaged',
+  'shared-disk',
+  // Problems with a host.
+  'data-uncovered',
+  // Problems with the permissions that a restore needs.
+  'not-restorable',
+  'access-missing',
+  // Problems with exporting the cluster's configuration.
+  'export-failed',
+  // Problems and warnings of the backup audit.
+  'audit',
+] as const
+export type FindingKind = (typeof FINDING_KINDS)[number]
+
+/** A backup problem that a check has just found. It has not been saved or given an ID yet. */
+export interface FindingDraft {
+  readonly kind: FindingKind
+  /**
+   * The disk, path, database or backup that the problem is about. Only one problem of a given kind can be open per
+   * subject.
+   */
+  readonly subject: string
+  /**
+   * Severity `problem` means that data is unprotected or might not be restorable. Severity `notice` leaves the
+   * service's status at ok.
+   */
+  readonly severity: 'notice' | 'problem'
+  /**
+   * The message for the user, as one sentence without a final period. For example: `/srv/photos lost 120 of 400 files`.
+   */
+  readonly message: string
+  /**
+   * What the user should do about the problem. Do not include the command to acknowledge it, which is appended later.
+   */
+  readonly nextStep: string
+  readonly holds?: readonly Hold[]
+  /** Set for the kind `audit`. */
+  readonly audit?: AuditDetails
+}
+
+export interface AuditDetails {
+  /** The code of the worst fault. */
+  readonly code: AuditCode
+  /** The ID of the Proxmox backup job that fails or does not run. */
+  readonly job?: string
+  /** The node or storage whose outage would explain the finding, such as `node pve2`. */
+  readonly outage?: string
+  readonly faults: readonly AuditedFault[]
+}
+
+/** The part of an audit finding that concerns one guest, or a job as a whole. */
+export interface AuditedFault extends Pick<Fault, 'code' | 'reason' | 'severity'> {
+  readonly vmid?: number
+  readonly service?: string
+  /** True if the service gets no new backups because of this fault. */
+  readonly stopsBackups: boolean
+}
+
+/** A problem or notice that is reported to the user. It stays open until it is resolved or acknowledged. */
+export interface Finding extends FindingDraft {
+  /** The ID of the reported problem: six hex digits. */
+  readonly id: string
+  readonly service: string
+  /** Name of the backup destination that the problem is about, if any. */
+  readonly destination?: string
+  /** When the problem was first reported, in ms since 1970. */
+  readonly openedAt: number
+  /** When the user was reminded that the old backups kept because of this problem will soon be pruned. */
+  readonly remindedAt?: number
+  /**
+   * When the user acknowledged the problem. After that, the problem no longer protects any backups from deletion. Its
+   * record is kept, so that it is not reported again.
+   */
+  readonly acknowledgedAt?: number
+}
+
+/** A file in a backup, as tar lists it. Entries from restic's index have no `sha256`. */
+export type FileEntry = ArchivedFile
+
+/** A stored backup, as users see it in lists and choose it for a restore. */
+export interface Backup extends Receipt {
+  readonly service: string
+  readonly state: Condition
+  /** Why the backup is not ok. */
+  readonly reason?: string
+  /** The origin of a backup that does not belong to this service: `another computer (attic)`, `former VM 101`. */
+  readonly from?: string
+  /** The name of the destination that stores this backup. Set only if the backup is a copy. */
+  readonly place?: string
+  /** Set if the backup's repository is damaged, but the backup itself might be intact. */
+  readonly mayBeIntact?: true
+  /** Set if there is no proof of who made the backup, so it could be forged. Such a backup is never `ok`. */
+  readonly isUnauthenticated?: true
+  /** Set if the backup is unauthenticated specifically because it has no valid signature. */
+  readonly isUnsigned?: true
+  /**
+   * The reasons why this backup must not be pruned. Each is one of:
+   * - the ID of a reported problem, such as lost files
+   * - `baseline`: the backup is a reference for detecting gradual data loss
+   */
+  readonly heldBy?: readonly string[]
+}
+
+/** What the catalog needs from the data that one comparison of backups leaves for the next. */
+export interface StoredHistory {
+  /** See `Summary.baselines`. */
+  readonly baselines: readonly Hold[]
+  /**
+   * A period that is missing from the backup history, for example because the state database was lost. It shrinks as
+   * backups from that period are found.
+   */
+  readonly gap?: {readonly after: number; readonly before: number}
+}

@@ -1,0 +1,328 @@
+import {createHash} from 'node:crypto'
+import {isInFuture} from '../../../domain/time/clock.js'
+import type {Target} from '../settings/target.js'
+import {parseJson, type Database, type Row} from './database.js'
+import type {Listing, OwningJob} from '../drivers/destination.js'
+import type {Finding, Hold, Observation, Replica, StoredHistory} from './catalog-records.js'
+
+/**
+ * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
+ * successful attempt. Times are in ms since 1970.
+ */
+export interface Scan extends Partial<
+  Pick<Listing, 'address' | 'device' | 'isPrunedByServer' | 'isUnscheduled' | 'job' | 'medium'>
+> {
+  readonly at: number
+  /**
+   * When this destination, or its current disk, was first scanned. Used to decide whether its first backup is overdue.
+   */
+  readonly firstAt: number
+  /** When the backups at the destination were last listed successfully. */
+  readonly seenAt?: number
+  /**
+   * Set if the destination has backups, but none of them has a valid signature. This happens when the signing key was
+   * lost.
+   */
+  readonly isUnsigned?: true
+  /**
+   * Why the backups could not be listed. `isShared` means that the destination is the same storage as another
+   * configured destination, so it has no backups of its own.
+   */
+  readonly failure?: {readonly message: string; readonly isOffline: boolean; readonly isShared?: true}
+}
+
+/** A full verification of a backup makes its earlier check results obsolete. Only this many of them are kept. */
+const KEPT_OBSERVATIONS = 8
+
+/**
+ * Stores the known backups, their check results and their reported problems. All
+ * status output is based on this data. It can be rebuilt by listing the backup destinations.
+ */
+export class Catalog {
+  /**
+   * Pending database writes of `batchScans`, one per service and destination. `recorded` is the old scan result as
+   * JSON, and `text` is the new one.
+   */
+  readonly #repeatedScans = new Map<
+    string,
+    {readonly target: Target; readonly recorded: string; readonly text: string}
+  >()
+  #scanBatches = 0
+
+  constructor(
+    private readonly database: Database,
+    private readonly now: () => number,
+  ) {}
+
+  /**
+   * Returns the result of the last attempt to list a service's backups at a destination. Undefined if there was no
+   * attempt since the destination's settings changed.
+   */
+  scan(target: Target): Scan | undefined {
+    const row = this.#scanRow(target)
+    if (row?.['settings'] !== settingsDigest(target)) return undefined
+    const repeated = this.#repeatedScans.get(target.name)
+    // Use the backup listing in memory only if its database row is unchanged. A changed row means that another process
+    // has stored a newer listing.
+    return parseJson<Scan>(repeated !== undefined && repeated.recorded === row['scan'] ? repeated.text : row['scan'])
+  }
+
+  /**
+   * Returns the Proxmox backup job that makes and deletes a service's backups at a destination, as of the last
+   * successful scan. Undefined if that is the autopilot's task. For the service as a whole, pass its `primaryTarget`.
+   */
+  owningJob(target: Target): OwningJob | undefined {
+    return this.scan(target)?.job
+  }
+
+  /**
+   * Runs `work`, which lists backups. To reduce database writes, listings that found no change are saved together at
+   * the end. Other listings are saved immediately.
+   */
+  async batchScans(work: () => Promise<unknown>): Promise<void> {
+    this.#scanBatches++
+    try {
+      await work()
+    } finally {
+      this.#scanBatches--
+      const sql = 'update scans set scan = ? where service = ? and destination = ? and scan = ?'
+      this.database.transaction(() => {
+        for (const {recorded, target, text} of this.#repeatedScans.values())
+          this.database.run(sql, text, ...this.#key(target), recorded)
+      })
+      this.#repeatedScans.clear()
+    }
+  }
+
+  recordScan(target: Target, result: Listing | NonNullable<Scan['failure']>): void {
+    const at = this.now()
+    const before = this.scan(target)
+    const isOtherDisk = 'replicas' in result && before?.medium !== undefined && before.medium !== result.medium
+    const firstAt = isOtherDisk ? at : Math.min(before?.firstAt ?? at, at)
+    const scan =
+      'replicas' in result
+        ? {
+            at,
+            firstAt,
+            seenAt: at,
+            address: result.address,
+            medium: result.medium,
+            device: result.device,
+            job: result.job,
+            isUnscheduled: result.isUnscheduled,
+            isPrunedByServer: result.isPrunedByServer,
+          }
+        : {...before, at, firstAt, device: undefined, failure: result}
+    const unclaimed = 'replicas' in result ? result.replicas.filter(({origin}) => origin === undefined) : []
+    const isUnsigned = unclaimed.length > 0 && unclaimed.every(({isAuthentic}) => !isAuthentic)
+    const text = JSON.stringify({...scan, ...(isUnsigned && {isUnsigned})})
+    const isRepeated = before !== undefined && text === JSON.stringify({...before, at, seenAt: scan.seenAt})
+    if (isRepeated && this.#scanBatches > 0) {
+      this.#repeatedScans.set(target.name, {target, recorded: String(this.#scanRow(target)?.['scan']), text})
+      return
+    }
+
+    this.#repeatedScans.delete(target.name)
+    const sql = 'insert or replace into scans values (?, ?, ?, ?)'
+    this.database.run(sql, ...this.#key(target), settingsDigest(target), text)
+  }
+
+  /**
+   * Returns a service's backups at a destination, newest first. If disks are rotated, only the most recently seen disk
+   * counts. Backups with a date in the future come last, because their real age is unknown.
+   */
+  replicas(target: Target): Replica[] {
+    return [...this.eachReplica(target)]
+  }
+
+  /**
+   * Yields a service's recorded backups at a destination, newest first. They are read lazily, because a status needs
+   * only the newest few.
+   */
+  *eachReplica(target: Target): Generator<Replica> {
+    const scan = this.scan(target)
+    if (scan === undefined && this.#scanRow(target) !== undefined) return
+    // The address and disk ID are empty if a backup was recorded before its destination could be listed.
+    const sql = `select replica from replicas where service = ? and destination = ?
+      and address in ('', coalesce(?, address)) and medium in ('', coalesce(?, medium))
+      order by time desc, id`
+    const values = [...this.#key(target), scan?.address ?? null, scan?.medium ?? null]
+    const replicas = this.database.cached(['replicas'], parseReplica, sql, ...values)
+    const now = this.now()
+    const scanned = observationsOf(scan)
+    for (const isAhead of [false, true]) {
+      for (const replica of replicas)
+        if (isInFuture(replica.receipt.time, now) === isAhead)
+          yield {...replica, observations: [...replica.observations, ...scanned]}
+    }
+  }
+
+  /**
+   * For a destination whose disks are rotated, returns the backups last seen on the disks that are not connected,
+   * newest first.
+   */
+  replicasOnOtherMedia(target: Target): Replica[] {
+    const {address, medium = ''} = this.scan(target) ?? {}
+    if (address === undefined) return []
+    const sql = `select replica from replicas where service = ? and destination = ?
+      and address = ? and medium not in ('', ?) order by time desc, id`
+    return this.database.all(sql, ...this.#key(target), address, medium).flatMap((row) => parseReplica(row) ?? [])
+  }
+
+  /**
+   * A destination's folder or URL can change. Returns the old ones at which the service has backups newer than `since`
+   * (ms since 1970).
+   */
+  formerAddresses(target: Target, since: number): string[] {
+    const sql = `select distinct address from replicas where service = ? and destination = ?
+      and address not in ('', ?) and time > ?`
+    const address = this.scan(target)?.address
+    if (address === undefined) return []
+    return this.database.all(sql, ...this.#key(target), address, since).map((row) => String(row['address']))
+  }
+
+  /**
+   * Records a backup in the state database. If the user swaps between several backup disks, the record names the disk
+   * that was seen last.
+   * @param more additional check results to record
+   */
+  save(target: Target, replica: Replica, ...more: readonly Observation[]): void {
+    const all = [...replica.observations, ...more].filter(({kind}) => kind !== 'scanned' && kind !== 'scan-failed')
+    const lastRead = all.findLastIndex(({kind}) => kind === 'read')
+    // If checking a backup gives the same result twice in a row, keep only the later result. Otherwise, a lasting fault
+    // would make the backup's record grow forever.
+    const observations = all
+      .slice(firstKept(all, lastRead))
+      .filter((observation, index, kept) => !isRepeatedBy(observation, kept[index + 1]))
+    const {address = '', medium = ''} = this.scan(target) ?? {}
+    const {id, time} = replica.receipt
+    const values = [...this.#key(target), address, medium, id, time, JSON.stringify({...replica, observations})]
+    this.database.transaction(() => {
+      this.forget(target, id)
+      this.database.run('insert into replicas values (?, ?, ?, ?, ?, ?, ?)', ...values)
+    })
+  }
+
+  /**
+   * Adds a check result to the record of a backup. Does nothing if the backup is not recorded, for example because it
+   * was just pruned.
+   */
+  observe(target: Target, id: string, observation: Observation): void {
+    this.database.transaction(() => {
+      const replica = this.replicas(target).find(({receipt}) => receipt.id === id)
+      if (replica !== undefined) this.save(target, replica, observation)
+    })
+  }
+
+  forget(target: Target, id: string): void {
+    const {address = '', medium = ''} = this.scan(target) ?? {}
+    const sql = `delete from replicas where service = ? and destination = ? and id = ?
+      and address in ('', ?) and medium in ('', ?)`
+    this.database.run(sql, ...this.#key(target), id, address, medium)
+  }
+
+  /** True if a service has a backup at any destination. */
+  hasReplicas(service: string): boolean {
+    return this.database.get('select 1 from replicas where service = ?', service) !== undefined
+  }
+
+  /** Returns the findings (problems and notices reported to the user), including acknowledged ones, oldest first. */
+  findings(service?: string): Finding[] {
+    const sql = 'select finding from findings where service = coalesce(?, service)'
+    return this.database
+      .all(sql, service ?? null)
+      .flatMap((row) => parseJson<Finding>(row['finding']) ?? [])
+      .sort((a, b) => a.openedAt - b.openedAt)
+  }
+
+  openFindings(service?: string): Finding[] {
+    return this.findings(service).filter(({acknowledgedAt}) => acknowledgedAt === undefined)
+  }
+
+  saveFinding(finding: Finding): void {
+    const {id, service} = finding
+    this.database.put('findings', {service, id, finding: JSON.stringify(finding)})
+  }
+
+  forgetFinding({id, service}: Finding): void {
+    this.database.run('delete from findings where service = ? and id = ?', service, id)
+  }
+
+  history(service: string): StoredHistory | undefined {
+    const row = this.database.get('select history from histories where service = ?', service)
+    return row && parseJson<StoredHistory>(row['history'])
+  }
+
+  saveHistory(service: string, history: StoredHistory): void {
+    this.database.run('insert or replace into histories values (?, ?)', service, JSON.stringify(history))
+  }
+
+  /**
+   * Deletes a service's recorded problems and backup history from the database if they are not valid JSON. Returns true
+   * if any row was deleted.
+   */
+  dropUnreadable(service: string): boolean {
+    const drop = (table: string, column: string): number =>
+      this.database.run(`delete from ${table} where service = ? and not json_valid(${column})`, service)
+    return drop('findings', 'finding') + drop('histories', 'history') > 0
+  }
+
+  /**
+   * Returns the backups of a service that must not be pruned at any destination, because they may contain data that has
+   * since been lost.
+   */
+  holds(service: string): Hold[] {
+    const baselines = this.history(service)?.baselines ?? []
+    return [...this.openFindings(service).flatMap(({holds = []}) => holds), ...baselines]
+  }
+
+  #scanRow(target: Target) {
+    const sql = 'select settings, scan from scans where service = ? and destination = ?'
+    return this.database.get(sql, ...this.#key(target))
+  }
+
+  /**
+   * Returns the database key for a service at a destination. The primary destination is stored under an empty name, so
+   * it cannot collide with the name of a copy destination.
+   */
+  #key({destination, service}: Target): [string, string] {
+    return [service.name, destination.isPrimary ? '' : destination.name]
+  }
+}
+
+/**
+ * Hashes the settings of a destination. They are not stored as text, because a repository URL may contain a password.
+ */
+function settingsDigest({destination, service}: Target): string {
+  const {backend, path, repository, root, server, storage} = destination.backup
+  const settings = JSON.stringify([backend, path, repository, root, server, storage, service.storage])
+  return createHash('sha256').update(settings).digest('base64url')
+}
+
+function observationsOf(scan: Scan | undefined): Observation[] {
+  const observations: Observation[] = []
+  if (scan?.seenAt !== undefined) observations.push({kind: 'scanned', at: scan.seenAt})
+  if (scan?.failure !== undefined) observations.push({kind: 'scan-failed', at: scan.at, ...scan.failure})
+  return observations
+}
+
+/**
+ * Returns how many old check results of a backup can be deleted. They may be the only record of damage, so all are kept
+ * unless the latest read verified the backup's checksum.
+ */
+function firstKept(observations: readonly Observation[], lastRead: number): number {
+  if (observations.some((observation) => observation.kind === 'damaged' && observation.isStoredWrong)) return 0
+  const read = observations[lastRead]
+  return read?.kind === 'read' && read.checksum !== undefined ? Math.max(0, lastRead - KEPT_OBSERVATIONS) : 0
+}
+
+function isRepeatedBy(observation: Observation, next: Observation | undefined): boolean {
+  return next !== undefined && JSON.stringify({...observation, at: 0}) === JSON.stringify({...next, at: 0})
+}
+
+function parseReplica(row: Row): Replica | undefined {
+  const replica = parseJson<Partial<Replica> | null>(row['replica'])
+  return typeof replica?.receipt?.id === 'string' && Array.isArray(replica.observations)
+    ? (replica as Replica)
+    : undefined
+}

@@ -1,0 +1,73 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Destination, Listed, Listing} from '../../core/drivers/destination.js'
+import {unreadable, type Async} from '../../core/drivers/payload.js'
+import type {Receipt} from '../../core/state/catalog-records.js'
+import type {Target} from '../../core/settings/target.js'
+import {shareOf} from '../../core/backup-folder.js'
+import type {DestinationKind} from '../kind.js'
+import {adoptFolder, openMarkedFolder} from '../marker.js'
+import type {SharedFolder} from '../shared-folder.js'
+import {signingKeyOf} from '../signing.js'
+import {addressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.js'
+import {listedFrom, readManifest} from './manifest.js'
+import {listFiles, openReplica, verifyReplica} from './read.js'
+import {beginUpload, removeBackup} from './upload.js'
+
+/**
+ * The destination driver for a folder of archives, with one subfolder per service. Each backup consists of a compressed
+ * archive, a list of its files, and a signed manifest. The folder is untrusted, because other users might have write
+ * access.
+ */
+export const archiveFolder: DestinationKind = {
+  matches: ({destination: {backup}}) => backup.backend === 'files' && backup.root !== undefined,
+  addressOf: ({destination}) => destination.backup.root,
+  open: (target, autopilot) => okAsync(destinationFor(target, autopilot)),
+}
+
+function destinationFor(target: Target, autopilot: Autopilot): Destination {
+  const {root = ''} = target.destination.backup
+  const open = (create = false): Async<ServiceFolder> =>
+    openMarkedFolder(root, target.destination, autopilot, {create}).map((disk) => ({root, target, disk, autopilot}))
+  const openForReading = (): Async<ServiceFolder> => open().mapErr(unreadable)
+  return {
+    accepts: ['archive', 'stream'],
+    distance: shareOf(root) === undefined ? 0 : 1,
+    folder: root,
+    describe: () => open().map((at) => addressOf(at)),
+    list: () => open().andThen((at) => list(at)),
+    begin: (label, options) => open(true).andThen((at) => beginUpload(at, label, options)),
+    get: (receipt, onDamage) => openForReading().andThen((at) => openReplica(at, receipt, onDamage)),
+    files: (receipt, query) => openForReading().andThen((at) => listFiles(at, receipt, query)),
+    verify: (receipt) => open().andThen((at) => verifyReplica(at, receipt)),
+    delete: (receipts) => open().andThen((at) => remove(at, receipts)),
+    adopt: () => adoptFolder(root, autopilot),
+  }
+}
+
+function list(at: ServiceFolder): Async<Listing> {
+  return safeTry(async function* () {
+    const {device, medium} = at.disk
+    const replicas = yield* tryInFolder(at, 'read', () => withFolder(at, (folder) => folder && replicasIn(at, folder)))
+    yield* at.disk.check()
+    return ok({address: addressOf(at), device, ...defined({medium}), replicas: replicas ?? []})
+  })
+}
+
+function replicasIn({autopilot, disk, target}: ServiceFolder, folder: SharedFolder): Listed[] {
+  const key = signingKeyOf(autopilot)
+  return folder.names().flatMap((name) => {
+    const manifest = name.endsWith('.json') ? readManifest(folder, name, target.service.name, key) : undefined
+    return manifest === undefined ? [] : [listedFrom(folder, manifest, disk.medium)]
+  })
+}
+
+function remove(at: ServiceFolder, receipts: readonly Receipt[]): Async<void> {
+  const removed = tryInFolder(at, 'write to', () =>
+    withFolder(at, (folder) => {
+      if (folder !== undefined) for (const {id} of receipts) removeBackup(folder, id)
+    }),
+  )
+  return removed.andThen(() => at.disk.check())
+}

@@ -1,0 +1,71 @@
+import {Readable} from 'node:stream'
+import {pipeline} from 'node:stream/promises'
+import {createGunzip, gzipSync} from 'node:zlib'
+import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
+import type {FileEntry} from '../../core/state/catalog-records.js'
+import {TarListing} from '../../core/programs/tar.js'
+import type {SharedFolder} from '../shared-folder.js'
+import {appendSealed, readSealed, Sealer, type Checksums, type Seal} from './sealed-file.js'
+
+/**
+ * The file list is compressed in batches of about this many characters. The batches can simply be appended, because
+ * concatenated gzip streams form a valid gzip file.
+ */
+const BATCH_LENGTH = 2 ** 20
+
+/** The list of an archive's files, `ID.files.gz`, which has one JSON object per line. */
+export interface FileListWriter {
+  /** The parser that extracts the file list from a tar archive. The caller writes the archive's bytes to it. */
+  readonly listing: TarListing
+  /** Finishes writing the file list, and returns its checksums. Call this only after ending the input to `listing`. */
+  finish(): Promise<Checksums>
+  close(): Promise<void>
+}
+
+export async function createFileList(folder: SharedFolder, name: string): Promise<FileListWriter> {
+  const file = await folder.createFile(name)
+  const sealer = new Sealer()
+  let batch = ''
+  let writeError: Error | undefined
+  const flush = async (): Promise<void> => {
+    const data = gzipSync(batch)
+    batch = ''
+    // Save a write error, such as a full disk, for `finish` to throw. This code runs inside the tar parser, where any
+    // error would be reported as a malformed archive.
+    await appendSealed(file, sealer, data).catch((error: Error) => (writeError ??= error))
+  }
+  return {
+    listing: new TarListing(async (entry) => {
+      batch += `${JSON.stringify(entry)}\n`
+      if (batch.length >= BATCH_LENGTH) await flush()
+    }),
+    async finish() {
+      await flush()
+      if (writeError !== undefined) throw writeError
+      await file.sync()
+      return sealer.end()
+    },
+    close: () => file.close(),
+  }
+}
+
+/** Reads a file list that this installation wrote. Throws if the list does not match its block checksums. */
+export async function readFileList(
+  folder: SharedFolder,
+  name: string,
+  seal: Seal,
+  query?: FileQuery,
+): Promise<FileEntry[]> {
+  const {add, files} = fileCollector(query)
+  const stored = Readable.from(readSealed(folder, name, seal), {objectMode: false})
+  await pipeline(stored, createGunzip(), async (chunks: AsyncIterable<Uint8Array>) => {
+    const decoder = new TextDecoder()
+    let rest = ''
+    for await (const chunk of chunks) {
+      const lines = (rest + decoder.decode(chunk, {stream: true})).split('\n')
+      rest = lines.pop() ?? ''
+      for (const line of lines) add(JSON.parse(line) as FileEntry)
+    }
+  })
+  return files
+}

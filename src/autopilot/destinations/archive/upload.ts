@@ -1,0 +1,266 @@
+import {randomUUID} from 'node:crypto'
+import {ok, safeTry} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
+import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../core/drivers/destination.js'
+import type {ArchiveFile, Async, Payload, Stream} from '../../core/drivers/payload.js'
+import type {Label, Summary} from '../../core/state/catalog-records.js'
+import {drain} from '../../core/programs/streams.js'
+import type {Compression} from '../../core/settings/settings.js'
+import {isAbandoned} from '../abandoned.js'
+import {SharedFolder, UNFINISHED} from '../shared-folder.js'
+import {signingKeyOf} from '../signing.js'
+import {createFileList, readFileList, type FileListWriter} from './file-list.js'
+import {addressOf, tryInFolder, StreamFailure, type ServiceFolder} from './folder.js'
+import {fingerprintOf, idFor, listedFrom, manifestText, type Manifest} from './manifest.js'
+import {availableCompression, decompressed, suffixOf, testedByDecompressor} from './packing.js'
+import {isDamage} from './read.js'
+import {modifiedFileError, readSealed, type Checksums} from './sealed-file.js'
+import {copyArchive, writeStream, type Draft} from './write.js'
+
+/**
+ * Matches the valid archive formats. A format becomes a file extension, so it must not collide with the other files of
+ * a backup.
+ */
+const FORMAT = /^(?!json$|files$|part$)\w+$/
+
+interface UploadContext {
+  readonly at: ServiceFolder
+  readonly folder: SharedFolder
+  readonly id: string
+  readonly label: Label
+  readonly options: UploadOptions
+  /**
+   * The compression to use for a new archive. An archive that is copied from another destination keeps its original
+   * compression.
+   */
+  readonly compression: Compression
+}
+
+/** An archive that has been written, but not yet verified by reading it back. */
+interface Pending extends Draft, Checksums {
+  readonly sizeBytes: number
+  /** The writer of the archive's file list. Undefined for the backup of a guest. */
+  readonly list: FileListWriter | undefined
+  /**
+   * Checksums of the archive's file list. Undefined until the list is written. A copied archive gets its list during
+   * verification.
+   */
+  readonly fileList?: Checksums | undefined
+}
+
+/**
+ * Prepares to store an archive. The new files end in `.part` until `commit`, so an existing backup with the same ID
+ * stays intact until then. Fails with `refused` in a read-only run, and like `tryInFolder` if the folder cannot be
+ * written.
+ */
+export function beginUpload(at: ServiceFolder, label: Label, options: UploadOptions): Async<Upload> {
+  return safeTry(async function* () {
+    if (at.disk.medium === undefined)
+      return fail('refused', `cannot create ${addressOf(at)}: this command is read-only`)
+    const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
+    const id = yield* tryInFolder(at, 'write to', () => idFor(label))
+    const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, at.target.service.name))
+    yield* tryInFolder(at, 'write to', () => removeAbandoned(at, folder, label.run, id)).orTee(() => folder.close())
+    return ok(uploadTo({at, folder, id, label, options, compression}))
+  })
+}
+
+/**
+ * Deletes all files of a backup. The manifest is deleted first, so that a half-deleted backup never appears in
+ * listings.
+ */
+export function removeBackup(folder: SharedFolder, id: string): void {
+  folder.remove(`${id}.json`)
+  for (const name of folder.names()) if (name.startsWith(`${id}.`)) folder.remove(name)
+}
+
+function uploadTo(context: UploadContext): Upload {
+  const {at, folder, id, options} = context
+  const {original} = options
+  let pending: Pending | undefined
+  let list: FileListWriter | undefined
+  let listFile = `${id}.files.gz${UNFINISHED}`
+  /**
+   * The file name of a partly copied archive. Cleanup leaves this file in place, so that a later attempt can resume the
+   * copy.
+   */
+  let resumable: string | undefined
+
+  /**
+   * Chooses the file name for a new backup archive. Also starts writing the archive's file list, except for guest
+   * backups, which have none.
+   */
+  function start(format: string, compression: Compression, isOpaque: boolean): Async<Draft> {
+    if (!FORMAT.test(format))
+      return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
+    return tryInFolder(at, 'write to', async () => {
+      if (format === 'tar' && !isOpaque) list = await createFileList(folder, listFile)
+      return {folder, archive: `${id}.${format}${suffixOf(compression)}`, compression}
+    })
+  }
+
+  function pack(stream: Stream): Async<WrittenData> {
+    return safeTry(async function* () {
+      const draft = yield* start(stream.format, context.compression, stream.isOpaque === true)
+      const {seal, sha256, streamBytes, warnings} = yield* writeStream(at, draft, stream, list?.listing)
+      const fileList = yield* tryInFolder(at, 'write to', () => list?.finish())
+      const sizeBytes = original?.sizeBytes ?? list?.listing.bytes ?? streamBytes
+      pending = {...draft, seal, sha256, sizeBytes, list, fileList}
+      const files =
+        fileList &&
+        ((query?: FileQuery) => tryInFolder(at, 'read', () => readFileList(folder, listFile, fileList.seal, query)))
+      return ok<WrittenData>({sizeBytes, warnings, ...defined({files})})
+    })
+  }
+
+  function copy(source: ArchiveFile, isOpaque: boolean): Async<WrittenData> {
+    return safeTry(async function* () {
+      const draft = yield* start(source.format, source.compression, isOpaque)
+      const unfinished = `${draft.archive}${UNFINISHED}`
+      resumable = unfinished
+      // An archive without a manifest is left over from an interrupted copy. Rename it back to its temporary name, so
+      // that the copy can resume.
+      yield* tryInFolder(at, 'write to', () => {
+        const isOrphan = folder.stat(`${id}.json`) === undefined && folder.stat(draft.archive)?.isFile() === true
+        if (isOrphan) folder.rename(draft.archive, unfinished)
+      })
+      const checksums = yield* copyArchive(at, draft, source, original?.checksum)
+      const sizeBytes = original?.sizeBytes ?? source.storedBytes
+      pending = {...draft, ...checksums, sizeBytes, list}
+      return ok<WrittenData>({sizeBytes, warnings: []})
+    })
+  }
+
+  function write({archive, stream}: Payload): Async<WrittenData> {
+    if (archive !== undefined) return copy(archive, stream?.isOpaque === true || original?.volume !== undefined)
+    if (stream !== undefined) return pack(stream)
+    return failAsync(
+      'not-supported',
+      `cannot store this backup in ${addressOf(at)}, because it cannot be converted to an archive`,
+    )
+  }
+
+  /**
+   * A failed copy normally leaves its partial file behind, so that it can resume later. This marks the file for
+   * deletion instead if it is corrupt or the disk is full.
+   */
+  function stopResumingAfter({kind}: Failure): void {
+    if (kind === 'check-failed' || kind === 'no-capacity') resumable = undefined
+  }
+
+  return {
+    write: (payload) => write(payload).orTee(stopResumingAfter),
+
+    commit: (summary) =>
+      safeTry(async function* () {
+        const written = pending
+        if (written === undefined) return fail('unexpected', `no archive was written to ${addressOf(at)}`)
+        const fileList = yield* tryInFolder(at, 'write to', () => readBack(at, written))
+        const manifest = manifestOf(context, {...written, fileList}, summary)
+        const listed = yield* tryInFolder(at, 'write to', () => publish(context, manifest))
+        listFile = `${id}.files.gz`
+        yield* at.disk.check()
+        return ok(listed)
+      }).orTee(stopResumingAfter),
+
+    async close() {
+      await list?.close().catch(() => {})
+      // Ignore a failure to delete the unfinished files, because the next upload deletes them.
+      await tryInFolder(at, 'write to', () =>
+        folder.closeAfter(() => {
+          const unfinished = folder.names().filter((name) => name.startsWith(`${id}.`) && name.endsWith(UNFINISHED))
+          for (const name of unfinished) if (name !== resumable) folder.remove(name)
+        }),
+      )
+    },
+  }
+}
+
+function manifestOf({at, label, options}: UploadContext, pending: Pending, summary: Summary): Manifest {
+  return {
+    version: 1,
+    nonce: randomUUID(),
+    service: at.target.service.name,
+    run: label.run,
+    configFile: label.configFile,
+    computer: label.computer,
+    host: label.host,
+    createdAt: new Date(label.time).toISOString(),
+    archive: pending.archive,
+    compression: pending.compression,
+    sha256: pending.sha256,
+    seal: pending.seal,
+    storedBytes: pending.seal.bytes,
+    sizeBytes: pending.sizeBytes,
+    files: pending.list?.listing.files ?? 1,
+    fileList: pending.fileList,
+    opaque: pending.list === undefined ? true : undefined,
+    volume: options.original?.volume,
+    notes: options.original?.notes,
+    summary,
+  }
+}
+
+/**
+ * Signs the manifest and renames all files of a backup to their final names. The manifest is renamed last, because that
+ * makes the backup appear in listings.
+ */
+function publish({at, folder, id, options}: UploadContext, manifest: Manifest): Listed {
+  const key = signingKeyOf(at.autopilot)
+  const files = [manifest.archive, ...(manifest.fileList === undefined ? [] : [`${id}.files.gz`]), `${id}.json`]
+  folder.remove(`${id}.json${UNFINISHED}`)
+  folder.createText(`${id}.json${UNFINISHED}`, manifestText(manifest, key))
+  for (const file of files) folder.rename(`${file}${UNFINISHED}`, file)
+  folder.flush()
+
+  const replaced = options.replaces?.id
+  if (replaced !== undefined && replaced !== id) removeBackup(folder, replaced)
+  // Remove any other files with this backup's ID. A replaced backup may have used a different compression, and so a
+  // different file extension.
+  for (const name of folder.names()) if (name.startsWith(`${id}.`) && !files.includes(name)) folder.remove(name)
+  return listedFrom(folder, {...manifest, trust: key === undefined ? 'unsigned' : 'signed'}, at.disk.medium)
+}
+
+/**
+ * Verifies a new archive by reading it back from the disk and decompressing it. Returns the checksums of its file list.
+ */
+async function readBack(at: ServiceFolder, pending: Pending): Promise<Checksums | undefined> {
+  const {compression, fileList, folder, list, seal} = pending
+  const name = `${pending.archive}${UNFINISHED}`
+  const {programs} = at.autopilot
+  const read = () => decompressed(readSealed(folder, name, seal, {fromMedium: true}), compression, programs)
+  const test = () =>
+    testedByDecompressor(readSealed(folder, name, seal, {fromMedium: true, reusesMemory: true}), compression, programs)
+  const listing = fileList === undefined ? list?.listing : undefined
+  try {
+    let fingerprint = fingerprintOf(folder, name)
+    await drain(listing?.through(read()) ?? test())
+    await listing?.end()
+    // If the file's size or ctime changed during verification, verify it again instead of failing. A network share can
+    // update timestamps late, so the change does not prove that the file was modified.
+    if (fingerprintOf(folder, name) !== fingerprint) {
+      fingerprint = fingerprintOf(folder, name)
+      await drain(test())
+    }
+
+    if (fingerprintOf(folder, name) !== fingerprint || folder.stat(name)?.size !== seal.bytes)
+      throw modifiedFileError(folder, name)
+  } catch (error) {
+    throw isDamage(error) ? new StreamFailure(failure('check-failed', error.message)) : error
+  }
+
+  return fileList ?? list?.finish()
+}
+
+/**
+ * Deletes the partial uploads of runs that failed or were killed.
+ * @param id the backup being uploaded now. Its partial files are kept, so that the upload can resume.
+ */
+function removeAbandoned({autopilot}: ServiceFolder, folder: SharedFolder, currentRun: string, id: string): void {
+  for (const name of folder.names()) {
+    if (!name.endsWith(UNFINISHED) || name.startsWith(`${id}.`)) continue
+    const [, run = ''] = /Z-([^.]+)/.exec(name) ?? []
+    if (isAbandoned(run, folder.stat(name)?.mtimeMs ?? 0, currentRun, autopilot)) folder.remove(name)
+  }
+}

@@ -1,0 +1,69 @@
+import {err, ok, safeTry} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {ClusterReads} from '../../platforms/proxmox/reads.js'
+import type {BackupSettings} from '../../core/settings/settings.js'
+import {NO_STORAGE} from '../../core/settings/target.js'
+
+/**
+ * Returns the Proxmox storage for a guest's backups, or fails with `config-invalid`. The backup settings decide, in
+ * this order of precedence: `server`, `path`, `storage`, `root`.
+ */
+export function backupStorage(
+  reads: ClusterReads,
+  settings: BackupSettings,
+  guest: Pick<Guest, 'node'> | undefined,
+): Async<string> {
+  const node = guest?.node ?? ''
+  const {nodePaths, root, server, storage} = settings
+  const path = nodePaths[node] ?? settings.path
+  return safeTry(async function* () {
+    if (server === undefined && path === undefined && storage !== undefined) return ok(storage)
+    const definitions = yield* reads.definitions()
+    const usable = definitions.filter(
+      ({content, enabled, nodes}) =>
+        content.includes('backup') && enabled && (guest === undefined || (nodes?.includes(node) ?? true)),
+    )
+    if (server !== undefined) {
+      const found = usable.find(
+        ({options, type}) =>
+          type === 'pbs' && options['server'] === server.server && options['datastore'] === server.datastore,
+      )
+      return found === undefined ? err(noServer(server)) : ok(found.storage)
+    }
+
+    const found = storageAt(usable, path) ?? storage ?? storageAt(usable, root)
+    if (found !== undefined) return ok(found)
+    const isNamed = path !== undefined || storageAt(definitions, root) !== undefined
+    return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE}})})
+  })
+}
+
+/** Returns the storage for the backups of all guests, if the settings name one. */
+export function namedStorage({nodePaths, path, server, storage}: BackupSettings): string | undefined {
+  return server === undefined && path === undefined && Object.keys(nodePaths).length === 0 ? storage : undefined
+}
+
+function storageAt(definitions: readonly StorageDefinition[], path: string | undefined): string | undefined {
+  if (path === undefined) return undefined
+  return definitions.find(({options}) => withoutTrailingSlash(options['path']) === withoutTrailingSlash(path))?.storage
+}
+
+function withoutTrailingSlash(path: number | string | undefined): string {
+  return String(path ?? '').replace(/(.)\/+$/, '$1')
+}
+
+function noServer({datastore, server}: {readonly server: string; readonly datastore: string}): Failure {
+  return failure('config-invalid', `the cluster has no storage for datastore ${datastore} on ${server}`, {
+    hint: `Add the storage: homelab proxmox storage add pbs pbs --server ${server} --datastore ${datastore} --username USER@pbs`,
+  })
+}
+
+function noStorage(node: string, usable: readonly StorageDefinition[]): Failure {
+  const names = usable.map(({storage}) => storage).join(', ')
+  return failure('config-invalid', `no storage is configured for guest backups on ${node}`, {
+    hint: names === '' ? 'Add a storage with the content type backup' : `Set backup.storage to one of: ${names}`,
+  })
+}

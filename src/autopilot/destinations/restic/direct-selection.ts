@@ -1,0 +1,70 @@
+import fs from 'node:fs'
+import {ok, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import type {FileTree} from '../../core/drivers/payload.js'
+import {literalPattern, patternsBelow} from '../../core/programs/tar.js'
+import {parseJson} from './messages.js'
+import type {Repository} from './repository.js'
+import type {Outcome} from './restic.js'
+
+/** The exit code of `restic backup` if some files could not be read. */
+export const INCOMPLETE = 3
+
+const unreadSchema = z.object({message_type: z.literal('error'), item: z.string()})
+
+/**
+ * Returns the path and exclude arguments for `restic backup`. If the files include a `stagingFolder`, restic must be
+ * started in that folder.
+ */
+export function selectionOf({exclude, excludedPaths, paths, stagingFolder}: FileTree, {folder}: Repository): string[] {
+  const skipped = folder === undefined ? excludedPaths : [folder.path, ...excludedPaths]
+  const patterns = [...skipped.map((file) => literalPattern(file)), ...patternsBelow(paths, exclude)]
+  const options = patterns.map((pattern) => `--exclude=${pattern}`)
+  if (stagingFolder === undefined) return [...options, '--', ...paths]
+
+  // Pass the metadata folder as a relative path, so that restic stores it at the top of the snapshot. A negated pattern
+  // (`--exclude=!…`) makes sure that it is never excluded.
+  const exception = `--exclude=!${literalPattern(realPathOf(stagingFolder) + METADATA_FOLDER)}`
+  return [...options, exception, '--', METADATA_FOLDER.slice(1), ...paths]
+}
+
+/**
+ * Resolves symbolic links in a folder's path, so that it matches the working directory that restic sees. On some
+ * systems, /var/tmp is a link.
+ */
+function realPathOf(folder: string): string {
+  return isGone(folder) ? folder : fs.realpathSync(folder)
+}
+
+/**
+ * Fails with `not-found` if a path to back up is missing. This check is needed because restic 0.14 reports success even
+ * if one of several paths is missing or disappears during the backup.
+ */
+export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Failure> {
+  const staged = stagingFolder === undefined ? [] : [stagingFolder + METADATA_FOLDER]
+  const missing = [...paths, ...staged].find((file) => isGone(file))
+  return missing === undefined ? ok() : fail('not-found', `${missing} does not exist`)
+}
+
+/**
+ * Returns the files that were deleted while restic was backing them up. If restic also had any other error, returns an
+ * empty list.
+ */
+export function deletedFiles({code, stderr}: Outcome): string[] {
+  if (code !== INCOMPLETE) return []
+  const lines = trimmedLines(stderr).filter((line) => !line.includes('at least one source file could not be read'))
+  const files = lines.flatMap((line) => parseJson(line, unreadSchema)?.item ?? [])
+  return files.length === lines.length && files.every((file) => isGone(file)) ? [...new Set(files)] : []
+}
+
+function isGone(file: string): boolean {
+  try {
+    // A file name that is not valid UTF-8 cannot be looked up on disk, so do not assume that the file was deleted.
+    return !file.includes('\uFFFD') && fs.lstatSync(file, {throwIfNoEntry: false}) === undefined
+  } catch {
+    return false
+  }
+}

@@ -1,0 +1,82 @@
+import type {Failure} from '../../../domain/failure.js'
+import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import type {RemoteHost} from '../../core/programs/program.js'
+import {optional} from '../../../domain/described.js'
+import {sshHost, words, commandArguments} from '../../core/settings/fields.js'
+import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+
+const settings = {
+  command: optional(
+    words,
+    'Command to run, without a shell. A command health check requires either `command` or `script`.',
+  ),
+  script: optional(words, 'Alternative name for the `command` key of a health check.'),
+  host: sshHost,
+}
+
+const MAX_BYTES = 2 ** 20
+/** The exit codes of `systemctl is-active` which mean that it has printed the unit's state. */
+const STATE_EXIT_CODES = [0, 3, 4]
+/**
+ * Errors from ssh, docker and systemctl that mean the health check lacks permission, or systemd is missing. The service
+ * itself may be healthy.
+ */
+const NOT_PERMITTED = /permission denied|not permitted|access denied|host key verification failed|connect to bus/i
+
+export interface CommandCheck extends HealthCheck {
+  readonly command: readonly string[]
+  /**
+   * If set, the health check passes when its command prints one of these outputs, regardless of the exit code. By
+   * default, it passes on exit code 0.
+   */
+  readonly outputs?: readonly string[]
+  readonly host?: RemoteHost
+}
+
+export const command: CheckKind = {
+  type: 'command',
+  description: 'The health check passes if a command exits with code 0.',
+  otherTypes: ['database', 'custom'],
+  settings,
+  read: ({command: line, host, script = []}: CheckWith<typeof settings>, service) => ({
+    command: commandArguments(line ?? script),
+    ...service.hostOf(host),
+  }),
+  usesPrograms: true,
+  targetOf: ({command: [file]}: CommandCheck) => file,
+
+  async find({command: [file = '', ...args], host, outputs}: CommandCheck, {programs}) {
+    const accepted = outputs === undefined ? [0] : STATE_EXIT_CODES
+    const done = await programs.run({command: file, args, host}, {accepted, mostBytes: MAX_BYTES})
+    return done.match(
+      (text) => {
+        const output = text.trim()
+        return (outputs?.includes(output) ?? true) ? undefined : `${args.at(-1)} is ${output || 'unknown'}`
+      },
+      // A permission error normally means "cannot be checked". But for a command that the user wrote, any nonzero exit
+      // code means that the service is down.
+      (failed) => (outputs === undefined && failed.kind === 'task-failed' ? failed.message : problemOf(failed)),
+    )
+  },
+
+  inside({command: line, outputs}: CommandCheck) {
+    const run = shellLine(line)
+    const expected = outputs?.map((output) => shellWord(output)).join('|')
+    return {
+      name: line.join(' '),
+      script:
+        expected === undefined
+          ? `output=$(${run} 2>&1) || printf 'failed: %s\\n' "$output" | tail -n 3`
+          : `output=$(${run} 2>&1); case "$output" in ${expected}) ;; *) printf 'is %s\\n' "$output" | tail -n 3 ;; esac`,
+    }
+  },
+}
+
+/**
+ * Describes why a health check's program failed. A missing program or a permission error is reported as "cannot be
+ * checked", because the service itself may be up.
+ */
+export function problemOf({kind, message}: Failure): string {
+  return kind === 'not-supported' || NOT_PERMITTED.test(message) ? CANNOT_CHECK + message : message
+}

@@ -1,0 +1,37 @@
+import {described, optional} from '../../../domain/described.js'
+import {hostName, text} from '../../core/settings/fields.js'
+import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+import {describeSocketError} from './socket.js'
+
+const settings = {
+  name: described(hostName, 'DNS name to resolve.'),
+  server: optional(hostName, 'IP address of the DNS server to query. Default: the DNS server of this machine.'),
+  address: optional(text, 'IP address that the DNS response must contain. Default: any IPv4 address.'),
+}
+type DnsCheck = CheckWith<typeof settings>
+
+export const dns: CheckKind = {
+  type: 'dns',
+  description: 'The health check passes if a DNS name resolves.',
+  settings,
+  serverOf: ({server = 'the default DNS server'}: DnsCheck) => server.replace(/^([\d.]+|\[.*\]):\d+$/, '$1'),
+  targetOf: ({name}: DnsCheck) => name,
+  async find({address, name, server, timeoutMs}: DnsCheck, {signal}) {
+    const {Resolver} = await import('node:dns/promises')
+    const resolver = new Resolver({timeout: Math.ceil(timeoutMs / 2), tries: 2})
+    signal.addEventListener('abort', () => resolver.cancel(), {once: true})
+    try {
+      if (server !== undefined) resolver.setServers([server])
+      const found = await (address?.includes(':') ? resolver.resolve6(name) : resolver.resolve4(name))
+      return address === undefined || found.includes(address)
+        ? undefined
+        : `${name} resolves to ${found.join(', ')} instead of ${address}`
+    } catch (error) {
+      const {code} = error as NodeJS.ErrnoException
+      return code === 'ERR_INVALID_IP_ADDRESS'
+        ? `${CANNOT_CHECK}the DNS server must be an IP address, not ${server}`
+        : `${name} ${describeSocketError(error as Error)}`
+    }
+  },
+}

@@ -1,0 +1,221 @@
+import type {IncomingMessage} from 'node:http'
+import type {TLSSocket} from 'node:tls'
+import * as z from 'zod/mini'
+import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/redirect.js'
+import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {described, optional} from '../../../domain/described.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
+import {count, text, webAddress} from '../../core/settings/fields.js'
+import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck, Problem} from '../../core/drivers/check.js'
+import {lookupOf, describeSocketError} from './socket.js'
+
+const settings = {
+  url: described(webAddress, 'URL that the health check requests with GET.'),
+  expected_status: optional(
+    z.union([z.int(), z.array(z.int()).check(z.minLength(1))]),
+    'HTTP status codes with which the health check passes. An HTTP health check follows redirects on the same host unless `expected_status` lists a redirect code. Default: any code below 400.',
+  ),
+  contains: optional(text, 'Text that the HTTP response body must contain for the health check to pass.'),
+  json: optional(
+    z.record(text, z.union([z.string(), z.number(), z.boolean(), z.literal(null)])),
+    'Values that the JSON response must contain, by dotted path, such as `{data.state: ready}`.',
+  ),
+  certificate_days: optional(
+    count,
+    'The health check fails if the TLS certificate expires in fewer than this number of days.',
+  ),
+  verify_ssl: optional(
+    z.boolean(),
+    'Set to `false` to accept any TLS certificate, such as a self-signed certificate.',
+    true,
+  ),
+}
+export type HttpCheck = CheckWith<typeof settings>
+
+const MAX_BODY_BYTES = 2 ** 20
+
+const hostOf = ({url}: HttpCheck): string => new URL(url).hostname.replace(/^\[|\]$/g, '')
+
+export const http: CheckKind = {
+  type: 'http',
+  description: 'The health check passes if a URL returns the expected HTTP response.',
+  settings,
+  hostOf,
+  targetOf({url}: HttpCheck) {
+    const {host, pathname, protocol} = new URL(url)
+    return `${protocol}//${host}${pathname}`
+  },
+  find,
+  inside,
+}
+
+const followsRedirects = ({expected_status: expected = []}: HttpCheck): boolean => ![expected].flat().some(isRedirect)
+
+async function find(check: HttpCheck, {signal}: HealthCheckContext): Promise<Problem> {
+  const chain = new RedirectChain(check.url)
+  const original = chain.url
+  const describe = (problem: Problem): Problem => {
+    const {host, pathname, protocol} = chain.url
+    // Omit the URL's query string from the message, because it may contain a token.
+    const target = `${protocol}//${host}${pathname}`.slice(0, 200)
+    const subject = chain.url === original ? host : `${original.host} redirects to ${target}, which`
+    return problem && `${subject} ${problem}`
+  }
+
+  for (;;) {
+    const response = await get(chain, check, signal)
+    if (response instanceof Error) return describe(describeSocketError(response))
+    try {
+      const expiry = certificateProblem(check, response)
+      if (expiry !== undefined) return describe(expiry)
+      const step = followsRedirects(check) ? chain.follow(response) : 'final'
+      if (step === 'loop') return `${original.host} redirects more than ${MAX_REDIRECTS} times`
+      if (step === 'final') return describe(await responseProblem(check, response))
+    } finally {
+      response.destroy()
+    }
+  }
+}
+
+async function get(chain: RedirectChain, check: HttpCheck, signal: AbortSignal): Promise<Error | IncomingMessage> {
+  const lookup = await lookupOf(hostOf(check), signal)
+  const client =
+    chain.url.protocol === 'https:'
+      ? await import('node:https')
+      : // eslint-disable-next-line boundaries/dependencies -- loaded by a check alone, long after the start
+        await import('node:http')
+  const headers = {accept: '*/*', 'user-agent': 'homelab', ...chain.headers}
+  const options = {agent: false, headers, rejectUnauthorized: check.verify_ssl !== false, signal, ...lookup}
+  return new Promise((resolve) => void client.get(chain.url, options, resolve).on('error', resolve))
+}
+
+function certificateProblem({certificate_days: minDays}: HttpCheck, {socket}: IncomingMessage): Problem {
+  if (minDays === undefined || !('getPeerCertificate' in socket)) return undefined
+  const days = (Date.parse((socket as TLSSocket).getPeerCertificate().valid_to) - Date.now()) / DAY_MS
+  return days < minDays ? `has a certificate that expires in ${Math.floor(days)} days` : undefined
+}
+
+async function responseProblem(check: HttpCheck, response: IncomingMessage): Promise<Problem> {
+  const {contains, expected_status: expected, json} = check
+  const status = response.statusCode ?? 0
+  if (!(expected === undefined ? status < 400 : [expected].flat().includes(status))) return `answers ${status}`
+  if (contains === undefined && json === undefined) return undefined
+  let text = ''
+  try {
+    for await (const part of response.setEncoding('utf8')) {
+      text += part
+      if (text.length > MAX_BODY_BYTES) break
+    }
+  } catch (error) {
+    return describeSocketError(error as Error)
+  }
+
+  if (contains !== undefined && !text.includes(contains)) return `returned a response without "${contains}"`
+  return json === undefined ? undefined : jsonProblem(text, json)
+}
+
+function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): Problem {
+  let document: unknown
+  try {
+    document = JSON.parse(text)
+  } catch {
+    return 'did not return JSON'
+  }
+
+  for (const [path, value] of Object.entries(wanted)) {
+    const found = path
+      .split('.')
+      .reduce<unknown>(
+        (inner, key) =>
+          typeof inner === 'object' && inner !== null && Object.hasOwn(inner, key)
+            ? (inner as Record<string, unknown>)[key]
+            : undefined,
+        document,
+      )
+    if (found !== value) return `returned the unexpected JSON value ${path}: ${shown(found)}`.slice(0, 200)
+  }
+
+  return undefined
+}
+
+/**
+ * Formats a JSON value for an error message. Arrays and objects are only named, because deep nesting would overflow
+ * `JSON.stringify`.
+ */
+function shown(value: unknown): string {
+  if (typeof value !== 'object' || value === null) return JSON.stringify(value) ?? 'nothing'
+  return Array.isArray(value) ? 'a list' : 'an object'
+}
+
+function inside(check: HttpCheck): InsideCheck {
+  const {certificate_days: certificateDays, contains, expected_status: expected, json, url} = check
+  const {port, protocol} = new URL(url)
+  const secure = protocol === 'https:'
+  const host = hostOf(check)
+  const number = port === '' ? (secure ? 443 : 80) : Number(port)
+  const accepted = expected === undefined ? '1??|2??|3??' : [expected].flat().join('|')
+  const body = [
+    ...(contains === undefined ? [] : [contains]),
+    // Search the response for the expected JSON values as plain text, because a shell cannot parse JSON.
+    ...Object.entries(json ?? {}).map(([path, value]) => `"${path.split('.').at(-1)}":${JSON.stringify(value)}`),
+  ]
+  const wanted = body.map(
+    (text) =>
+      `printf '%s' "$answer" | tr -d ' \\n' | grep -qF ${shellWord(text.replaceAll(' ', ''))} || echo ${shellWord(`answers without ${text}`)}`,
+  )
+  const days =
+    certificateDays === undefined || !secure
+      ? []
+      : [
+          `echo | openssl s_client -connect 127.0.0.1:${number} -servername ${shellWord(host)} 2>/dev/null | openssl x509 -noout -checkend ${certificateDays * 86_400} >/dev/null || echo 'the certificate expires within ${certificateDays} days'`,
+        ]
+  return {
+    name: url,
+    script: [
+      `command -v curl >/dev/null || { echo '${CANNOT_CHECK}curl is not installed'; exit; }`,
+      ...curlScript(check),
+      `case "$status" in ${accepted}) ;; *) echo "answers $status"; exit ;; esac`,
+      ...wanted,
+      ...days,
+    ].join('\n'),
+  }
+}
+
+/**
+ * Returns shell lines that request the URL from inside a guest, and set `$answer` and `$status`. They follow redirects
+ * like the normal HTTP check.
+ */
+function curlScript(check: HttpCheck): string[] {
+  const {hostname} = new URL(check.url)
+  const curl = shellLine([
+    'curl',
+    '--silent',
+    '--show-error',
+    '--globoff',
+    '--max-time',
+    String(Math.ceil(check.timeoutMs / 1000)),
+    // Connect to 127.0.0.1, but keep the URL's host name, so that the TLS certificate still matches.
+    '--connect-to',
+    '::127.0.0.1:',
+    '--noproxy',
+    '*',
+    ...(check.verify_ssl === false ? ['--insecure'] : []),
+    '--write-out',
+    String.raw`\n%{http_code} %{redirect_url}`,
+  ])
+  return [
+    `url=${shellWord(check.url)} host=${shellWord(hostname)} redirects=0`,
+    `jar=$(mktemp) && trap 'rm -f "$jar"' EXIT`,
+    'while :; do',
+    `  answer=$(${curl} --cookie "$jar" --cookie-jar "$jar" --url "$url" 2>&1) || { printf '%s\\n' "$answer" | grep -o 'curl: .*' || echo 'curl failed'; exit; }`,
+    `  last=$(printf '%s' "$answer" | tail -n 1)`,
+    '  status=${last%% *} url=${last#* }',
+    ...(followsRedirects(check) ? [] : ['  break']),
+    '  authority=${url#*://} && authority=${authority%%[/?#]*}',
+    '  case ${url%%:*}:${authority##*@}: in http:"$host":* | https:"$host":*) ;; *) break ;; esac',
+    `  [ $((redirects += 1)) -le ${MAX_REDIRECTS} ] || { echo 'the URL redirects more than ${MAX_REDIRECTS} times'; exit; }`,
+    'done',
+    `answer=$(printf '%s' "$answer" | sed '$d')`,
+  ]
+}

@@ -1,0 +1,31 @@
+import {described} from '../../../domain/described.js'
+import {hostName} from '../../core/settings/fields.js'
+import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+
+/** Errors that `ping` prints in a container without CAP_NET_RAW, or if a local firewall blocks outgoing packets. */
+const NOT_PERMITTED = /not permitted|permission denied|cap_net_raw/i
+
+const settings = {host: described(hostName, 'Host name or IP address to ping.')}
+type PingCheck = CheckWith<typeof settings>
+
+export const ping: CheckKind = {
+  type: 'ping',
+  description: 'The health check passes if a host responds to ping.',
+  settings,
+  usesPrograms: true,
+  hostOf: ({host}: PingCheck) => host,
+  targetOf: ({host}: PingCheck) => host,
+  async find({host}: PingCheck, {programs}) {
+    const pinged = await programs.run({command: 'ping', args: ['-n', '-q', '-c', '1', host]})
+    return pinged.match(
+      () => undefined,
+      ({kind, message}) =>
+        kind === 'not-supported'
+          ? CANNOT_CHECK + message
+          : NOT_PERMITTED.test(message)
+            ? `${CANNOT_CHECK}ping is not permitted on this machine. Use another type of health check, or allow ping by running: setcap cap_net_raw+ep /usr/bin/ping`
+            : `${host} does not answer`,
+    )
+  },
+}

@@ -1,0 +1,57 @@
+import {isLoopbackHost} from '../../../domain/shell/simulation.js'
+import {CANNOT_CHECK, isPublic, type HealthCheck} from '../../core/settings/health-check.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {HealthCheckContext, Problem, CheckKind} from '../../core/drivers/check.js'
+
+/**
+ * Runs one health check. Never throws, so that a broken check cannot abort other checks. On a timeout, the check's
+ * processes and connections are closed.
+ */
+export async function probe(
+  kind: CheckKind,
+  check: HealthCheck,
+  programs: Programs,
+  lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0, isGood: true}),
+  askHypervisor?: HealthCheckContext['askHypervisor'],
+): Promise<Problem> {
+  return programs.within(check.timeoutMs, (limited, signal) => {
+    const late = new Promise<Problem>((resolve) => {
+      signal.addEventListener('abort', () => resolve(`no answer within ${check.timeoutMs / 1000} s`), {once: true})
+    })
+    const found =
+      simulate(kind, check, programs) ?? kind.find(check, {programs: limited, signal, lastReport, askHypervisor})
+    return Promise.race([late, found.catch((error: Error) => CANNOT_CHECK + error.message)])
+  })
+}
+
+/**
+ * When the cluster simulator is in use, asks it for the result of a health check. Returns undefined if the real check
+ * should run instead, for example for a loopback address.
+ */
+function simulate(kind: CheckKind, check: HealthCheck, programs: Programs): Promise<Problem> | undefined {
+  const host = kind.hostOf?.(check) ?? kind.serverOf?.(check)
+  if (host === undefined || isLoopbackHost(host)) return undefined
+  return programs
+    .simulation()
+    ?.answers(host)
+    .then((answered) =>
+      answered.match(
+        (answers) => (answers ? undefined : `${host} does not answer`),
+        ({message}) => CANNOT_CHECK + message,
+      ),
+    )
+}
+
+/** True if a health check needs an internet connection, based on the name or address of its target. */
+export function isExternal(kind: CheckKind, check: HealthCheck): boolean {
+  const host = kind.hostOf?.(check)
+  return host !== undefined && isPublic(host)
+}
+
+/**
+ * True if a health check can be pointed at the temporary copy of a Compose project during a restore test. Other check
+ * types would test the live project by mistake.
+ */
+export function isProjectCheck({type}: HealthCheck): boolean {
+  return type === 'http' || type === 'tcp'
+}

@@ -1,0 +1,41 @@
+import {formatDuration, parseDuration} from '../../../domain/time/duration.js'
+import {optional} from '../../../domain/described.js'
+import {duration} from '../../core/settings/fields.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import type {CheckKind, CheckWith} from '../../core/drivers/check.js'
+
+const DEFAULT_INTERVAL = '25h'
+
+const settings = {
+  interval: optional(
+    duration,
+    'The `push` health check fails if your script does not request the push URL within this time.',
+    DEFAULT_INTERVAL,
+  ),
+}
+type PushCheck = CheckWith<typeof settings> & {readonly service: string; readonly intervalMs: number}
+
+/** A health check that passes if a user's script has recently checked in, by requesting the service's push URL. */
+export const push: CheckKind = {
+  type: 'push',
+  description:
+    'The health check passes if one of your scripts has recently reported in by requesting the push URL of the service. The dashboard page of a service shows the URL for its `push` health check.',
+  settings,
+  read: ({interval = DEFAULT_INTERVAL}: CheckWith<typeof settings>, {name}) => ({
+    service: name,
+    intervalMs: parseDuration(interval)._unsafeUnwrap(),
+  }),
+  targetOf: () => undefined,
+  async find({intervalMs, service}: PushCheck, {lastReport}) {
+    const {agoMs, isGood} = lastReport(service)
+    if (!isGood) return 'the monitored script reported a failure'
+    return agoMs > intervalMs
+      ? `the monitored script has not checked in for ${formatDuration(agoMs / 1000)}`
+      : undefined
+  },
+}
+
+/** Returns the names of the services that have a push check, which waits for a user's script to check in. */
+export function pushServices({monitoring}: AutopilotSettings): string[] {
+  return monitoring.services.flatMap(({checks, name}) => (checks.some(({type}) => type === push.type) ? name : []))
+}

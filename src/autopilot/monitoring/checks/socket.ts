@@ -1,0 +1,36 @@
+import type {LookupFunction} from 'node:net'
+import {dictionary} from '../../../domain/dictionary.js'
+import {publicLookup} from '../../core/programs/lookup.js'
+import {isPublic} from '../../core/settings/health-check.js'
+
+/** Descriptions of socket error codes. The host name is put in front of a description to form a sentence. */
+const DESCRIPTIONS = dictionary<string>({
+  CERT_HAS_EXPIRED: 'has an expired certificate',
+  CERT_NOT_YET_VALID: 'has a certificate that is not valid yet. Check the clock of this machine',
+  DEPTH_ZERO_SELF_SIGNED_CERT: 'has a self-signed certificate. To accept it, set verify_ssl: false',
+  ECONNREFUSED: 'refuses connections',
+  ECONNRESET: 'closed the connection',
+  EHOSTUNREACH: 'cannot be reached',
+  ENETUNREACH: 'cannot be reached',
+  ENODATA: 'has no IP address in DNS',
+  ENOTFOUND: 'was not found in DNS',
+  ESERVFAIL: 'cannot be resolved, because the DNS server failed',
+  ETIMEOUT: 'cannot be resolved, because the DNS query timed out',
+  ERR_TLS_CERT_ALTNAME_INVALID: 'has a certificate for a different host name',
+  SELF_SIGNED_CERT_IN_CHAIN: 'has a certificate from an unknown authority. To accept it, set verify_ssl: false',
+  UNABLE_TO_GET_ISSUER_CERT_LOCALLY: 'has a certificate from an unknown authority. To accept it, set verify_ssl: false',
+  UNABLE_TO_VERIFY_LEAF_SIGNATURE: 'has a certificate from an unknown authority. To accept it, set verify_ssl: false',
+})
+
+/**
+ * Returns the socket option that selects the DNS resolver for a host. Public host names use a lookup that can be
+ * aborted.
+ */
+export async function lookupOf(host: string, signal: AbortSignal): Promise<{readonly lookup?: LookupFunction}> {
+  return isPublic(host) ? {lookup: await publicLookup(signal)} : {}
+}
+
+/** Describes a socket error. The caller puts the host name in front of this text to form a sentence. */
+export function describeSocketError(error: NodeJS.ErrnoException): string {
+  return DESCRIPTIONS[error.code ?? ''] ?? `fails (${error.code ?? error.message})`
+}

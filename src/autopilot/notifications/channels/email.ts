@@ -1,0 +1,130 @@
+import {Readable} from 'node:stream'
+import {err, ok, type Result} from 'neverthrow'
+import type SMTPConnection from 'nodemailer/lib/smtp-connection'
+import {failure, type Failure} from '../../../domain/failure.js'
+import {withTimeLimit} from '../../../domain/time/time-limit.js'
+import {described, optional} from '../../../domain/described.js'
+import {port, text, words} from '../../core/settings/fields.js'
+import {channelKind, secret} from './kind.js'
+import {textWithLink} from './formatting.js'
+import {deliveryFailure, SEND_TIMEOUT_MS} from './post.js'
+import {certificateError, tlsOptions, trustSettings, type Trust} from './trust.js'
+
+const SUBMISSION_PORT = 587
+const TLS_PORT = 465
+/** Nodemailer turns a priority into the `X-Priority` and `Importance` mail headers. */
+const PRIORITIES = {critical: 'high', warning: 'normal', info: 'low'} as const
+
+interface MailServer extends Trust {
+  readonly smtp_host: string
+  readonly smtp_port?: number | undefined
+  readonly smtp_user?: string | undefined
+  readonly smtp_password?: string | undefined
+}
+
+export const email = channelKind({
+  type: 'email',
+  description: 'Sends email through an SMTP server.',
+  settings: {
+    smtp_host: described(text, 'Host name of the SMTP server.'),
+    smtp_port: optional(
+      port,
+      'Port of the SMTP server. SMTP port 465 uses implicit TLS, and other ports use STARTTLS.',
+      SUBMISSION_PORT,
+    ),
+    smtp_user: optional(text, 'User name for the SMTP server. Omit `smtp_user` if the SMTP server needs no login.'),
+    smtp_password: secret('Password for `smtp_user`.'),
+    from: described(text, 'Email address of the sender.'),
+    to: described(words, 'Email addresses of the recipients.'),
+    ...trustSettings,
+  },
+  async send({from, to, ...server}, {id, severity, title, ...message}) {
+    const {default: MailComposer} = await import('nodemailer/lib/mail-composer')
+    const mail = new MailComposer({
+      from,
+      to: [to].flat(),
+      subject: `[homelab] ${title}`,
+      text: textWithLink(message),
+      priority: PRIORITIES[severity],
+      messageId: `<${id}@homelab>`,
+    }).compile()
+    const content = await mail.build()
+    let isTransmitted = false
+    /**
+     * Yields the email body, and notes that sending has begun. If an error occurs before Nodemailer reads the body, the
+     * email was certainly not delivered.
+     */
+    function* readBody(): Generator<Buffer> {
+      isTransmitted = true
+      yield content
+    }
+
+    const send = async (connection: SMTPConnection): Promise<Result<void, Failure>> => {
+      const {rejected} = await new Promise<SMTPConnection.SentMessageInfo>((resolve, reject) =>
+        connection.send(mail.getEnvelope(), Readable.from(readBody()), (error, info) =>
+          error ? reject(error) : resolve(info),
+        ),
+      )
+      return rejected.length === 0
+        ? ok(undefined)
+        : err(failure('partial', `the mail server rejected the recipient ${rejected.map(String).join(', ')}`))
+    }
+    return connected(server, send, () => isTransmitted)
+  },
+  check: (server) => connected(server, async () => ok(undefined)),
+})
+
+/**
+ * Connects to an SMTP server, verifies its certificate, logs in, and then runs `work`.
+ * @param isTransmitted returns true once the email body has been sent; after that, the email may have been delivered
+ * even if an error occurs
+ */
+async function connected(
+  server: MailServer,
+  work: (connection: SMTPConnection) => Promise<Result<void, Failure>>,
+  isTransmitted = () => false,
+): Promise<Result<void, Failure>> {
+  const {smtp_host: host, smtp_password: pass = '', smtp_port: at = SUBMISSION_PORT, smtp_user: user} = server
+  const {default: Connection} = await import('nodemailer/lib/smtp-connection')
+  // Send the SMTP password only over TLS to a trusted server. If no login is configured, TLS is used whenever the
+  // server offers it.
+  const trust = {...server, isOpen: user === undefined && server.ca_file === undefined}
+  const isOpen = trust.isOpen && server.fingerprint === undefined
+  const connection = new Connection({
+    host,
+    port: at,
+    secure: at === TLS_PORT,
+    requireTLS: !isOpen && at !== TLS_PORT,
+    tls: tlsOptions(server),
+    connectionTimeout: SEND_TIMEOUT_MS,
+    greetingTimeout: SEND_TIMEOUT_MS,
+    socketTimeout: SEND_TIMEOUT_MS,
+  })
+  const use = async (signal: AbortSignal): Promise<Result<void, Failure>> => {
+    const broken = new Promise<never>((_, reject) => {
+      connection.on('error', reject)
+      signal.addEventListener('abort', () => reject(new Error('the mail server did not respond')), {once: true})
+    })
+    const step = (begin: (done: (error?: Error | null) => void) => void): Promise<void> =>
+      Promise.race([
+        broken,
+        new Promise<void>((resolve, reject) => begin((error) => (error ? reject(error) : resolve()))),
+      ])
+    await step((done) => connection.connect(done))
+    const problem = certificateError(connection._socket || undefined, trust)
+    if (problem !== undefined) return err(deliveryFailure(false, problem))
+    if (user !== undefined) await step((done) => connection.login({credentials: {user, pass}}, done))
+    return Promise.race([broken, work(connection)])
+  }
+  try {
+    return await withTimeLimit(2 * SEND_TIMEOUT_MS, use)
+  } catch (error) {
+    const {message, responseCode = 0} = error as SMTPConnection.SMTPError
+    // A 5xx response after the email body means that the server rejected the content, as spam filters do.
+    return isTransmitted() && responseCode >= 500
+      ? err(failure('refused', message))
+      : err(deliveryFailure(isTransmitted() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))
+  } finally {
+    connection.close()
+  }
+}

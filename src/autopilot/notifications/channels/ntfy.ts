@@ -1,0 +1,40 @@
+import {isPublic} from '../../core/settings/health-check.js'
+import {channelKind, requiredSecret, secret} from './kind.js'
+import {post, testConnection} from './post.js'
+import {trustSettings} from './trust.js'
+
+/** The ntfy server rejects messages that are much longer than this. */
+const MAX_BYTES = 4000
+/** The ntfy priorities `high`, `default` and `low`. */
+const PRIORITIES = {critical: 4, warning: 3, info: 2}
+
+export const ntfy = channelKind({
+  type: 'ntfy',
+  description: 'Publishes notifications to an ntfy topic.',
+  menuNote: 'alerts on your phone; free app, no account needed',
+  settings: {
+    url: requiredSecret('URL of the ntfy topic, such as `https://ntfy.sh/my-lab`.'),
+    token: secret('Access token for a protected ntfy topic.'),
+    ...trustSettings,
+  },
+  async send({token, url, ...trust}, {id, severity, text, title, url: click}) {
+    const [, server = '', topic] = /^(.*)\/([^/]+)\/?$/.exec(url) ?? []
+    const message = Buffer.from(text).subarray(0, MAX_BYTES).toString()
+    return post(
+      server,
+      {topic, title, message, priority: PRIORITIES[severity], ...(click !== undefined && {click})},
+      {'X-Id': id, ...(token !== undefined && {Authorization: `Bearer ${token}`})},
+      {...trust, isOpen: isOpen(server, token)},
+    )
+  },
+  check: ({token, url, ...trust}) => testConnection(url, {...trust, isOpen: isOpen(url, token)}),
+})
+
+/**
+ * True if an ntfy server is on the local network and no credentials are sent to it. A self-signed certificate is
+ * accepted from such a server.
+ */
+function isOpen(url: string, token: string | undefined): boolean {
+  const {hostname, username} = new URL(url)
+  return token === undefined && username === '' && !isPublic(hostname)
+}

@@ -1,0 +1,19 @@
+import {dictionary} from '../../../domain/dictionary.js'
+import {channelKind, requiredSecret} from './kind.js'
+import {codeBlock} from './formatting.js'
+import {post} from './post.js'
+
+const MAX_CHARACTERS = 8000
+const ESCAPES = dictionary<string>({'&': '&amp;', '<': '&lt;', '>': '&gt;'})
+
+export const slack = channelKind({
+  type: 'slack',
+  description: 'Posts notifications to a Slack channel.',
+  settings: {url: requiredSecret('URL of the Slack incoming webhook.')},
+  send: ({url}, message) =>
+    post(
+      url,
+      {text: codeBlock(message, MAX_CHARACTERS, (text) => text.replaceAll(/[&<>]/g, (sign) => ESCAPES[sign]!))},
+      {'Idempotency-Key': message.id},
+    ),
+})

@@ -1,0 +1,129 @@
+import type {Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import {uuidFrom} from '../../domain/text/uuid.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '../core/settings/notification.js'
+import {serviceInName} from '../core/settings/monitored.js'
+import type {Channel} from '../core/settings/settings.js'
+import {withConfigFile} from '../core/settings/suggested-commands.js'
+import {dashboardBaseUrl} from '../core/state/daemons.js'
+import type {StoredNotification} from '../core/state/messages.js'
+import {nextStep, type Alert} from '../core/alert.js'
+
+const RETRY_MS = 30_000
+/** If a channel has queued notifications with more than this many different causes, they are sent as one digest. */
+const MAX_SEPARATE = 3
+const REJECTED = nextStep(
+  'This channel rejected the text of the alert. To read the full alert',
+  'autopilot',
+  'notify',
+  '--history',
+)
+/** The fractional part of the golden ratio. Its multiples, modulo 1, spread evenly between 0 and 1. */
+const GOLDEN = 0.618_033_988_749_895
+
+/** Turns notifications into messages with dashboard links, and sends them through a notification channel. */
+export class Delivery {
+  constructor(private readonly autopilot: Autopilot) {}
+
+  newId(): string {
+    const {state, timing} = this.autopilot
+    // Mix the latest notification's row number into the random ID. This keeps IDs unique even if the random number
+    // generator repeats itself.
+    const offset = state.messages.last() * GOLDEN
+    let digit = 0
+    return uuidFrom(() => (timing.random() + offset * ++digit) % 1)
+  }
+
+  /** Converts an alert to a one-time notification. No reminders or "resolved" message will follow it. */
+  announcement(alert: Alert): Notification {
+    const {body, event, name, nextStep: step, title} = alert
+    return {
+      id: this.newId(),
+      event,
+      severity: ('severity' in alert ? alert.severity : undefined) ?? kindOfEvent(event).severity,
+      service: name,
+      text: step === undefined ? body : `${body}\n${step}`,
+      createdAt: this.autopilot.timing.now(),
+      ...defined({nextStep: step, title}),
+    }
+  }
+
+  /**
+   * Builds one message from notifications. If the config file is not at a default path, `--file` is added to the
+   * suggested commands.
+   */
+  message(id: string, notifications: readonly Notification[]): Message {
+    const {installation, settings} = this.autopilot
+    const withFile = (text: string): string => withConfigFile(text, installation.customFile)
+    const payload = notifications.map((notification): Notification => {
+      const {cause, createdAt, event, nextStep: step, phase, service, severity, text, title} = notification
+      const optional = defined({phase, cause, title, nextStep: step && withFile(step)})
+      return {id: notification.id, event, severity, service, text: withFile(text), createdAt, ...optional}
+    })
+    return {
+      ...messageOf(id, payload, zonedTimeFormatter(settings.timeZone)),
+      ...defined({url: this.linkTo(notifications)}),
+    }
+  }
+
+  /** Sends queued notifications through one channel, and records each result. Returns the failure, if there was one. */
+  async send(channel: Channel, due: readonly StoredNotification[]): Promise<Failure | undefined> {
+    const {programs, state, timing} = this.autopilot
+    let partial: Failure | undefined
+    for (const [id, notifications] of this.byMessageId(due)) {
+      const ids = notifications.map((notification) => notification.id)
+      // Record the message ID before sending. A retry after a crash then reuses the ID, and receivers can ignore the duplicate.
+      state.messages.update(channel.name, ids, {message: id})
+      const send = (all: readonly Notification[]): Promise<Result<void, Failure>> =>
+        channel.send(this.message(id, all), programs)
+      let sent = await send(notifications)
+      // If the server rejects an alert's text, as spam filters do, send only the title. Otherwise, the alert would
+      // block all later ones in the queue.
+      if (sent.isErr() && sent.error.kind === 'refused')
+        sent = await send(notifications.map((notification) => ({...notification, text: REJECTED, nextStep: REJECTED})))
+      // A notification that reached only some recipients counts as sent, because a retry would send it to them twice.
+      if (sent.isErr() && sent.error.kind === 'partial') partial = sent.error
+      else if (sent.isErr()) {
+        // If the message may have arrived, keep its ID for the retry, so that the receiver can drop the duplicate. If
+        // it definitely did not arrive, clear the ID, so that the retry can also include newer alerts.
+        const isNew = notifications.every(({message: earlier}) => earlier === undefined)
+        if (isNew && sent.error.kind !== 'outcome-unknown') state.messages.update(channel.name, ids, {message: null})
+        const waiting = due.map((notification) => notification.id)
+        state.messages.update(channel.name, waiting, {notBefore: timing.now() + RETRY_MS})
+        return sent.error
+      }
+
+      state.messages.update(channel.name, ids, {sentAt: timing.now()})
+    }
+
+    return partial
+  }
+
+  /** Returns the dashboard page of the service that all the notifications are about, or else the overview. */
+  private linkTo(notifications: readonly Notification[]): string | undefined {
+    const {services} = this.autopilot.settings
+    const base = URL.parse(dashboardBaseUrl(this.autopilot) ?? '')
+    if (base === null) return undefined
+    const names = new Set(notifications.map(({service}) => serviceInName(service.split('@')[0] ?? service)))
+    const service = names.size === 1 ? services.find(({name}) => names.has(name)) : undefined
+    // Use only the origin and path of the dashboard URL, because its login or query could contain a secret.
+    const root = base.origin + base.pathname.replace(/\/+$/, '')
+    return service === undefined ? `${root}/` : `${root}/services/${encodeURIComponent(service.name)}`
+  }
+
+  private byMessageId(due: readonly StoredNotification[]): Map<string, StoredNotification[]> {
+    const groups = byCause(due.filter(({message}) => message === undefined))
+    const digestId = groups.length > MAX_SEPARATE ? this.newId() : undefined
+    const messages = new Map<string, StoredNotification[]>()
+    for (const notification of due) {
+      const first = groups.find((group) => group.includes(notification))?.[0] ?? notification
+      const id = notification.message ?? digestId ?? first.id
+      messages.set(id, [...(messages.get(id) ?? []), notification])
+    }
+
+    return messages
+  }
+}

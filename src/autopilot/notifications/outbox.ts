@@ -1,0 +1,330 @@
+import {isFailureEvent, kindOfEvent, type Topic} from '../core/settings/notification.js'
+import {monitored, serviceInName} from '../core/settings/monitored.js'
+import type {Channel} from '../core/settings/settings.js'
+import {defined} from '../../domain/defined.js'
+import type {Failure} from '../../domain/failure.js'
+import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import {isOver, type StoredNotification, type Subject, type SubjectChange} from '../core/state/messages.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {nextStep, type Alert, type ProblemAlert} from '../core/alert.js'
+import {Delivery} from './delivery.js'
+import {dueMessage, type DueMessage, type LastReceived} from './due.js'
+
+export interface UnsentMessage {
+  readonly channel: string
+  readonly reason: string
+}
+
+/** How long a notification is reserved for the process that sends it. After this time, another process may send it. */
+const LEASE_MS = 120_000
+const KEPT_MS = 72 * 3_600_000
+/** A notification server may answer "try again later" for this long before its channel is reported as failed. */
+const BUSY_MS = 15 * 60_000
+/**
+ * Maximum number of passes over the alert queue in one delivery. Several are needed because sending can queue further
+ * alerts, such as one about a failed channel.
+ */
+const MAX_ROUNDS = 5
+/**
+ * How long to wait after an outage ends before alerting about problems that it caused, in ms. For example, a missed
+ * backup may succeed in this time.
+ */
+const CATCH_UP_MS = 30 * 60_000
+/**
+ * Maximum time to postpone an alert about a side effect of an outage. After this long, the problem might have a
+ * different cause.
+ */
+const MAX_OUTAGE_WAIT_MS = 24 * 3_600_000
+
+/** Records alerts in the state database, and keeps every notification channel up to date on them. Queued alerts survive a crash. */
+export class Outbox {
+  private readonly timeText: (time: number) => string
+  private readonly delivery: Delivery
+
+  constructor(private readonly autopilot: Autopilot) {
+    this.timeText = zonedTimeFormatter(autopilot.settings.timeZone)
+    this.delivery = new Delivery(autopilot)
+  }
+
+  /**
+   * Records an alert. Call this in the transaction that records its cause, so that a crash cannot lose the alert.
+   * One-time announcements are queued immediately. For alerts about problems and recoveries, `dueMessage` decides when
+   * to send them.
+   */
+  queue(alert: Alert): void {
+    const {settings, state, timing} = this.autopilot
+    const {body: text, event, name, id = name, since, title} = alert
+    const {isEnd = false, topic: eventTopic} = kindOfEvent(event)
+    const topic = alert.topic ?? eventTopic
+    if (topic === undefined) return this.announce(alert, settings.channels)
+    const key = `${topic} ${id}`
+    const known = state.messages.subject(key) ?? {key, turns: []}
+    let informed: readonly Channel[] = []
+    if (!isOver(known) || !isEnd) {
+      const {impact: effect, nextStep: step, outage, severity} = alert as Partial<ProblemAlert>
+      // Attribute the problem to the root cause of the outage, such as a lost quorum, because that is what the user
+      // gets an alert about.
+      const root = outage && (this.autopilot.health.last().get(outage)?.cause?.name ?? outage)
+      const turn: SubjectChange = {
+        at: nextAfter(known.turns.at(-1), timing.now()),
+        event,
+        text,
+        ...defined({effect, since, title, severity, nextStep: step, outage: root}),
+      }
+      const subject = {key, name, turns: [...known.turns, turn]}
+      informed = this.settle(isEnd ? this.resolved(subject) : subject)
+    }
+
+    // Notification channels that subscribe to successes are notified of every success, not only of those that resolve a
+    // problem.
+    const others = settings.channels.filter((channel) => !informed.includes(channel))
+    if (isEnd && !isFailureEvent(event)) this.announce(alert, others)
+  }
+
+  /** Closes a problem without a recovery notification, for example because the user has acknowledged it. */
+  dismiss({id, topic}: {readonly topic: Topic; readonly id: string}): void {
+    const {settings, state} = this.autopilot
+    const subject = state.messages.subject(`${topic} ${id}`)
+    if (subject === undefined) return
+    for (const {name} of settings.channels) {
+      const {waiting} = state.messages.about(subject.key, name)
+      if (waiting !== undefined) state.messages.withdraw(waiting)
+    }
+
+    state.messages.putSubject({...subject, turns: []}, true)
+  }
+
+  /** Sends an alert once without queuing it, for when the state database is unusable. Returns false if every channel failed. */
+  async sendUnrecorded(alert: Alert): Promise<boolean> {
+    const notification = this.delivery.announcement(alert)
+    const message = this.delivery.message(notification.id, [notification])
+    const channels = this.autopilot.settings.channels.filter(({on}) => on.has(alert.event))
+    const results = await Promise.all(channels.map((channel) => channel.send(message, this.autopilot.programs)))
+    return channels.length === 0 || results.some((sent) => sent.isOk() || sent.error.kind === 'outcome-unknown')
+  }
+
+  /** Returns the notifications that have not been sent yet, oldest first. */
+  waiting(): StoredNotification[] {
+    this.autopilot.state.transaction(() => this.settleAll())
+    return this.autopilot.state.messages.waiting(this.autopilot.timing.now() - KEPT_MS)
+  }
+
+  /** Sends all notifications that are due, and returns the channels that failed. */
+  async deliver(): Promise<UnsentMessage[]> {
+    const failed = new Map<string, string>()
+    for (let round = 0; round < MAX_ROUNDS; round++) {
+      const due = this.claimDue()
+      const channels = this.autopilot.settings.channels.filter(({name}) => due.some(({channel}) => channel === name))
+      if (channels.length === 0) break
+      const sent = await Promise.all(
+        channels.map(async (channel) => {
+          const own = due.filter((notification) => notification.channel === channel.name)
+          return {channel, problem: await this.delivery.send(channel, own)}
+        }),
+      )
+      for (const {channel, problem} of sent) {
+        if (problem !== undefined) failed.set(channel.name, problem.message)
+        this.reportChannel(channel, problem)
+      }
+    }
+
+    return [...failed].map(([channel, reason]) => ({channel, reason}))
+  }
+
+  private announce(alert: Alert, channels: readonly Channel[]): void {
+    const notification = this.delivery.announcement(alert)
+    for (const {name, on} of channels) if (on.has(alert.event)) this.autopilot.state.messages.add(notification, name)
+  }
+
+  /** Brings the notification queue up to date, and reserves the due notifications for this process. */
+  private claimDue(): StoredNotification[] {
+    const {state, timing} = this.autopilot
+    const {messages} = state
+    return state.transaction(() => {
+      messages.release()
+      this.settleAll()
+      const now = timing.now()
+      return messages.claim(now - KEPT_MS, now + LEASE_MS)
+    })
+  }
+
+  private settleAll(): void {
+    const {messages} = this.autopilot.state
+    for (const subject of messages.unsettled())
+      if (this.isRemovedService(subject)) messages.putSubject({...subject, turns: []}, true)
+      else this.settle(subject)
+  }
+
+  /**
+   * True if an alert should wait until its job has finished, so that failures with the same cause become one message.
+   * The wait is limited to a quarter of the alert cooldown.
+   */
+  private waitsForRun(topic: Topic, {name, turns}: Subject): boolean {
+    const {settings, state, timing} = this.autopilot
+    const {at = 0} = turns.at(-1) ?? {}
+    const isRun = topic === 'backup' || topic === 'update' || topic === 'restore-test'
+    return isRun && timing.now() - at < settings.cooldownMs / 4 && state.isRunning(name)
+  }
+
+  /**
+   * True if an alert should wait because it is a side effect of an outage, such as a backup that failed while its node
+   * was down. It waits until `CATCH_UP_MS` after the outage ends, but no longer than `MAX_OUTAGE_WAIT_MS`.
+   */
+  private waitsForOutage({turns}: Subject, {on}: Channel): boolean {
+    const {health, state, timing} = this.autopilot
+    const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === true
+    const newest = turns.findLastIndex((turn) => !isEnd(turn))
+    const {outage} = turns[newest] ?? {}
+    if (outage === undefined || this.mutedUntil({key: `health ${outage}`, name: outage}) !== undefined) return false
+    const began = turns.findLastIndex((turn, index) => index < newest && isEnd(turn)) + 1
+    const {at: waitingSince = 0} = turns.slice(began).find((turn) => turn.outage !== undefined) ?? {}
+    if (Math.abs(timing.now() - waitingSince) >= MAX_OUTAGE_WAIT_MS) return false
+    // The suspected outage is not confirmed yet. Postpone the alert until the next health checks confirm or clear it.
+    if (health.last().get(outage)?.state === 'failing') return true
+    const events = state.messages.subject(`health ${outage}`)?.turns ?? []
+    const last = events.at(-1)
+    if (last === undefined || !events.some(({event}) => event !== 'service_recovered' && on.has(event))) return false
+    return !isOver({turns: events}) || Math.abs(timing.now() - last.at) < CATCH_UP_MS
+  }
+
+  /** True for a health problem of a service that was removed from the config file. */
+  private isRemovedService({key, name}: Subject): boolean {
+    const service = serviceInName(name)
+    const {services} = this.autopilot.settings.monitoring
+    return key.startsWith('health ') && service !== undefined && !services.some((known) => known.name === service)
+  }
+
+  /**
+   * Brings the unsent notifications about a problem up to date with its current state.
+   * @returns the channels that will be told that the problem is resolved
+   */
+  private settle(subject: Subject): readonly Channel[] {
+    const {settings, state, timing} = this.autopilot
+    const {key, name, turns} = subject
+    const topic = key.split(' ')[0] as Topic
+    const now = timing.now()
+    const rules = {cooldownMs: settings.cooldownMs, timeText: this.timeText}
+    const isMuted = this.mutedUntil(subject) !== undefined
+    let id: string | undefined
+    const seen = turns.at(-1)?.at ?? now
+    const isEarly = this.waitsForRun(topic, subject)
+    let isSettled = isOver(subject)
+    const informed = settings.channels.filter((channel) => {
+      if (name === nameOf(channel)) return false
+      const {sent, waiting} = state.messages.about(key, channel.name)
+      // Leave a notification alone while a process is sending it.
+      if (waiting?.isHeld === true) return (isSettled = false)
+      const isDoubtful = waiting?.message !== undefined
+      const last = lastReceived(isDoubtful ? waiting : sent)
+      // A failing channel gets no alerts about other failing channels, because both failures probably have the same cause.
+      const isFailing = topic === 'channel' && state.messages.isOpen(topic, nameOf(channel))
+      const isSilent = isMuted || isFailing || (!isOver(subject) && this.waitsForOutage(subject, channel))
+      if (isSilent) isSettled = false
+      const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, last, now, rules), last)
+      const due = isEarly ? undefined : wanted
+      const isSame = waiting !== undefined && isSamePhase(waiting, due)
+      if (waiting !== undefined && !isSame && !(isDoubtful && due === undefined)) state.messages.withdraw(waiting)
+      if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text)
+        state.messages.rewrite(waiting, due, seen)
+      if (!isSame && due !== undefined) {
+        const {begun: _, ...content} = due
+        id ??= this.delivery.newId()
+        state.messages.add({...content, id, service: name, createdAt: now}, channel.name, {subject: key, seen})
+      }
+
+      if (wanted !== undefined || (last !== undefined && last.phase !== 'ends') || isDoubtful) isSettled = false
+      return wanted?.phase === 'ends'
+    })
+    state.messages.putSubject(subject, isSettled)
+    return informed
+  }
+
+  /**
+   * Returns until when alerts for a service or node are muted, or undefined if they are not. A mute without an end time
+   * does not apply to problems such as a damaged backup, because it could hide them forever.
+   */
+  private mutedUntil({key, name}: Pick<Subject, 'key' | 'name'>): number | undefined {
+    const mutes = this.autopilot.state.messages.mutes()
+    const until = mutes.get(name) ?? mutes.get(name.split(' (')[0] ?? '')
+    return until === Infinity && key.startsWith('backup #') ? undefined : until
+  }
+
+  /**
+   * Handles a resolved problem, and ends any "mute until recovered" setting. If the original alert was suppressed, the
+   * "resolved" notification is suppressed too.
+   */
+  private resolved(subject: Subject): Subject {
+    const {settings, state} = this.autopilot
+    const until = this.mutedUntil(subject)
+    const isCovered = settings.channels.some((channel) => this.waitsForOutage(subject, channel))
+    if (until === undefined && !isCovered && !subject.key.startsWith('channel ')) return subject
+    if (until === Infinity) state.messages.unmute(subject.name)
+    const wasReported = settings.channels.some(({name}) => {
+      const {phase = 'ends'} = state.messages.about(subject.key, name).sent ?? {}
+      return phase !== 'ends'
+    })
+    return wasReported ? subject : {...subject, turns: []}
+  }
+
+  /** Reports the failure or recovery of a notification channel through the other channels. */
+  private reportChannel(channel: Channel, failed: Failure | undefined): void {
+    const {state, timing} = this.autopilot
+    const since = timing.now() - BUSY_MS
+    const isOverdue = state.messages
+      .waiting(0)
+      .some((queued) => queued.channel === channel.name && queued.createdAt < since)
+    if (failed?.details?.['isBusy'] === true && !isOverdue) return
+    // Track a rejected email recipient separately from a failed channel, so that the email channel can still report the
+    // problem to its other recipients.
+    const isPartial = failed?.kind === 'partial'
+    const step = nextStep('To test the channel', 'autopilot', 'notify', channel.name)
+    state.transaction(() => {
+      for (const name of [nameOf(channel), recipientOf(channel)]) {
+        const problem = isPartial === (name === recipientOf(channel)) ? failed?.message : undefined
+        const last = state.messages.subject(`channel ${name}`)?.turns.at(-1)
+        const known = last?.event === 'channel_failed' ? last.text : undefined
+        if (problem === known || (failed !== undefined && this.isInternetOutage(failed))) continue
+        if (problem !== undefined) this.queue({event: 'channel_failed', name, body: problem, nextStep: step})
+        else this.queue({event: 'service_recovered', name, body: 'alerts are delivered again', topic: 'channel'})
+      }
+    })
+  }
+
+  /** True if a channel failed because the internet connection is known to be down. */
+  private isInternetOutage({kind}: Failure): boolean {
+    return kind === 'unreachable' && this.autopilot.state.messages.isOpen('health', monitored('internet').name)
+  }
+}
+
+/** Returns the name under which a notification channel's own failures are reported and stored. */
+const nameOf = ({name}: Channel): string => `channel ${name}`
+const recipientOf = ({name}: Channel): string => `part of channel ${name}`
+
+/**
+ * Returns the current time, but at least 1 ms after the previous alert event, so that events stay in order. If the
+ * clock has jumped far back, just returns the current time.
+ */
+function nextAfter(last: SubjectChange | undefined, now: number): number {
+  return last === undefined || last.at > now + CLOCK_TOLERANCE_MS ? now : Math.max(now, last.at + 1)
+}
+
+function lastReceived(notification: StoredNotification | undefined): LastReceived | undefined {
+  if (notification?.phase === undefined) return undefined
+  const {createdAt, isDoubtful = false, phase, seen = createdAt, sentAt} = notification
+  return {at: seen, phase, sentAt: sentAt ?? createdAt, isCertain: sentAt !== undefined && !isDoubtful}
+}
+
+/**
+ * Filters a notification by the events that a channel subscribes to (its `on` setting). A channel that subscribes to a
+ * problem is also told when the problem is resolved.
+ */
+function wantedBy({on}: Channel, due: DueMessage | undefined, last: LastReceived | undefined): DueMessage | undefined {
+  if (due === undefined) return undefined
+  const isWanted = on.has(due.event) || (due.phase === 'ends' && (last !== undefined || on.has(due.begun)))
+  return isWanted ? due : undefined
+}
+
+function isSamePhase({phase}: StoredNotification, due: DueMessage | undefined): boolean {
+  return phase === due?.phase || (phase === 'lasts' && due?.phase === 'begins')
+}

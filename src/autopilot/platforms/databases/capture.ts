@@ -1,0 +1,198 @@
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {inPhase} from '../../core/programs/progress.js'
+import type {Component} from '../../core/settings/component.js'
+import {filesOf, readActivity, type Activity} from './activity.js'
+import {captureDump} from './capture-server.js'
+import {captureSqlite, checkIdleSqlite, reportHiddenWals} from './capture-sqlite.js'
+import {withSession} from './connect.js'
+import {writersOf, type Writer} from './containers.js'
+import type {Database} from './engine.js'
+import {interruptionOf, whileInterrupted} from './interruption.js'
+import {engineOf} from './list.js'
+import {remedyFor, type Outcome, type Stage} from './outcome.js'
+
+/**
+ * Shell script that preloads a database's files into the page cache. The copy is then faster, so the database is paused
+ * for less time.
+ */
+const READ_AHEAD = 'find -H "$@" -type f -exec cat -- {} + >/dev/null 2>&1; true'
+/** Shell script that copies files and directories to the staging folder $1, and prints those that exist. */
+const COPY = `stage=$1; shift
+for path; do
+  [ -e "$path" ] || continue
+  mkdir -p -- "$stage\${path%/*}" && cp -a --reflink=auto -T -- "$path" "$stage$path" || exit
+  [ -L "$path" ] || [ ! -d "$path" ] || rm -rf -- "$stage$path/${DISPLACED_FOLDER}"
+  printf '%s\\0' "$path"
+done`
+
+export interface CaptureOptions {
+  /** The components (paths, volumes and databases) that the previous backup contained. Absent for the first backup. */
+  readonly previous: readonly Component[] | undefined
+  /** Called if a container or systemd unit was paused or stopped for the backup, and may not be running again. */
+  readonly onNotResumed: (failed: Failure) => void
+}
+
+/**
+ * Prepares each database for a backup with the best method that works. The first choice is the database's own dump or
+ * copy tool. The second is to pause or stop the database, if the service allows that. As a last resort, its files are
+ * read while it runs, and `watchFiles` checks that they did not change meanwhile. A failure for one database does not
+ * fail the backup.
+ */
+export function captureDatabases(
+  databases: readonly Database[],
+  stage: Stage,
+  options: CaptureOptions,
+): Async<Outcome[]> {
+  return safeTry(async function* () {
+    const activityOf = yield* readActivity(databases, stage.host)
+    const outcomes: Outcome[] = []
+    for (const database of databases) {
+      const captured = await captureWithEngineTools(database, activityOf(database), stage, options)
+      if (captured.isErr() && captured.error.kind === 'unreachable') return err(captured.error)
+      outcomes.push(captured.isOk() ? captured.value : captureUnreachableServer(database, captured.error))
+    }
+
+    const inUse = outcomes.filter((outcome) => needsInterruption(outcome, activityOf(outcome.database)))
+    const copied =
+      stage.service.consistency === undefined ? [] : yield* captureDuringInterruption(inUse, stage, options)
+    const best = outcomes.map((outcome) => copied.find(({database}) => database === outcome.database) ?? outcome)
+    return reportHiddenWals(best, stage.host)
+  })
+}
+
+/**
+ * Records the file times and sizes of databases that are backed up as plain files. Returns a function to call after the
+ * backup, which reports each database that changed meanwhile. Both functions return the failures of `Shell.run`.
+ */
+export function watchFiles(outcomes: readonly Outcome[], {host, service}: Stage): Async<() => Async<Outcome[]>> {
+  const watched = outcomes.filter(({method, problem}) => method === 'files' && problem === undefined)
+  const databases = watched.map(({database}) => database)
+  return readActivity(databases, host).map(
+    (before) => () =>
+      safeTry(async function* () {
+        const after = yield* readActivity(databases, host)
+        const judged: Outcome[] = []
+        for (const outcome of outcomes) {
+          const {database, obstacle} = outcome
+          const {fingerprint} = after(database)
+          const isDeletedFile = database.engine === 'sqlite' && fingerprint === ''
+          if (!watched.includes(outcome) || fingerprint === before(database).fingerprint || isDeletedFile) {
+            judged.push(outcome)
+            continue
+          }
+
+          const changed = 'the database changed while its files were copied'
+          const problem = obstacle === undefined ? changed : `${changed}, and ${obstacle.message}`
+          const wasIdle = database.engine === 'sqlite' && obstacle === undefined
+          const writers = yield* writersOf(database.path!, host)
+          const remedy = wasIdle
+            ? 'The next backup will make a consistent copy of the database'
+            : remedyFor(service, writers, obstacle)
+          judged.push({...outcome, problem: {problem, remedy}})
+        }
+
+        return ok(judged)
+      }),
+  )
+}
+
+function captureWithEngineTools(
+  database: Database,
+  activity: Activity,
+  stage: Stage,
+  {previous}: CaptureOptions,
+): Async<Outcome> {
+  const {engine, path} = database
+  const plain: Outcome = {database, method: 'files'}
+  if (engine === 'sqlite' && path !== undefined) {
+    if (!activity.isIdle) return captureSqlite(database, path, stage)
+    // Skip the integrity check of an SQLite database that has not changed for a week, if the previous backup found no
+    // problem with it.
+    const isChecked = previous !== undefined && !previous.some(({name, problem}) => name === path && problem)
+    return isChecked || activity.hasJournal ? okAsync(plain) : checkIdleSqlite(database, path, stage)
+  }
+
+  const dumper = engineOf(engine)?.dumper
+  if (dumper === undefined) return okAsync(plain)
+  const {host} = stage
+  return (path === undefined ? okAsync([]) : writersOf(path, host)).andThen((writers) =>
+    withSession(database, dumper, {host, writers}, (session) =>
+      // Always report a problem if the database server is reachable but its dump fails. A failed dump can mean that the
+      // database is damaged, so even a consistent copy of its files might be unusable.
+      inPhase('dumping a database', () => captureDump(database, session, stage)).orElse((failed) =>
+        ok({...plain, obstacle: failed, problem: dumpProblem(failed)}),
+      ),
+    ),
+  )
+}
+
+/**
+ * Falls back to backing up a database's files when its server cannot be reached for a dump. If the location of the
+ * files is unknown, reports the failed dump as a problem.
+ */
+function captureUnreachableServer(database: Database, obstacle: Failure): Outcome {
+  return {database, method: 'files', obstacle, ...(database.path === undefined && {problem: dumpProblem(obstacle)})}
+}
+
+function dumpProblem({hint, message}: Failure): NonNullable<Outcome['problem']> {
+  return {problem: `the dump failed: ${message}`, remedy: hint ?? 'Check the server, and the free space in /var/tmp'}
+}
+
+function needsInterruption({database: {engine, path}, method, obstacle}: Outcome, {isIdle}: Activity): boolean {
+  if (method !== 'files' || path === undefined) return false
+  if (engine === 'sqlite') return obstacle !== undefined
+  // Always pause or stop a database of an unknown type, even if its files look unchanged. It may write through mmap,
+  // which does not update file timestamps.
+  return engine === 'other' || !isIdle
+}
+
+/**
+ * Pauses or stops these databases together, and copies their files to the staging folder while they are inactive.
+ * Returns the updated result for each database.
+ */
+function captureDuringInterruption(
+  outcomes: readonly Outcome[],
+  stage: Stage,
+  {onNotResumed}: CaptureOptions,
+): Async<Outcome[]> {
+  const {folder, host, service} = stage
+  return safeTry(async function* () {
+    const reachable: Outcome[] = []
+    const writers: Writer[] = []
+    for (const outcome of outcomes) {
+      const own = yield* writersOf(outcome.database.path!, host)
+      if (interruptionOf(service, own) !== undefined) reachable.push(outcome)
+      writers.push(...own)
+    }
+
+    const interruption = interruptionOf(service, writers)
+    if (interruption === undefined || reachable.length === 0) return ok([])
+    const files = reachable.flatMap(({database}) => filesOf(database))
+    yield* host.run(READ_AHEAD, {args: files})
+    const copied = await whileInterrupted(interruption, host, onNotResumed, () =>
+      host.run(COPY, {args: [folder, ...files]}),
+    )
+    if (copied.isErr()) {
+      await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
+      const pauseOrStop = interruption.consistency === 'pause' ? 'pause' : 'stop'
+      const problem = {
+        problem: `cannot ${pauseOrStop} the database server and copy its files: ${copied.error.message}`,
+        remedy: 'Check the free space in /var/tmp',
+      }
+      return ok(reachable.map((outcome) => ({...outcome, problem})))
+    }
+
+    const existing = copied.value.split('\0')
+    return ok(
+      reachable.map(({database, problem}) => ({
+        database,
+        method: interruption.consistency,
+        staged: filesOf(database).filter((file) => existing.includes(file)),
+        ...(problem && {problem}),
+      })),
+    )
+  })
+}

@@ -1,0 +1,67 @@
+import type {Component} from '../../core/settings/component.js'
+import {filesOf} from './activity.js'
+import {dumpFolder} from './capture-server.js'
+import {engineOf, titleOf} from './list.js'
+import {totalsOf, type Manifest} from './manifest.js'
+import type {Outcome} from './outcome.js'
+
+/**
+ * Maximum number of SQLite databases that a backup's record lists individually. A browser profile alone has hundreds.
+ */
+const MAX_SQLITE_COMPONENTS = 20
+
+/**
+ * Describes each database as a separate component of the backup, so that a lost database is noticed even if its
+ * directory still exists.
+ * @param isRequired tells whether the SQLite database at a path must be reported if it disappears
+ */
+export function databaseComponents(
+  outcomes: readonly Outcome[],
+  previous: readonly Component[],
+  isRequired: (path: string) => boolean,
+): Component[] {
+  const live = outcomes.filter((outcome) => !isColdCopy(outcome, previous))
+  const components = live.map(({database, method, problem, tables}): Component => {
+    const {declared, engine, name, path} = database
+    const common = {database: {engine, method, ...(tables && totalsOf(tables))}, ...problem}
+    if (engine === 'sqlite')
+      return {name, ...common, ...(declared === undefined && !isRequired(name) && {mayBeEmpty: true})}
+    return {name: titleOf(database), paths: [dumpFolder(database), ...(path === undefined ? [] : [path])], ...common}
+  })
+  const rank = ({database, mayBeEmpty, problem}: Component): number =>
+    problem !== undefined ? 2 ** 52 : mayBeEmpty === undefined ? 2 ** 51 : (database?.rows ?? 0)
+  const files = components.filter(({database}) => database?.engine === 'sqlite')
+  const dropped = new Set(files.toSorted((a, b) => rank(b) - rank(a)).slice(MAX_SQLITE_COMPONENTS))
+  return components.filter((component) => !dropped.has(component))
+}
+
+/**
+ * True for a database directory whose server was never seen running, such as an old copy of the data. Such a directory
+ * is backed up as ordinary files, and may be deleted without an alert.
+ */
+function isColdCopy({database, method, problem}: Outcome, previous: readonly Component[]): boolean {
+  const hasDumps = engineOf(database.engine)?.dumper !== undefined
+  const isKnown = database.declared !== undefined || previous.some(({name}) => name === titleOf(database))
+  return hasDumps && method === 'files' && problem === undefined && !isKnown
+}
+
+/**
+ * Returns the database manifest to store in a backup, which tells a restore how to load the dumps. Undefined if no
+ * manifest is needed.
+ */
+export function manifestOf(outcomes: readonly Outcome[]): Manifest | undefined {
+  const dumps = outcomes.flatMap(({dump}) => dump ?? [])
+  const sqlite = outcomes.flatMap(({database, method, tables}) =>
+    method === 'copy' && tables !== undefined ? {path: database.name, tables} : [],
+  )
+  return dumps.length + sqlite.length === 0 ? undefined : {dumps, sqlite}
+}
+
+/** Returns the original database files to omit from the backup, because a dump or a copy replaces them. */
+export function replacedFiles(outcomes: readonly Outcome[]): string[] {
+  return outcomes.flatMap(({database, method, staged = []}) => {
+    if (method === 'files') return []
+    const index = database.engine === 'sqlite' ? [`${database.name}-shm`] : []
+    return [...filesOf(database), ...index].filter((file) => !staged.includes(file))
+  })
+}

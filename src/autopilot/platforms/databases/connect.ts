@@ -1,0 +1,106 @@
+import {randomUUID} from 'node:crypto'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import type {Failure} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {containerShell, withScratchContainer, type Writer} from './containers.js'
+import type {Connection, Database, Dumper} from './engine.js'
+import type {StoredDump} from './manifest.js'
+import {Shell} from './shell.js'
+
+/** Shell script that prints the owner of `$1`, and then the current user. */
+const OWNER = 'stat -L -c %u:%g -- "$1" && id -u'
+const DIGEST = `docker image inspect --format '{{range .RepoDigests}}{{println .}}{{end}}' -- "$1" | head -n 1`
+
+/** A connection to a database server, together with the server details that a restore needs, such as its container. */
+export interface Session extends Pick<StoredDump, 'container' | 'user'> {
+  readonly connection: Connection
+  /** Name of the server's container. */
+  readonly containerName?: string
+}
+
+/**
+ * Logs in to a database server and passes the session to `use`. It first tries from each container that mounts the data
+ * directory, and then from the host. If all attempts fail, returns the first failure.
+ */
+export function withSession<T>(
+  database: Database,
+  dumper: Dumper,
+  {host, writers}: {readonly host: Shell; readonly writers: readonly Writer[]},
+  use: (session: Session) => Async<T>,
+): Async<T> {
+  const {declared, name, path} = database
+  const image = declared?.image
+  if (path !== undefined) {
+    const attempts = writers.flatMap((writer) =>
+      writer.path === undefined ? [] : () => inContainer(writer, writer.path!),
+    )
+    return firstSuccess([...attempts, () => onHost(path)]).andThen(use)
+  }
+
+  if (image === undefined) return dumper.connect(database, host).andThen((connection) => use({connection}))
+  return withScratchContainer({key: `${name} ${randomUUID()}`, image, usesHostNetwork: true}, host, (id) =>
+    dumper
+      .connect(database, containerShell(host, id, '65534:65534', undefined))
+      .andThen((connection) => use({connection, container: {image}})),
+  )
+
+  function inContainer({id, image: imageId, name: containerName}: Writer, inside: string): Async<Session> {
+    return safeTry(async function* () {
+      const asRoot = containerShell(host, id, '0:0', inside)
+      // Also try as the container's default user. If the container drops Linux capabilities, root may be denied access
+      // to the data directory.
+      const asDefault = containerShell(host, id, '', inside)
+      const printed = yield* firstSuccess([asRoot, asDefault].map((shell) => () => shell.run(OWNER, {args: [inside]})))
+      const user = userOf(printed)
+      const connection = yield* connectWith([containerShell(host, id, user, inside), asRoot])
+      const digest = (await host.run(DIGEST, {args: [imageId]}).unwrapOr('')).trim() || undefined
+      return ok({connection, containerName, user, container: {image: imageId, path: inside, ...defined({digest})}})
+    })
+  }
+
+  function onHost(directory: string): Async<Session> {
+    return host.run(OWNER, {args: [directory]}).andThen((printed) => {
+      const user = userOf(printed)
+      const own = new Shell(host.programs, host.host, directory)
+      const shells = printed.endsWith('\n0\n') ? [userShell(host, user, directory), own] : [own]
+      return connectWith(shells).map((connection) => ({connection, user}))
+    })
+  }
+
+  function connectWith(shells: readonly Shell[]): Async<Connection> {
+    return firstSuccess(shells.map((shell) => () => dumper.connect(database, shell)))
+  }
+}
+
+/**
+ * Returns a shell that runs commands as another user, without the autopilot's environment variables. Switching users
+ * requires root.
+ * @param wrapper a command to run everything under, such as `unshare --net`
+ */
+export function userShell(host: Shell, user: string, dataPath: string, wrapper: readonly string[] = []): Shell {
+  const [uid, gid] = user.split(':')
+  const clean = ['sh', '-c', 'cd / && exec env -i PATH="$PATH" LC_ALL=C "$@"', 'sh']
+  const asUser = ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--no-new-privs']
+  return new Shell(host.programs, host.host, dataPath, [...clean, ...wrapper, ...asUser])
+}
+
+/** Validates a `UID:GID` that a container printed, since its output is untrusted. */
+function userOf(printed: string): string {
+  return /^\d+:\d+/.exec(printed)?.[0] ?? '0:0'
+}
+
+function firstSuccess<T>(attempts: readonly (() => Async<T>)[]): Async<T> {
+  async function run(): Promise<Result<T, Failure>> {
+    const failures: Failure[] = []
+    for (const attempt of attempts) {
+      const result = await attempt()
+      if (result.isOk()) return result
+      failures.push(result.error)
+    }
+
+    return err(failures[0]!)
+  }
+
+  return new ResultAsync(run())
+}

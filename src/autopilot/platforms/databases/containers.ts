@@ -1,0 +1,187 @@
+import {createHash} from 'node:crypto'
+import {posix} from 'node:path'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import * as z from 'zod/mini'
+import {failure} from '../../../domain/failure.js'
+import {withCleanup, type Async} from '../../core/drivers/payload.js'
+import {parseDockerJson} from '../docker/containers.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {failureOfProgram} from '../../core/programs/program.js'
+import {Shell, watchOutput} from './shell.js'
+
+/**
+ * Shell script that describes the running containers. It skips a container that exits meanwhile, and prints nothing if
+ * Docker is unavailable.
+ */
+const RUNNING = `ids=$(docker ps --quiet 2>/dev/null) && [ -n "$ids" ] || exit 0
+docker inspect --format '{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Image}},"isPaused":{{.State.Paused}},"isDisposable":{{.HostConfig.AutoRemove}},"mounts":{{json .Mounts}}}' $ids || true`
+
+/**
+ * Shell script that prints the device and inode of each path. These identify a file even through links and bind mounts.
+ */
+const IDENTIFY = 'for path; do stat -L -c %d:%i -- "$path" 2>/dev/null || echo; done'
+
+/** The label of the temporary containers that the autopilot starts. */
+export const SCRATCH_LABEL = 'homelab.scratch'
+/**
+ * The command that keeps a temporary container alive. It exits when stdin closes, so the container also ends if the
+ * autopilot is killed. Until then, the shell reaps orphaned processes.
+ */
+const WAIT = 'echo ready; cat >/dev/null; exit'
+
+const runningSchema = z.array(
+  z.object({
+    id: z.string().check(z.regex(/^\w+$/)),
+    name: z.string(),
+    image: z.string(),
+    isPaused: z.boolean(),
+    isDisposable: z.boolean(),
+    mounts: z.nullable(z.array(z.object({Source: z.string(), Destination: z.string(), RW: z.boolean()}))),
+  }),
+)
+
+/** A running container that can write to a path of its host. */
+export interface Writer {
+  readonly id: string
+  readonly name: string
+  /** Image ID. */
+  readonly image: string
+  readonly isPaused: boolean
+  /** True if Docker removes the container when it stops. */
+  readonly isDisposable: boolean
+  /** Where the requested host folder appears inside the container. Absent if only part of that folder is mounted. */
+  readonly path?: string
+  /** The mounted directory or file on the host. */
+  readonly source: string
+}
+
+interface Mount {
+  readonly container: Omit<Writer, 'path' | 'source'>
+  readonly Source: string
+  readonly Destination: string
+}
+
+/** Returns the mounts through which running containers can write to their host. Fails like `Shell.run`. */
+export function writableMounts(host: Shell): Async<Mount[]> {
+  return host
+    .run(RUNNING)
+    .andThen((text) => parseDockerJson(`[${text.trim().split('\n').join(',')}]`, runningSchema))
+    .map((containers) =>
+      containers.flatMap(({mounts, ...container}) =>
+        (mounts ?? []).filter(({RW, Source}) => RW && Source.startsWith('/')).map((mount) => ({container, ...mount})),
+      ),
+    )
+}
+
+/**
+ * Returns the running containers that can write to a host path, sorted so that the most specific mount comes first.
+ * Returns the failures of `Shell.run`.
+ */
+export function writersOf(path: string, host: Shell): Async<Writer[]> {
+  return safeTry(async function* () {
+    const mounts = yield* writableMounts(host)
+    if (mounts.length === 0) return ok([])
+
+    // Ignore containers that mount the root directory. They monitor the host, and do not own its databases.
+    const ancestors: string[] = []
+    for (let ancestor = path; ancestor !== '/'; ancestor = posix.dirname(ancestor)) ancestors.push(ancestor)
+    const args = [...ancestors, ...mounts.map(({Source}) => Source)]
+    const identities = (yield* host.run(IDENTIFY, {args})).split('\n')
+    const writers = mounts.flatMap(({container, Destination, Source}, index): Writer[] => {
+      const identity = identities[ancestors.length + index]
+      const source = ancestors.find((_, depth) => identity !== '' && identities[depth] === identity)
+      const writer = {...container, name: container.name.replace(/^\//, '')}
+      if (source !== undefined)
+        return [{...writer, source, path: posix.join(Destination, posix.relative(source, path))}]
+      return isWithin(Source, path) ? [{...writer, source: Source}] : []
+    })
+    const closestFirst = writers.toSorted((a, b) => closeness(b) - closeness(a))
+    return ok(closestFirst.filter(({id}, index) => closestFirst.findIndex((other) => other.id === id) === index))
+  })
+}
+
+function closeness({path, source}: Writer): number {
+  return path === undefined ? 0 : source.length
+}
+
+/**
+ * Returns a shell that runs scripts inside a container.
+ * @param user `UID:GID` inside the container
+ */
+export function containerShell(host: Shell, id: string, user: string, dataPath: string | undefined): Shell {
+  return new Shell(host.programs, host.host, dataPath, ['docker', 'exec', '--interactive', `--user=${user}`, id])
+}
+
+export interface TemporaryContainer {
+  /**
+   * Identifies the temporary container across runs. If a killed run left a container with this key behind, it is
+   * removed before the new one starts.
+   */
+  readonly key: string
+  readonly image: string
+  /** The bind mounts, as a map from host path to container path. */
+  readonly mounts?: ReadonlyMap<string, string>
+  /** Connects the container to the host's network. By default, it has no network. */
+  readonly usesHostNetwork?: boolean
+}
+
+/**
+ * Starts a temporary container without the image's entrypoint, passes its ID to `use`, and removes it afterwards. All
+ * Linux capabilities are dropped, except those that root needs to manage the mounted files. Fails with `task-failed` if
+ * the container does not start, or with the failure of `use`.
+ */
+export function withScratchContainer<T>(
+  scratch: TemporaryContainer,
+  host: Shell,
+  use: (id: string) => Async<T>,
+): Async<T> {
+  const {image, key, mounts = new Map<string, string>(), usesHostNetwork = false} = scratch
+  const name = scratchName(key)
+  const options = [
+    `--name=${name}`,
+    `--label=${SCRATCH_LABEL}=true`,
+    `--network=${usesHostNetwork ? 'host' : 'none'}`,
+    // Start the container as root. If it started as the image's own user, even `docker exec` as root would get no Linux
+    // capabilities.
+    '--user=0:0',
+    '--cap-drop=ALL',
+    ...['CHOWN', 'DAC_OVERRIDE', 'FOWNER'].map((capability) => `--cap-add=${capability}`),
+    '--security-opt=no-new-privileges',
+    '--no-healthcheck',
+    '--shm-size=1g',
+    '--entrypoint=sh',
+    ...[...mounts].map(
+      ([source, target]) => `--mount=type=bind,${csvField(`src=${source}`)},${csvField(`dst=${target}`)}`,
+    ),
+  ]
+  const args = ['run', '--interactive', '--rm', ...options, '--', image, '-c', WAIT]
+  const program = {command: 'docker', args, host: host.host}
+  return safeTry(async function* () {
+    await removeScratchContainer(key, host)
+    const running = host.programs.start(program)
+    if (!(await watchOutput(running, 'ready').hasPrinted))
+      return err(
+        failureOfProgram(program, await running.ended) ?? failure('task-failed', `the image ${image} has no shell`),
+      )
+    async function remove(): Promise<void> {
+      running.process.stdin.end()
+      await removeScratchContainer(key, host.uninterruptible())
+      await running.ended
+    }
+
+    return ok(yield* withCleanup(use(name), () => host.programs.finish(remove())))
+  })
+}
+
+/** Removes a temporary container. Never fails. */
+export function removeScratchContainer(key: string, host: Shell): Async<unknown> {
+  return host.run('docker rm --force --volumes "$1"', {args: [scratchName(key)]}).orElse(() => okAsync(''))
+}
+
+function scratchName(key: string): string {
+  return `homelab-database-${createHash('sha256').update(key).digest('hex').slice(0, 16)}`
+}
+
+function csvField(text: string): string {
+  return `"${text.replaceAll('"', '""')}"`
+}

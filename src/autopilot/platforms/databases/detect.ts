@@ -1,0 +1,121 @@
+import {posix} from 'node:path'
+import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
+import type {Async, FileTree} from '../../core/drivers/payload.js'
+import {isWithin, query, tagged} from '../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import {literalPattern, isListed, listingProgram} from '../../core/programs/tar.js'
+import type {DeclaredDatabase} from '../../core/settings/database.js'
+import type {Database} from './engine.js'
+import {ENGINES} from './list.js'
+
+/** Maximum number of paths in one command. */
+const MAX_NAMES = 500
+
+const engineCases = ENGINES.map(
+  ({isDataDirectory, name}) => `if ${isDataDirectory}; then printf '${name} %s\\0' "$1"; fi`,
+)
+const markerTests = ENGINES.flatMap(({markers}) => markers).map((marker) => `-name ${shellWord(marker)}`)
+
+/**
+ * Shell script that searches folders for databases, and prints the engine and path of each. To save time, it looks for
+ * an SQLite header only in files with a plausible size or extension.
+ * $0: a file name that always counts as an SQLite database, other arguments: the first arguments for `find`
+ */
+const DETECT = String.raw`export LC_ALL=C
+[ "$(find / -maxdepth 0 -printf ok | tr o O | sed s/k/K/ | awk 1)" = OK ] 2>/dev/null ||
+  { echo 'GNU find, awk, sed or tr is missing' >&2; exit 1; }
+classify() {
+${engineCases.join('\n')}
+}
+found=$(find "$@" '(' ${markerTests.join(' -o ')} ')' -printf 'marker %h\0' -o -type f -name "$0" -printf 'named %p\0' \
+  -o -type f -size +0 -printf '%s %p\0' 2>/dev/null | tr '\0\n' '\n\001' |
+  awk '$1 !~ /^[0-9]/ || $1 % 512 == 0 || /\.(db|sqlite3?)$/')
+select_paths() { printf '%s\n' "$found" | sed -n "s/^$1 //p" | sort -u; }
+select_paths marker | while IFS= read -r line; do classify "$(printf %s "$line" | tr '\001' '\n')"; done
+{ select_paths named
+  select_paths '[0-9][0-9]*' | tr '\n\001' '\0\n' | xargs -0r head -v -c 15 -- 2>/dev/null |
+    tr -d '\0' | awk '
+      $0 == "SQLite format 3" && title ~ / <==$/ { print substr(title, 5, length(title) - 8) }
+      { title = index($0, "==> /") == 1 ? $0 : title "\001" $0 }'
+} | sed 's/^/sqlite /' | tr '\n\001' '\0\n'`
+
+/** Shell script that prints those of its arguments that exist, are not empty, and are not symbolic links. */
+const EXISTING = `for path; do [ -L "$path" ] || [ ! -s "$path" ] || printf '%s\\0' "$path"; done`
+
+export interface Search extends FileTree {
+  readonly host?: RemoteHost | undefined
+  readonly declared?: readonly DeclaredDatabase[] | undefined
+  /**
+   * A file name that is always treated as an SQLite database, even if it matches an exclude pattern. This finds
+   * encrypted databases, which have no SQLite header.
+   */
+  readonly sqliteName?: string | undefined
+  /**
+   * The paths that were SQLite databases in the previous backup. If one of them has lost its SQLite header, it is
+   * treated as a damaged database instead of an ordinary file.
+   */
+  readonly knownFiles?: readonly string[]
+}
+
+/**
+ * Returns the databases listed in the config file, plus those detected by scanning the service's files. Fails with
+ * `unreachable`, or with `task-failed` if the host lacks a program.
+ */
+export function findDatabases(search: Search, programs: Programs): Async<Database[]> {
+  const {declared = [], exclude, excludedPaths, host, knownFiles = [], paths, sqliteName = ''} = search
+  const isSelected = (path: string): boolean =>
+    paths.some((root) => isWithin(path, root)) && !excludedPaths.some((excluded) => isWithin(path, excluded))
+  return safeTry(async function* () {
+    // Pass only the exclude patterns without wildcards to `find`, because it matches wildcards differently from tar.
+    // tar applies all patterns later.
+    const skipped = [...excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
+    const pruning = [['-name', DISPLACED_FOLDER], ...skipped.map((path) => ['-path', literalPattern(path)])]
+    const args = [sqliteName, ...paths, ...pruning.flatMap((test) => [...test, '-prune', '-o'])]
+    const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
+    const unseen = knownFiles.filter((file) => !records.includes(`sqlite ${file}`))
+    const known = unseen.length === 0 ? [] : yield* query(EXISTING, ['sh', ...unseen], host, programs)
+
+    const directories = ENGINES.flatMap(({name: engine}) => tagged(records, engine).map((path) => ({engine, path})))
+    const files = [...new Set([...tagged(records, 'sqlite'), ...known])]
+      .filter((file) => !directories.some(({path}) => isWithin(file, path)))
+      .map((path) => ({engine: 'sqlite' as const, path}))
+    // Skip paths that are not valid UTF-8, because they cannot be passed to a program as arguments.
+    const candidates = [...directories, ...files].filter(({path}) => isSelected(path) && !path.includes('\uFFFD'))
+    const candidatePaths = candidates.map(({path}) => path)
+    const included = yield* withoutExcluded(candidatePaths, search, programs)
+    const detected = candidates
+      .filter(({path}) => included.has(path) || posix.basename(path) === sqliteName)
+      .filter(({path}) => !declared.some((entry) => entry.path === path))
+      .map(({engine, path}): Database => ({engine, name: path, path, host}))
+    const listed = declared.map((entry): Database => ({
+      engine: entry.engine,
+      name: entry.path ?? addressOf(entry),
+      ...defined({path: entry.path}),
+      host,
+      declared: entry,
+    }))
+    return ok([...detected, ...listed].sort((a, b) => (a.name < b.name ? -1 : 1)))
+  })
+}
+
+function addressOf({database, engine, port, server}: DeclaredDatabase): string {
+  return `${engine}://${server}${port === undefined ? '' : `:${port}`}${database === undefined ? '' : `/${database}`}`
+}
+
+function withoutExcluded(candidates: readonly string[], search: Search, programs: Programs): Async<Set<string>> {
+  if (search.exclude.length === 0) return okAsync(new Set(candidates))
+  return safeTry(async function* () {
+    const included = new Set<string>()
+    for (let start = 0; start < candidates.length; start += MAX_NAMES) {
+      const names = candidates.slice(start, start + MAX_NAMES)
+      // Ignore exit code 2, which only means that a file was deleted during the scan.
+      const listed = yield* new ResultAsync(programs.run(listingProgram(search, names), {accepted: [0, 1, 2]}))
+      for (const name of names) if (isListed(name, listed)) included.add(name)
+    }
+
+    return ok(included)
+  })
+}

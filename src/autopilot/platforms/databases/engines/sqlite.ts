@@ -1,0 +1,160 @@
+import {pathToFileURL} from 'node:url'
+import {trimmedLines} from '../../../../domain/text/lines.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {RowCounts} from '../engine.js'
+import type {Shell} from '../shell.js'
+
+/**
+ * The suffixes of the journal files that belong to an SQLite database. `-shm` is only an index, which SQLite rebuilds.
+ */
+export const JOURNALS = ['-wal', '-journal'] as const
+
+/**
+ * Python replacement for the sqlite3 program, for hosts that lack it. It runs the SQL on stdin, or copies the database
+ * to the path in the second argument.
+ */
+const PYTHON = `import sqlite3, sys
+try:
+    database = sqlite3.connect(sys.argv[1], uri=True, timeout=10, isolation_level=None)
+    if sys.argv[2:]:
+        database.execute("begin")
+        database.execute("select count(*) from sqlite_master")
+        database.backup(sqlite3.connect(sys.argv[2]))
+    else:
+        for statement in sys.stdin:
+            for row in database.execute(statement): print(*row)
+except sqlite3.Error as error:
+    sys.exit(str(error))`
+
+/**
+ * Defines two shell functions for SQLite. `sql URI` runs the statements on stdin. `snapshot URI` copies the database to
+ * `./copy`.
+ */
+const TOOLS = `if command -v sqlite3 >/dev/null; then
+  sql() { sqlite3 -init /dev/null -batch -bail -separator ' ' -cmd '.timeout 10000' "$1"; }
+  snapshot() { printf '%s\\n' 'begin;' 'select count(*) from sqlite_master;' '.backup copy' | sql "$1" >/dev/null; }
+elif python3 -I -c 'import sqlite3' 2>/dev/null; then
+  sql() { python3 -I -c '${PYTHON}' "$1"; }
+  snapshot() { python3 -I -c '${PYTHON}' "$1" copy; }
+else
+  no_tool=true
+fi`
+
+/**
+ * Shell script that copies an SQLite database to the file `copy` in an empty folder. It uses the first method that
+ * works:
+ * 1. `cp`, if the database is idle. Opening it with SQLite could leave `-wal` and `-shm` files behind.
+ * 2. SQLite's online backup.
+ * 3. `cp` of the database and its journals, which gives a crash-consistent copy.
+ * $1: database, $2: its read-only URI, $3: folder
+ */
+const COPY = `${TOOLS}
+database=$1 uri=$2
+cd "$3" || exit
+copy_files() {
+  rm -f copy copy-*
+  cp -Pp -- "$database" copy && [ ! -L copy ] || return
+  for journal in ${JOURNALS.join(' ')}; do
+    [ ! -s "$database$journal" ] || cp -Pp -- "$database$journal" "copy$journal" 2>/dev/null
+  done
+}
+is_unchanged() {
+  for journal in ${JOURNALS.join(' ')}; do
+    if [ -e "copy$journal" ]; then cmp -s -- "$database$journal" "copy$journal"; else [ ! -s "$database$journal" ]; fi || return
+  done
+  cmp -s -- "$database" copy
+}
+has_no_writer() {
+  [ -n "$no_tool" ] || [ "$(od -An -tu1 -j18 -N1 copy)" -eq 2 ] || echo 'pragma schema_version;' | sql "$uri" >/dev/null 2>&1
+}
+if [ ! -s "$database-wal" ] && [ ! -s "$database-journal" ]; then
+  copy_files || exit
+  has_no_writer && is_unchanged && exit
+fi
+rm -f copy copy-*
+[ -z "$no_tool" ] && snapshot "$uri" && exit
+for attempt in 1 2 3; do
+  copy_files || exit
+  is_unchanged && exit
+done
+[ -z "$no_tool" ] || echo 'sqlite3 is not installed' >&2
+exit 1`
+
+/**
+ * Shell script that checks an SQLite database's integrity, and prints the result. It then prints each table's
+ * hex-encoded name and row count. To prevent SQL injection, table names are used only as quoted, single-line
+ * identifiers.
+ * $1: database URI, $2: the pragma that runs the check
+ */
+const CHECK = `${TOOLS}
+[ -z "$no_tool" ] || { echo 'sqlite3 is not installed'; exit; }
+echo "pragma $2(5);" | sql "$1" 2>&1
+echo --
+sql "$1" 2>/dev/null <<'SQL' | sql "$1" 2>/dev/null
+select printf('select %Q, count(*) from "%w";', hex(name), name) from sqlite_master where type = 'table' and rootpage > 0 and instr(name, char(10)) + instr(name, char(13)) = 0;
+SQL
+true`
+
+/**
+ * Matches SQLite errors that do not indicate damage: the sqlite3 tool is older than the application's SQLite, or lacks
+ * an extension.
+ */
+const UNCHECKABLE =
+  /not installed|no such (?:collation|function|module|tokenizer)|unknown (?:function|tokenizer)|syntax error|unable to open|is locked|SQL logic error|unable to validate/
+/**
+ * Matches constraint violations in SQLite's integrity check. They mean that the application stored invalid data, not
+ * that the file is damaged.
+ */
+const CONSTRAINT = /^(?:NULL value in|CHECK constraint failed|(?:NUMERIC|TEXT) value in|non-\w+ value in)/
+
+export interface SqliteCheck {
+  /** Describes the corruption that the SQLite integrity check found. */
+  readonly damage?: string
+  /** Why the integrity of the SQLite database could not be checked. */
+  readonly unchecked?: string
+  readonly tables: RowCounts
+}
+
+/** True if the host or container has a program that can open SQLite databases. */
+export async function hasSqliteTool(shell: Shell): Promise<boolean> {
+  return (await shell.run(`${TOOLS}\n[ -z "$no_tool" ]`)).isOk()
+}
+
+/**
+ * Copies a live SQLite database consistently to the file `copy` in an empty folder. Journal files may be copied next to
+ * it. Fails if the disk is full, or if the database keeps changing and cannot be locked.
+ */
+export function copySqlite(file: string, folder: string, shell: Shell): Async<unknown> {
+  return shell.run(COPY, {args: [file, `${uriOf(file)}?mode=ro`, folder]})
+}
+
+/**
+ * Checks the integrity of an idle SQLite database, and counts its rows. Damage is reported in the result, not as a
+ * failure.
+ * @param options.isQuick skips the slow check of the indexes
+ * @param options.mergesWal merges the `-wal` file into the database. If false, journals are ignored and nothing is
+ * written.
+ */
+export function checkSqlite(
+  file: string,
+  {isQuick, mergesWal}: {readonly isQuick: boolean; readonly mergesWal: boolean},
+  shell: Shell,
+): Async<SqliteCheck> {
+  const args = [`${uriOf(file)}?${mergesWal ? 'mode=rw' : 'immutable=1'}`, isQuick ? 'quick_check' : 'integrity_check']
+  return shell.run(CHECK, {args}).map((text) => {
+    const [report = '', counts = ''] = text.split(/^--$/m)
+    const rows = [...counts.matchAll(/^([\dA-F]+) (\d+)$/gm)]
+    const tables = Object.fromEntries(
+      rows.map(([, name = '', count]) => [Buffer.from(name, 'hex').toString(), Number(count)]),
+    )
+    const [complaint] = trimmedLines(report)
+      .filter((line) => line !== 'ok' && !line.startsWith('*** in database') && !CONSTRAINT.test(line))
+      .map((line) => line.replace(/^(?:\w+ )?error(?: near line \d+)?: (?:in prepare, |stepping, )?/i, ''))
+    if (complaint === undefined) return {tables}
+    return UNCHECKABLE.test(complaint) ? {tables, unchecked: complaint} : {tables: {}, damage: complaint}
+  })
+}
+
+function uriOf(file: string): string {
+  return pathToFileURL(file).href
+}

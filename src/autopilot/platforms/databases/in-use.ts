@@ -1,0 +1,50 @@
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Programs} from '../../core/programs/program.js'
+import {findDatabases, type Search} from './detect.js'
+import type {Database} from './engine.js'
+import {titleOf} from './list.js'
+import {Shell} from './shell.js'
+
+/**
+ * Shell script that prints the inodes of all files that other processes have open. It uses inodes because paths differ
+ * inside containers. The timeout guards against hanging network mounts.
+ */
+const OPEN_FILES = String.raw`{
+  timeout 20 find -L /proc/[0-9]*/fd -maxdepth 1 -printf '%D:%i %p\n'
+  timeout 20 find -L /proc/[0-9]*/cwd -maxdepth 0 -printf '%D:%i %p\n'
+} 2>/dev/null | grep -v " /proc/$PPID/"; true`
+/**
+ * Shell script that reads paths from stdin. It prints the inode of each path, and of each file directly inside that
+ * path.
+ */
+const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -maxdepth 1 -printf "%D:%i\n"; echo next; done' sh`
+
+/**
+ * Looks for databases among the files to restore, and fails with `refused` if a process has one open. That process
+ * would keep using the old files after the restore.
+ */
+export function checkNotInUse(search: Search, programs: Programs): Async<void> {
+  const host = new Shell(programs, search.host, undefined)
+  return findDatabases(search, programs).andThen((databases) => checkClosed(databases, host))
+}
+
+/** Fails with `refused` if a process has one of these databases open. */
+export function checkClosed(databases: readonly Database[], host: Shell): Async<void> {
+  return safeTry(async function* () {
+    if (databases.length === 0) return ok()
+    const open = [...(yield* host.run(OPEN_FILES)).matchAll(/^(\S+) \/proc\/(\d+)\//gm)]
+    const users = new Map(open.map(([, inode, pid]) => [inode, pid]))
+    const inodes = (yield* host.run(INODES, {input: databases.map(({name}) => `${name}\0`).join('')})).split('next\n')
+    for (const [index, database] of databases.entries()) {
+      const [pid] = (inodes[index] ?? '').split('\n').flatMap((inode) => users.get(inode) ?? [])
+      if (pid === undefined) continue
+      return fail('refused', `${titleOf(database)} is in use by process ${pid}`, {
+        hint: 'Stop the application, and run the same command again',
+      })
+    }
+
+    return ok()
+  })
+}

@@ -1,0 +1,97 @@
+import {err, ResultAsync, type Result} from 'neverthrow'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {failureOfProgram} from '../../core/programs/program.js'
+import type {Consistency} from '../../core/settings/database.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Writer} from './containers.js'
+import {watchOutput, type Shell} from './shell.js'
+
+/** How long a container may take to shut down cleanly, in seconds. Docker's default of 10 is too short for databases. */
+const STOP_SECONDS = 120
+
+const COMMANDS = {
+  pause: {
+    containers: ['docker pause "$@"', 'docker unpause "$@"'],
+    unit: ['systemctl kill --signal=STOP -- "$@"', 'systemctl kill --signal=CONT -- "$@"'],
+  },
+  stop: {
+    containers: [`docker stop -t ${STOP_SECONDS} "$@"`, 'docker start "$@"'],
+    unit: ['systemctl stop -- "$@"', 'systemctl start -- "$@"'],
+  },
+} as const
+
+/** The containers or systemd unit to pause or stop while their files are copied. */
+export interface Interruption {
+  readonly consistency: Consistency
+  readonly kind: 'containers' | 'unit'
+  /** Container IDs, or the name of a systemd unit. */
+  readonly targets: readonly string[]
+}
+
+/**
+ * Finds the containers or systemd unit to pause or stop while database files are copied. Returns undefined if the
+ * service's settings forbid that, or if no program is known to write to the files.
+ */
+export function interruptionOf(
+  {consistency, unit}: Pick<ServiceSettings, 'consistency' | 'unit'>,
+  writers: readonly Writer[],
+): Interruption | undefined {
+  if (consistency === undefined) return undefined
+  // Skip containers that someone else has already paused, so that they are not resumed after the backup.
+  const running = writers.filter(({isPaused}) => !isPaused)
+  if (running.length === 0) return unit === undefined ? undefined : {consistency, kind: 'unit', targets: [unit]}
+  return {
+    consistency: running.some(({isDisposable}) => isDisposable) ? 'pause' : consistency,
+    kind: 'containers',
+    targets: [...new Set(running.map(({id}) => id))],
+  }
+}
+
+/**
+ * Pauses or stops programs while `work` runs. A script on their host suspends them, and resumes them when its stdin
+ * closes. That way, they resume even if the autopilot is killed or the connection breaks. Fails if they were resumed
+ * before `work` finished.
+ * @param onNotResumed called if the programs might still be paused or stopped
+ */
+export function whileInterrupted<T>(
+  {consistency, kind, targets}: Interruption,
+  {host, programs}: Shell,
+  onNotResumed: (failed: Failure) => void,
+  work: () => Async<T>,
+): Async<T> {
+  const [interrupt, resume] = COMMANDS[consistency][kind]
+  // If the systemd unit is not running, leave it alone, so that it is not started after the backup.
+  const guard = kind === 'unit' ? 'systemctl is-active --quiet -- "$@"' : 'true'
+  const script = `trap '' HUP INT TERM PIPE
+${guard} || { echo interrupted; read -r line; echo held; exit; }
+${interrupt} >/dev/null || { ${resume} >/dev/null 2>&1; exit 1; }
+echo interrupted
+read -r line && echo held
+${resume} >/dev/null`
+
+  async function run(): Promise<Result<T, Failure>> {
+    const running = programs.uninterruptible().start({command: 'sh', args: ['-c', script, 'sh', ...targets], host})
+    const ended = programs.finish(running.ended)
+    const output = watchOutput(running, 'interrupted')
+    let result: Result<T, Failure> | undefined
+    try {
+      if (await output.hasPrinted) result = await work()
+    } finally {
+      running.process.stdin.end('done\n')
+    }
+
+    const failed = failureOfProgram({command: kind === 'unit' ? 'systemctl' : 'docker', args: [], host}, await ended)
+    if (result === undefined) return err(failed ?? failure('task-failed', `cannot ${consistency} it`))
+    if (failed !== undefined) onNotResumed(failed)
+    if (result.isErr() || output.text().includes('held')) return result
+    return err(
+      failure(
+        'task-failed',
+        `the database resumed before all its files had been copied, so the copy may be inconsistent`,
+      ),
+    )
+  }
+
+  return new ResultAsync(run())
+}

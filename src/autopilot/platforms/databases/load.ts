@@ -1,0 +1,160 @@
+import {ok, okAsync, safeTry, type Result} from 'neverthrow'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {counted} from '../../../domain/text/lines.js'
+import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
+import {withCleanup, type Async} from '../../core/drivers/payload.js'
+import {userShell} from './connect.js'
+import {containerShell, withScratchContainer} from './containers.js'
+import type {RowCounts} from './engine.js'
+import {engineOf} from './list.js'
+import {totalsOf, type StoredDump} from './manifest.js'
+import {Shell} from './shell.js'
+
+export const NOBODY = '65534:65534'
+
+/**
+ * Shell script that creates the data directory $1, and fails if it already has contents. Two entries are tolerated and
+ * printed: `lost+found`, and the folder in which a restore keeps replaced files.
+ */
+const NEW_DIRECTORY = `mkdir -p -- "$1" || exit
+[ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -Fvx -e lost+found -e ${DISPLACED_FOLDER})" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
+ls -A -- "$1"`
+const SUBDIRECTORY = '.homelab-loading'
+const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
+chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
+const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
+/**
+ * Shell script that adds the user `$1` (`UID:GID`) to /etc/passwd if it is missing. PostgreSQL's initdb needs a user
+ * name, but a container may run with a UID that its image does not list.
+ */
+const NAME_USER = `grep -qs "^[^:]*:[^:]*:\${1%:*}:" /etc/passwd || { mkdir -p /etc && echo "homelab:x:$1::/:/bin/false" >>/etc/passwd; }`
+/**
+ * Shell script that prints the ID of the Docker image `$1`. If that image is missing, it pulls `$2` and prints its ID
+ * instead.
+ */
+const FIND_IMAGE = `id_of() { docker image inspect --format '{{.Id}}' -- "$1" 2>/dev/null; }
+id_of "$1" || { docker pull --quiet -- "$2" >/dev/null && id_of "$2"; }`
+
+/** A dump that is ready to be loaded on a host. */
+export interface DumpToLoad {
+  readonly dump: StoredDump
+  /** The folder that contains the files of the database dump. */
+  readonly folder: string
+  /**
+   * The Docker image with the database programs that load the dump. If absent, the programs installed on the host are
+   * used.
+   */
+  readonly image?: string | undefined
+}
+
+/**
+ * Finds the Docker image of the container in which a dump was made, and pulls it if it is missing. Fails with
+ * `not-found`.
+ */
+export function imageFor(
+  {container}: StoredDump,
+  imageOf: (id: string) => string,
+  host: Shell,
+): Async<string | undefined> {
+  if (container === undefined) return okAsync(undefined)
+  const {digest, image} = container
+  return host
+    .run(FIND_IMAGE, {args: [imageOf(image), digest ?? image]})
+    .map((id) => id.trim())
+    .mapErr((failed) =>
+      failed.kind === 'unreachable'
+        ? failed
+        : failure('not-found', `the image ${digest ?? image} is missing, and cannot be pulled: ${failed.message}`),
+    )
+}
+
+/**
+ * Creates a database's data directory from a dump. The directory must be missing or empty, and will belong to the user
+ * that the original database server ran as. Passes on the failures of `Dumper.load` and `Shell.run`.
+ */
+export function loadInto(load: DumpToLoad, directory: string, host: Shell): Async<string> {
+  return safeTry(async function* () {
+    if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
+      return loadIntoEmpty(load, directory, directory, host)
+    // The database server needs an empty data directory, but this one has entries such as `lost+found`. Load the dump
+    // into a new subdirectory, and then move the files up.
+    const inner = `${directory}/${SUBDIRECTORY}`
+    yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
+    const summary = yield* loadIntoEmpty(load, inner, directory, host)
+    yield* host.run(MOVE_UP, {args: [directory]})
+    return ok(summary)
+  })
+}
+
+/**
+ * Loads a database dump into an empty data directory.
+ * @param key identifies the temporary Docker container that loads the dump
+ */
+function loadIntoEmpty({dump, folder, image}: DumpToLoad, directory: string, key: string, host: Shell): Async<string> {
+  const {container, user = NOBODY} = dump
+  return safeTry(async function* () {
+    if (image === undefined) {
+      const isRoot = yield* isRootOn(host)
+      if (isRoot) yield* host.run(CHANGE_OWNER, {args: [user, directory]})
+      const shell = isRoot ? userShell(host, user, directory) : new Shell(host.programs, host.host, directory)
+      return loadAndCompare(dump, folder, shell)
+    }
+
+    const inside = container?.path ?? '/scratch'
+    return withScratchContainer({key, image, mounts: new Map([[directory, inside]])}, host, (id) =>
+      containerShell(host, id, '0:0', inside)
+        .run(`${NAME_USER}\n${CHANGE_OWNER}`, {args: [user, inside]})
+        .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, inside))),
+    )
+  })
+}
+
+/**
+ * Test-loads a dump with the host's database programs, and discards the result. A dump can run any command, so it is
+ * loaded as `nobody` and without a network. Setting that up requires root: fails with `not-supported` for other users.
+ */
+export function loadAsNobody({dump, folder}: DumpToLoad, host: Shell): Async<string> {
+  return safeTry(async function* () {
+    if ((await host.run('[ "$(id -u)" = 0 ] && unshare --net setpriv --version')).isErr())
+      return fail(
+        'not-supported',
+        'testing the dump needs root or a container, to isolate the temporary database server from the network',
+      )
+    const directory = (yield* host.run('mktemp -d /var/tmp/homelab-database-XXXXXX')).trim()
+    const loaded = host
+      .run(CHANGE_OWNER, {args: [NOBODY, directory]})
+      .andThen(() => loadAndCompare(dump, folder, userShell(host, NOBODY, directory, ['unshare', '--net'])))
+    const lasting = new Shell(host.programs.uninterruptible(), host.host, undefined)
+    return withCleanup(loaded, async () => lasting.run('rm -rf -- "$1"', {args: [directory]}))
+  })
+}
+
+/**
+ * Compares the row counts of a loaded database with those recorded at backup time, and returns a summary. Fails with
+ * `check-failed` at the first table that differs.
+ */
+export function compareRows(recorded: RowCounts, found: RowCounts): Result<string, Failure> {
+  const counts = new Map(Object.entries(found))
+  for (const [table, rows] of Object.entries(recorded)) {
+    const count = counts.get(table)
+    if (count === undefined) return fail('check-failed', `the table ${table} is missing`)
+    if (count !== rows)
+      return fail('check-failed', `the restored table ${table} has ${counted(count, 'row')} instead of ${rows}`)
+  }
+
+  const {rows, tables} = totalsOf(found)
+  return ok(`${counted(tables, 'table')}, ${counted(rows, 'row')}`)
+}
+
+function loadAndCompare({contents, engine: name}: StoredDump, folder: string, shell: Shell): Async<string> {
+  return safeTry(async function* () {
+    const engine = engineOf(name)
+    if (engine?.dumper === undefined) return fail('not-supported', `${name} does not support dumps`)
+    const found = yield* engine.dumper.load(folder, contents, shell)
+    return compareRows(contents.tables, found).map((summary) => `${engine.title} (${summary})`)
+  })
+}
+
+function isRootOn(host: Shell): Async<boolean> {
+  return host.run('id -u').map((uid) => uid.trim() === '0')
+}

@@ -1,0 +1,220 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {counted} from '../../../domain/text/lines.js'
+import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import {removeScratchContainer} from './containers.js'
+import {findDatabases} from './detect.js'
+import {checkSqlite} from './engines/sqlite.js'
+import {titleOf} from './list.js'
+import {compareRows, imageFor, loadAsNobody, loadInto, type DumpToLoad} from './load.js'
+import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './manifest.js'
+import {Shell} from './shell.js'
+
+/**
+ * Shell script that prints the database manifest in the restored folder `$1`, if there is one. It fails if the folder
+ * contains links or special files, through which a crafted backup could read files of the host.
+ */
+const READ_MANIFEST = `[ -e "$1" ] || [ -L "$1" ] || exit 0
+[ -z "$(find "$1" ! -type f ! -type d -print -quit)" ] || { echo "${METADATA_FOLDER} in the backup has links or special files" >&2; exit 1; }
+[ ! -f "$1/${MANIFEST}" ] || cat -- "$1/${MANIFEST}"`
+
+/** Shell script that copies the SQLite database $1 and its WAL file to $2. */
+const COPY_WITH_WAL = 'rm -f -- "$2"* && cp -P -- "$1" "$2" && cp -P -- "$1-wal" "$2-wal"'
+
+/**
+ * The location of a backup's restored metadata folder, which holds its database dumps. A backup of plain files
+ * has no such folder.
+ */
+export interface Metadata {
+  readonly folder: string
+  readonly host?: RemoteHost | undefined
+}
+
+export interface LoadedDatabases {
+  /** The databases that were loaded and checked, such as `PostgreSQL (12 tables, 3400 rows)`. */
+  readonly passed: readonly string[]
+  /** A warning for each database that could not be loaded or checked. */
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Maps a Docker image ID from a backup to the matching image on this host. If that image must first be built from the
+ * restored files, returns a function that builds it.
+ */
+export type ImageOf = (id: string) => string | (() => Async<string>)
+
+export interface DatabaseTargets {
+  /**
+   * Maps a path in the backup to the path that it is restored to. Returns undefined if the restore must not write
+   * there.
+   */
+  pathOf(stored: string): string | undefined
+  /** Maps a Docker image ID from the backup to the matching image on this host. Default: the same ID. */
+  readonly imageOf?: ImageOf | undefined
+}
+
+/**
+ * Checks that a host can load a backup's database dumps, without changing anything. Returns a function that loads the
+ * dumps, and fails with `check-failed` if one is damaged. The data directories must be empty or absent by then.
+ */
+export function prepareDatabases(
+  metadata: Metadata,
+  targets: DatabaseTargets,
+  programs: Programs,
+): Async<() => Async<LoadedDatabases>> {
+  const host = new Shell(programs, metadata.host, undefined)
+  const prepare = (dump: StoredDump): Async<DumpToLoad> =>
+    prepareLoad(dump, metadata.folder, targets, host).mapErr((failed) => about(dump, failed))
+  return safeTry(async function* () {
+    const {dumps} = yield* readManifest(metadata.folder, host)
+    const loads: {readonly dump: StoredDump; readonly load?: DumpToLoad; readonly directory: string}[] = []
+    const warnings: string[] = []
+    for (const dump of dumps) {
+      const directory = dump.path === undefined ? undefined : targets.pathOf(dump.path)
+      if (directory === undefined) {
+        const dumpFolder = `DIR${METADATA_FOLDER}/${DUMPS}/${dump.folder}`
+        warnings.push(
+          `${titleOf(dump)} was not restored; restore with --to DIR, and load the dump by hand from ${dumpFolder}`,
+        )
+        continue
+      }
+
+      if (dump.container === undefined && /^0+:/.test(dump.user ?? ''))
+        return fail(
+          'refused',
+          `refusing to load the dump of ${titleOf(dump)} as root, because a dump can run commands`,
+          {
+            hint: 'Restore with --to DIR, and load the dump by hand',
+          },
+        )
+      // Remove any temporary database server left by a killed restore, because it would keep writing to the data
+      // directory.
+      if (dump.container !== undefined) await removeScratchContainer(directory, host)
+      const isBuiltLater = dump.container !== undefined && typeof targets.imageOf?.(dump.container.image) === 'function'
+      loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
+    }
+
+    const loadAll = (): Async<LoadedDatabases> =>
+      safeTry(async function* () {
+        const passed: string[] = []
+        for (const {directory, dump, load: prepared} of loads) {
+          const load = prepared ?? (yield* prepare(dump))
+          passed.push(yield* loadInto(load, directory, host).mapErr((failed) => about(dump, failed)))
+        }
+
+        return ok({passed, warnings})
+      })
+    return ok(loadAll)
+  })
+}
+
+export interface TestedDatabases extends LoadedDatabases {
+  /** Maps each original data directory to the temporary directory into which its dump was loaded. */
+  readonly directories: ReadonlyMap<string, string>
+}
+
+/**
+ * Tests the databases of a restored backup. Loads each dump into a temporary database server, checks the integrity of
+ * all databases, and compares their row counts with the recorded ones. Does not modify the restored files. Fails with
+ * `check-failed`.
+ * @param root the folder on this machine with the restored files
+ * @param scratch an empty folder on this machine
+ */
+export function testDatabases(
+  root: string,
+  scratch: string,
+  options: Pick<DatabaseTargets, 'imageOf'>,
+  programs: Programs,
+): Async<TestedDatabases> {
+  const host = new Shell(programs, undefined, undefined)
+  const metadata = path.join(root, METADATA_FOLDER)
+  return safeTry(async function* () {
+    const manifest = yield* readManifest(metadata, host)
+    const files = yield* testSqlite(root, scratch, manifest, host)
+    const passed = [...files.passed]
+    const warnings = [...files.warnings]
+    const directories = new Map<string, string>()
+    for (const dump of manifest.dumps) {
+      const directory = path.join(scratch, dump.folder)
+      const loaded = await prepareLoad(dump, metadata, options, host).andThen((load) =>
+        load.image === undefined ? loadAsNobody(load, host) : loadInto(load, directory, host),
+      )
+      if (loaded.isOk()) {
+        passed.push(loaded.value)
+        if (dump.path !== undefined && dump.container !== undefined) directories.set(dump.path, directory)
+      } else if (loaded.error.kind === 'not-found' || loaded.error.kind === 'not-supported') {
+        warnings.push(`the dump of ${titleOf(dump)} was not loaded: ${loaded.error.message}`)
+      } else {
+        return err(about(dump, loaded.error))
+      }
+    }
+
+    return ok({passed, warnings, directories})
+  })
+}
+
+/** Checks every SQLite database below `root`, including those that were backed up as plain files. */
+function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: Shell): Async<LoadedDatabases> {
+  const recorded = new Map(sqlite.map(({path: file, tables}) => [path.join(root, file), tables]))
+  const realRoot = fs.realpathSync(root)
+  // Do not follow symbolic links among the restored files, because they could point to a live database on this machine.
+  const isInside = (file: string): boolean =>
+    fs.existsSync(file) && fs.realpathSync(file) === realRoot + file.slice(root.length)
+  const hasData = (file: string): boolean => isInside(file) && fs.statSync(file).size > 0
+  return safeTry(async function* () {
+    const found = yield* findDatabases({paths: [root], exclude: [], excludedPaths: []}, host.programs)
+    const files = new Set([...recorded.keys(), ...found.flatMap(({engine, name}) => (engine === 'sqlite' ? name : []))])
+    const unchecked = new Set<string>()
+    let checked = 0
+    for (const file of files) {
+      const name = `SQLite in ${file.slice(root.length)}`
+      if (!isInside(file)) return fail('check-failed', `${name} is missing`)
+      // Do not check an SQLite database that has a rollback journal. Opening the database would apply the journal, and
+      // a malicious journal can make SQLite delete any file by naming it as its "super-journal".
+      if (hasData(`${file}-journal`)) continue
+      const mergesWal = hasData(`${file}-wal`)
+      const copy = mergesWal ? path.join(scratch, 'sqlite') : file
+      if (mergesWal) yield* host.run(COPY_WITH_WAL, {args: [file, copy]})
+      const {damage, tables, unchecked: reason} = yield* checkSqlite(copy, {isQuick: false, mergesWal}, host)
+      if (damage !== undefined) return fail('check-failed', `${name} is damaged: ${damage}`)
+      if (reason === undefined) {
+        yield* compareRows(recorded.get(file) ?? {}, tables).mapErr((failed) => ({
+          ...failed,
+          message: `${name}: ${failed.message}`,
+        }))
+        checked++
+      } else {
+        unchecked.add(`${name} was not checked: ${reason}`)
+      }
+    }
+
+    return ok({
+      passed: checked === 0 ? [] : [counted(checked, 'SQLite database')],
+      warnings: [...unchecked].slice(0, 3),
+    })
+  })
+}
+
+function readManifest(folder: string, host: Shell): Async<Manifest> {
+  return host.run(READ_MANIFEST, {args: [folder]}).andThen((text) => parseManifest(text))
+}
+
+function prepareLoad(
+  dump: StoredDump,
+  metadata: string,
+  {imageOf = (id) => id}: Pick<DatabaseTargets, 'imageOf'>,
+  host: Shell,
+): Async<DumpToLoad> {
+  const named = dump.container === undefined ? '' : imageOf(dump.container.image)
+  return (typeof named === 'string' ? okAsync(named) : named())
+    .andThen((id) => imageFor(dump, () => id, host))
+    .map((image) => ({dump, folder: `${metadata}/${DUMPS}/${dump.folder}`, image}))
+}
+
+function about(dump: StoredDump, failed: Failure): Failure {
+  return {...failed, message: `${titleOf(dump)}: ${failed.message}`}
+}

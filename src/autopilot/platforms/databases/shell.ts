@@ -1,0 +1,74 @@
+import {ResultAsync} from 'neverthrow'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Programs, RemoteHost, Running} from '../../core/programs/program.js'
+
+/** Limit for what a script may print, in bytes. A container may be hostile. */
+const MAX_OUTPUT_BYTES = 32 * 2 ** 20
+
+/** Shell script that runs the program in its arguments, with stdin from the file $1 and stdout to the file $2. */
+const REDIRECT = `[ -z "$1" ] || exec <"$1"; [ -z "$2" ] || exec >"$2"; shift 2; exec "$@"`
+
+export interface ScriptOptions {
+  /** The script's arguments `$1`, `$2` and so on. They must not contain secrets. */
+  readonly args?: readonly string[]
+  /** Text to send to the script's stdin. Use this to pass secrets. */
+  readonly input?: string
+  /** A file on the host that the script reads as its stdin. It takes the place of the `input` text. */
+  readonly inputFile?: string
+  /** A file on the host to which the script's stdout is written. */
+  readonly outputFile?: string
+}
+
+/** Runs POSIX shell scripts in the container or on the host that has the database tools. */
+export class Shell {
+  constructor(
+    readonly programs: Programs,
+    readonly host: RemoteHost | undefined,
+    /**
+     * The path of the database's data directory or file, as seen by the scripts (for example, inside a container).
+     * Absent for a database that is reached over the network.
+     */
+    readonly dataPath: string | undefined,
+    /** The command to put in front of `sh`, for example `docker exec -i ID` to run the scripts in a container. */
+    private readonly prefix: readonly string[] = [],
+  ) {}
+
+  /** Returns the output of a script. Fails with `task-failed` and the end of its error output, or with `unreachable`. */
+  run(script: string, {args = [], input = '', inputFile = '', outputFile = ''}: ScriptOptions = {}): Async<string> {
+    const words = [...this.prefix, 'sh', '-c', script, 'sh', ...args]
+    const program = {command: 'sh', args: ['-c', REDIRECT, 'sh', inputFile, outputFile, ...words], host: this.host}
+    return new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES})).mapErr((failed) => ({
+      ...failed,
+      message: failed.message.replace(/^sh(?: on \S+)? failed with exit code \d+: /, ''),
+    }))
+  }
+
+  /** Returns a shell for cleanup, whose scripts still run after Ctrl-C. */
+  uninterruptible(): Shell {
+    return new Shell(this.programs.uninterruptible(), this.host, this.dataPath, this.prefix)
+  }
+
+  /** Returns a shell that runs scripts directly on the host instead of in the database's container. */
+  onHost(): Shell {
+    return new Shell(this.programs, this.host, undefined)
+  }
+}
+
+/**
+ * Waits for a program to print `word`. `hasPrinted` resolves to true when it does, or to false if the program exits
+ * first.
+ */
+export function watchOutput(
+  {ended, process: child}: Running,
+  word: string,
+): {hasPrinted: Promise<boolean>; text(): string} {
+  let text = ''
+  const hasPrinted = new Promise<boolean>((resolve) => {
+    child.stdout.setEncoding('utf8').on('data', (piece: string) => {
+      text = (text + piece).slice(-100)
+      if (text.includes(word)) resolve(true)
+    })
+    void ended.then(() => resolve(false))
+  })
+  return {hasPrinted, text: () => text}
+}

@@ -1,0 +1,85 @@
+import {posix} from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {Container} from '../compose/types.js'
+import {LABEL} from '../containers.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import type {Docker} from './definitions.js'
+import {realPaths} from './describe.js'
+import type {ApplicationRecord} from './record.js'
+
+const FOLDER_LABEL = `${LABEL}.project.working_dir`
+
+/** Fails with `refused` if the application recorded in a backup is not the one that the config file names. */
+export function checkIdentity(service: ServiceSettings, record: ApplicationRecord): Result<void, Failure> {
+  const {compose, configured, containers} = record
+  const refuse = (setting: string): Result<void, Failure> =>
+    fail(
+      'refused',
+      `the backup was made with the setting "${setting}", but the config file no longer sets that for ${service.name}`,
+      {
+        hint: `Set "${setting}" for ${service.name} in the config file, or restore the files with --to DIR`,
+      },
+    )
+  if (compose === undefined) {
+    const isSame = containers.length === 1 && containers[0]?.name === service.container
+    return isSame ? ok() : refuse(`container: ${containers[0]?.name}`)
+  }
+
+  const path = service.compose
+  if (path === undefined || !(path === configured || [path, posix.dirname(path)].includes(compose.folder)))
+    return refuse(`compose: ${configured ?? compose.folder}`)
+  return (service.project ?? compose.name) === compose.name ? ok() : refuse(`project: ${compose.name}`)
+}
+
+/** Fails with `conflict` if a restore would stop or replace the containers of another application, or lose their data. */
+export function checkNames(
+  service: ServiceSettings,
+  record: ApplicationRecord,
+  {members, others}: {readonly members: readonly Container[]; readonly others: readonly Container[]},
+  daemon: Docker,
+): Async<void> {
+  return safeTry(async function* () {
+    const taken = others.find(({name}) => record.containers.some((recorded) => recorded.name === name))
+    if (taken !== undefined) {
+      return fail(
+        'conflict',
+        `the container name ${taken.name} is taken by a container that is not part of ${service.name}`,
+        {
+          hint: `Remove that container, or rename it: docker rename ${taken.name} NEW_NAME`,
+        },
+      )
+    }
+
+    // Compose names a project after its folder, so two unrelated projects can easily have the same name.
+    const foldersOf = (labels: unknown): string[] => {
+      const folder = (Object(labels) as Record<string, unknown>)[FOLDER_LABEL]
+      return typeof folder === 'string' && folder.startsWith('/') ? [folder] : []
+    }
+    const recorded = record.containers.flatMap(({definition}) => foldersOf(definition.config['Labels']))
+    const present = members.flatMap((container) => (container.service === undefined ? [] : foldersOf(container.labels)))
+    // A Compose project with the same name in a different folder is normally a conflict. Allow it if the config file
+    // identifies the project by name. Portainer, for example, uses a new folder for each version of a project.
+    const own = record.compose && service.project === undefined ? [record.compose.folder, ...recorded] : present
+    const resolved = yield* realPaths([...own, ...present], daemon)
+    const foreign = present.find((folder) => !own.some((known) => resolved.get(known) === resolved.get(folder)))
+    if (foreign !== undefined) {
+      return fail(
+        'conflict',
+        `another Compose project in the folder ${foreign} uses the name ${record.compose?.name} on this host`,
+        {
+          hint: 'Remove the containers of that project with docker compose down, or restore the files with --to DIR',
+        },
+      )
+    }
+
+    const isAnonymous = (volume = ''): boolean => /^[\da-f]{64}$/.test(volume)
+    const removed = members.filter(({isAutoRemoved}) => isAutoRemoved === true)
+    const name = removed.find(({mounts}) => mounts.some(({volume}) => isAnonymous(volume)))?.name
+    if (name === undefined) return ok()
+    return fail('conflict', `${name} was started with --rm, so stopping it deletes its anonymous volumes`, {
+      hint: `Back up the current data of those volumes if you need it, then run: docker stop ${name}`,
+    })
+  })
+}

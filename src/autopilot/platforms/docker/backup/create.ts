@@ -1,0 +1,169 @@
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../../../domain/failure.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {Container} from '../compose/types.js'
+import {LABEL, listContainers} from '../containers.js'
+import {docker, readDefinitions, type Docker} from './definitions.js'
+import {post} from './engine-api.js'
+import type {HostVolume} from './host.js'
+import {findImage} from './images.js'
+import {sortedJson, type ApplicationRecord, type Definition, type RecordedContainer} from './record.js'
+
+/**
+ * Creates any of an application's Docker volumes and networks that are missing on the host. Passes on the failures of
+ * Docker API requests (`post`) and commands (`docker`).
+ */
+export function createResources(
+  {networks}: ApplicationRecord,
+  volumes: readonly HostVolume[],
+  daemon: Docker,
+): Async<void> {
+  return safeTry(async function* () {
+    for (const {driver, exists, labels, name, options} of volumes) {
+      const volume = {Name: name, Driver: driver, DriverOpts: options, Labels: labels}
+      if (!exists) yield* post('/volumes/create', volume, `create the volume ${name}`, daemon)
+    }
+
+    const existing = yield* docker(['network', 'ls', '--format', '{{.Name}}'], daemon)
+    for (const {definition, name} of networks.filter((network) => !existing.includes(network.name))) {
+      const create = (overrides: object): Async<void> =>
+        post('/networks/create', {...definition, ...overrides, Name: name}, `create the network ${name}`, daemon)
+      // If the network's original subnet is already in use on this host, let Docker choose another one.
+      yield* create({}).orElse((failed) => (/overlap/i.test(failed.message) ? create({IPAM: null}) : err(failed)))
+    }
+
+    return ok()
+  })
+}
+
+/** True if a container on the host belongs to the backed-up application, even if it was created after the backup. */
+export function isMember({compose, containers}: ApplicationRecord, {name, project}: Container): boolean {
+  return compose === undefined ? containers.some((recorded) => recorded.name === name) : project === compose.name
+}
+
+/** Returns the containers that an application has on a host now. Fails like `Programs.run`. */
+export function membersOf(record: ApplicationRecord, {host, programs}: Docker): Async<Container[]> {
+  const filters = record.compose === undefined ? [] : [`label=${LABEL}.project=${record.compose.name}`]
+  const listed = new ResultAsync(listContainers(filters, host, programs))
+  return listed.map((containers) => containers.filter((container) => isMember(record, container)))
+}
+
+/**
+ * Recreates an application's containers as the backup recorded them, without starting them. Does not use Compose, which
+ * could pick different images, volumes or variables. Returns warnings, or the failure of a Docker call.
+ * @param images maps each image ID in the backup to the ID on this host
+ */
+export function recreateContainers(
+  record: ApplicationRecord,
+  images: ReadonlyMap<string, string>,
+  daemon: Docker,
+): Async<string[]> {
+  return safeTry(async function* () {
+    const warnings: string[] = []
+    let present = yield* membersOf(record, daemon)
+    // Remove the containers that differ from the backup. This breaks any containers that share their network, so loop
+    // to remove those too.
+    for (;;) {
+      const definitions = yield* readDefinitions(present, daemon)
+      const outdated = present.filter((container, index) => isOutdated(container, definitions[index]!, record, images))
+      if (outdated.length === 0) break
+      for (const container of outdated) warnings.push(...(yield* discard(container, record, daemon)))
+      present = present.filter((container) => !outdated.includes(container))
+    }
+
+    for (const {image} of record.containers) yield* tag(images.get(image.id)!, image.name, daemon)
+    const missing = record.containers.filter(({name}) => !present.some((container) => container.name === name))
+    yield* retryInDependencyOrder(missing, (container) => create(container, images.get(container.image.id)!, daemon))
+    return ok(warnings)
+  })
+}
+
+export type Recreate = typeof recreateContainers
+
+/** True if an existing container differs from its definition in the backup, so that a restore must replace it. */
+export function isOutdated(
+  {image, name, service}: Container,
+  definition: Definition,
+  {containers}: ApplicationRecord,
+  images: ReadonlyMap<string, string>,
+): boolean {
+  const recorded = containers.find((container) => container.name === name)
+  // If the backup has no container with this name, match by Compose service instead. Container names differ between
+  // Compose versions.
+  if (recorded === undefined) return service !== undefined && containers.some((other) => other.service === service)
+  return image !== images.get(recorded.image.id) || sortedJson(definition) !== sortedJson(recorded.definition)
+}
+
+/**
+ * Removes a Compose container, but keeps its volumes. Any other container is renamed instead, because it may hold the
+ * only copy of its settings.
+ */
+function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): Async<string[]> {
+  if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
+  const aside = `${name}-displaced-${id.slice(0, 12)}`
+  return docker(['update', '--restart=no', id], daemon)
+    .andThen(() => docker(['rename', id, aside], daemon))
+    .map(() => [`the container ${name} differed from the backup, and was renamed. To delete it: docker rm ${aside}`])
+}
+
+/**
+ * Points a Docker tag at the restored image, so that a later `docker compose up` keeps that version. Does nothing if
+ * the name is a digest or an ID.
+ */
+function tag(id: string, name: string, daemon: Docker): Async<unknown> {
+  const isFixed = name.includes('@') || /^(?:sha256:)?[\da-f]{12,64}$/.test(name)
+  return isFixed ? okAsync() : docker(['tag', id, name], daemon)
+}
+
+function create({definition, image, name}: RecordedContainer, imageId: string, daemon: Docker): Async<void> {
+  const {config, endpoints, hostConfig} = definition
+  // Create the container with only its main network, and connect the others afterwards. Docker versions before 25
+  // accept only one network at creation.
+  const mode = hostConfig['NetworkMode'] === 'default' ? 'bridge' : hostConfig['NetworkMode']
+  const first = Object.entries(endpoints).filter(([network]) => network === mode)
+  const others = Object.entries(endpoints).filter(([network]) => network !== mode)
+  return safeTry(async function* () {
+    const named = yield* findImage([image.name], daemon.host, daemon.programs)
+    const container = {
+      ...config,
+      Image: named === imageId ? image.name : imageId,
+      HostConfig: hostConfig,
+      NetworkingConfig: {EndpointsConfig: Object.fromEntries(first)},
+    }
+    yield* post(`/containers/create?name=${name}`, container, `create the container ${name}`, daemon)
+    for (const [network, endpoint] of others) {
+      const path = `/networks/${encodeURIComponent(network)}/connect`
+      yield* post(path, {Container: name, EndpointConfig: endpoint}, `connect ${name} to ${network}`, daemon)
+    }
+
+    return ok()
+  })
+}
+
+/**
+ * Runs a step for each container, and retries the failed containers until a round makes no progress. This handles
+ * dependencies: for example, a container that shares another's network fails until that one is ready. If some
+ * containers never succeed, returns the first of their failures.
+ */
+export function retryInDependencyOrder<T>(
+  containers: readonly T[],
+  step: (container: T) => Async<unknown>,
+): Async<void> {
+  return safeTry(async function* () {
+    const failures = new Map<T, Failure>()
+    let pending = containers
+    while (pending.length > 0) {
+      const failed: T[] = []
+      for (const container of pending) {
+        const done = await step(container)
+        if (done.isErr()) failed.push(container)
+        if (done.isErr() && !failures.has(container)) failures.set(container, done.error)
+      }
+
+      if (failed.length === pending.length) yield* err(failures.get(failed[0]!)!)
+      pending = failed
+    }
+
+    return ok()
+  })
+}

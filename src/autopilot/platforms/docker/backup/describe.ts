@@ -1,0 +1,159 @@
+import {posix} from 'node:path'
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import * as z from 'zod/mini'
+import {defined} from '../../../../domain/defined.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import {readApplication, readVolumes, type Application, type DockerService} from '../application.js'
+import type {Container} from '../compose/types.js'
+import {query} from '../../../core/programs/paths.js'
+import type {Programs} from '../../../core/programs/program.js'
+import {docker, inspect, readDefinitions, type Docker} from './definitions.js'
+import {
+  isPlainPath,
+  parseRecord,
+  RECORD_FILE,
+  sortedJson,
+  type ApplicationRecord,
+  type RecordedContainer,
+  type RecordedImage,
+} from './record.js'
+import {renderedServices} from './rendered.js'
+
+const BUILT_IN_NETWORKS = ['bridge', 'host', 'none']
+const NETWORK_FIELDS = ['Attachable', 'Driver', 'EnableIPv4', 'EnableIPv6', 'IPAM', 'Internal', 'Labels', 'Options']
+
+const REAL_PATHS = `for path; do printf '%s\\0' "$(readlink -m -- "$path")"; done`
+
+const imageSchema = z.object({
+  RepoDigests: z.nullish(z.array(z.string())),
+  Os: z.optional(z.string()),
+  Architecture: z.optional(z.string()),
+  Variant: z.optional(z.string()),
+})
+
+/**
+ * Returns the metadata file that describes a Docker service in its backup. The file is identical as long as the
+ * application is unchanged. Fails with `not-found` if the application does not exist, and with `refused` if the
+ * metadata would be invalid.
+ */
+export function describeApplication(service: DockerService, programs: Programs): Async<ReadonlyMap<string, string>> {
+  return currentRecord(service, programs).andThen((record) => {
+    const text = sortedJson(record)
+    // Validate the application's metadata at backup time. Otherwise a problem would go unnoticed until a restore
+    // rejects it.
+    return parseRecord(text).map(() => new Map([[RECORD_FILE, text]]))
+  })
+}
+
+/** Describes an application as it is now. Fails with `not-found` if it does not exist. */
+export function currentRecord(service: DockerService, programs: Programs): Async<ApplicationRecord> {
+  return new ResultAsync(readApplication(service, programs)).andThen((application) =>
+    recordOf(application, service.compose, programs),
+  )
+}
+
+/** True if a container is running, or is about to run again. */
+export function isRunning({status}: Container): boolean {
+  return ['paused', 'restarting', 'running'].includes(status)
+}
+
+function recordOf(
+  application: Application,
+  configured: string | undefined,
+  programs: Programs,
+): Async<ApplicationRecord> {
+  const daemon = {host: application.host, programs}
+  const {project, unreadable} = application
+  const invocation = project?.invocation ?? unreadable?.invocation
+  return safeTry(async function* () {
+    const volumes = byName(yield* await readVolumes(application, programs)).map(
+      ({driver, labels, name, options, path}) => ({name, driver, labels, options, path: posix.resolve('/', path)}),
+    )
+    const sorted = byName(application.containers)
+    const definitions = yield* readDefinitions(sorted, daemon)
+    const containers: RecordedContainer[] = []
+    for (const [index, container] of sorted.entries()) {
+      const service = project?.services.find(({name}) => name === container.service)
+      containers.push({
+        name: container.name,
+        ...defined({service: container.service}),
+        image: {...(await imageOf(container, daemon)), isBuilt: service?.isBuilt === true},
+        isRunning: isRunning(container),
+        mounts: mountsOf(container, volumes),
+        definition: definitions[index]!,
+      })
+    }
+
+    const compose = invocation && {
+      ...invocation,
+      files: [...invocation.files],
+      envFiles: [...invocation.envFiles],
+      profiles: [...invocation.profiles].sort(),
+    }
+    const services = project && (await renderedServices(project, sorted, volumes))
+    const paths = new Set([
+      ...(configured === undefined ? [] : [configured]),
+      ...(compose === undefined
+        ? []
+        : [compose.folder, compose.mountFolder ?? compose.folder, ...compose.files, ...compose.envFiles]),
+      ...[...containers, ...(services ?? [])].flatMap(({mounts}) => mounts.map(({source}) => source)),
+      ...volumes.map(({path}) => path),
+    ])
+    const resolved = yield* realPaths([...paths].sort(), daemon)
+    const links = [...resolved]
+      .map(([path, realPath]) => ({path, realPath}))
+      .filter(({path, realPath}) => path !== realPath && isPlainPath(realPath))
+    const networks = yield* networksOf(containers, daemon)
+    return ok({version: 1 as const, ...defined({compose, configured, services}), containers, volumes, networks, links})
+  })
+}
+
+/** Resolves the symbolic links in paths, which do not have to exist. Fails like `Programs.run`. */
+export function realPaths(paths: readonly string[], {host, programs}: Docker): Async<ReadonlyMap<string, string>> {
+  return query(REAL_PATHS, ['sh', ...paths], host, programs).map(
+    (records) => new Map(paths.map((path, index) => [path, records[index] || path])),
+  )
+}
+
+function mountsOf({mounts}: Container, volumes: ApplicationRecord['volumes']): RecordedContainer['mounts'] {
+  return mounts
+    .filter(({type}) => type === 'bind' || type === 'volume')
+    .map(({destination, isReadOnly, source, volume}) => {
+      const path = volumes.find(({name}) => name === volume)?.path ?? posix.resolve('/', source)
+      return {source: path, destination, isReadOnly, ...defined({volume})}
+    })
+    .sort((a, b) => (a.destination < b.destination ? -1 : 1))
+}
+
+async function imageOf({image: id, imageName: name}: Container, daemon: Docker): Promise<RecordedImage> {
+  // An image can be removed by force while a container uses it. Back up the data even if the image is missing.
+  const [image] = await inspect('image', [id], imageSchema, daemon).unwrapOr([])
+  const platform = [image?.Os, image?.Architecture, image?.Variant].filter(Boolean)
+  const digests = (image?.RepoDigests ?? []).filter((digest) => !digest.startsWith('<none>')).sort()
+  // An image can have digests under several names. For `nginx:latest`, list `nginx@sha256:...` first, because it can be
+  // pulled. The other names may exist only on this host.
+  const repository = name.replace(/(?::[^:/@]+)?(?:@.*)?$/, '')
+  const own = digests.filter((digest) => digest.startsWith(`${repository}@`))
+  const others = digests.filter((digest) => !own.includes(digest) && !digest.startsWith('homelab-'))
+  return {id, name, digests: [...own, ...others], ...(platform.length > 1 && {platform: platform.join('/')})}
+}
+
+function networksOf(containers: readonly RecordedContainer[], daemon: Docker): Async<ApplicationRecord['networks']> {
+  return safeTry(async function* () {
+    const used = new Set(containers.flatMap(({definition}) => Object.keys(definition.endpoints)))
+    // Inspect only the networks that still exist, because a stopped container can refer to a deleted one.
+    const existing = yield* docker(['network', 'ls', '--format', '{{.Name}}'], daemon)
+    const names = existing.filter((name) => used.has(name) && !BUILT_IN_NETWORKS.includes(name)).sort()
+    const networks = yield* inspect('network', names, z.looseObject({Name: z.string()}), daemon)
+    return ok(
+      networks.map((network) => ({
+        name: network.Name,
+        definition: Object.fromEntries(NETWORK_FIELDS.map((field) => [field, network[field]])),
+      })),
+    )
+  })
+}
+
+function byName<T extends {readonly name: string}>(entries: readonly T[]): T[] {
+  return [...entries].sort((a, b) => (a.name < b.name ? -1 : 1))
+}

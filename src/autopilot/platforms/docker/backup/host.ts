@@ -1,0 +1,152 @@
+import os from 'node:os'
+import {posix} from 'node:path'
+import {ok, safeTry} from 'neverthrow'
+import type {Async} from '../../../core/drivers/payload.js'
+import {SCRATCH_LABEL} from '../../databases/containers.js'
+import {readVolumes} from '../application.js'
+import type {Container} from '../compose/types.js'
+import {LABEL} from '../containers.js'
+import {isWithin, query} from '../../../core/programs/paths.js'
+import {docker, type Docker} from './definitions.js'
+import {isRunning, realPaths} from './describe.js'
+import {storedPathOf, type ApplicationRecord, type RecordedVolume} from './record.js'
+import {PERMIT, type Neighbor, type Target} from './roots.js'
+
+/**
+ * Shell script that prints three values for each path:
+ * 1. Its real path.
+ * 2. What is there: `nothing`, a `file`, or a folder with `files`.
+ * 3. Whether the marker `PATH.homelab-restore` exists, which lets a restore overwrite the path.
+ */
+const EXAMINE = `for path; do
+  path=$(readlink -m -- "$path") || exit
+  content=nothing
+  if [ -d "$path" ]; then
+    entry=$(find "$path" -mindepth 1 -maxdepth 1 -print -quit) || exit
+    [ -z "$entry" ] || content=files
+  elif [ -e "$path" ]; then
+    content=file
+  fi
+  permit=no
+  [ ! -f "$path${PERMIT}" ] || permit=yes
+  printf '%s\\0' "$path" "$content" "$permit"
+done`
+
+const EXISTING = `for path; do [ ! -e "$path" ] || printf '%s\\0' "$path"; done`
+
+/** A Docker volume from the backup, with the settings that it has on the host, or will have once it is created. */
+export interface HostVolume extends RecordedVolume {
+  readonly exists: boolean
+}
+
+/** True for a volume that is only a bind mount of a folder on the host. */
+export function isBindVolume({options}: RecordedVolume): boolean {
+  return options['device'] !== undefined && /(?:^|,)r?bind(?:,|$)/.test(options['o'] ?? '')
+}
+
+/**
+ * Looks up each of the backup's Docker volumes on a host, and keeps their order. A volume's path can differ from the
+ * one in the backup if Docker's root folder has moved. Passes on the failures of `Programs.run`.
+ */
+export function locateVolumes({volumes}: ApplicationRecord, daemon: Docker): Async<HostVolume[]> {
+  return safeTry(async function* () {
+    const names = volumes.map(({name}) => name)
+    const existing = yield* await readVolumes({host: daemon.host, containers: []}, daemon.programs, names)
+    const [root = ''] = yield* docker(['info', '--format', '{{.DockerRootDir}}'], daemon)
+    return ok(
+      volumes.map((volume) => {
+        const present = existing.find(({name}) => name === volume.name)
+        if (present !== undefined) return {...present, exists: true}
+        const path = isBindVolume(volume)
+          ? volume.options['device']!
+          : posix.join(root, 'volumes', volume.name, '_data')
+        return {...volume, path: posix.resolve('/', path), exists: false}
+      }),
+    )
+  })
+}
+
+/**
+ * Inspects paths on a host before a restore. For each, returns its real path, whether it has contents, and whether a
+ * `.homelab-restore` file allows overwriting it. The paths do not have to exist. Passes on the failures of
+ * `Programs.run`.
+ */
+export function inspectPaths(paths: readonly string[], {host, programs}: Docker): Async<Target[]> {
+  return query(EXAMINE, ['sh', ...paths], host, programs).map((records) =>
+    paths.map((_path, index) => {
+      const [path = '', content, permit] = records.slice(3 * index)
+      return {path, content: content as Target['content'], hasPermit: permit === 'yes'}
+    }),
+  )
+}
+
+/**
+ * Maps the paths in a backup to their current locations on a host. Passes on the failures of `Programs.run`.
+ * @param volumes the result of `locateVolumes`
+ */
+export function locateTargets(
+  record: ApplicationRecord,
+  storedPaths: readonly string[],
+  volumes: readonly HostVolume[],
+  daemon: Docker,
+): Async<ReadonlyMap<string, Target>> {
+  return safeTry(async function* () {
+    // If a container reaches its data through a symbolic link, restore to the link's current target. The data may have
+    // moved to another disk since the backup.
+    const links = record.links.filter(({path}) => !storedPaths.some((stored) => isWithin(path, stored)))
+    const existing = yield* query(EXISTING, ['sh', ...links.map(({path}) => path)], daemon.host, daemon.programs)
+    const located = storedPaths.map((stored) => {
+      const folders = record.volumes.map(({path}) => storedPathOf(record, path))
+      const index = folders.findIndex((folder) => isWithin(stored, folder))
+      const volume = volumes[index]
+      if (volume !== undefined) return {volume, path: volume.path + stored.slice(folders[index]!.length)}
+      const link = links.find(({path, realPath}) => realPath === stored && existing.includes(path))
+      return {path: link?.path ?? stored}
+    })
+    const paths = located.map(({path}) => path)
+    const targets = yield* inspectPaths(paths, daemon)
+    const entries = storedPaths.map((stored, index): [string, Target] => {
+      const volume = located[index]?.volume
+      return [stored, {...targets[index]!, detachedVolume: volume && isDetached(volume) ? volume.name : undefined}]
+    })
+    return ok(new Map(entries))
+  })
+}
+
+function isDetached(volume: RecordedVolume): boolean {
+  return volume.driver !== 'local' || (volume.options['device'] !== undefined && !isBindVolume(volume))
+}
+
+/**
+ * Describes the host's Docker containers that do not belong to this service, including their mounts. Returns the
+ * failures of `Programs.run`.
+ */
+export function neighborsOf(others: readonly Container[], daemon: Docker): Async<Neighbor[]> {
+  // Recognize the autopilot's own container, if it runs in one. Docker uses the start of the container ID as the host
+  // name.
+  const isSelf = (id: string): boolean => daemon.host === undefined && id.slice(0, 12) === os.hostname()
+  // Ignore a temporary database container left by a killed restore. It is removed before any file is replaced.
+  const containers = others.filter(({id, labels}) => !isSelf(id) && !(SCRATCH_LABEL in labels))
+  return safeTry(async function* () {
+    const volumes = yield* await readVolumes({host: daemon.host, containers}, daemon.programs)
+    const neighbors = containers.map((container) => {
+      const mounts = container.mounts.map(({isReadOnly, source, volume}) => ({
+        path: volumes.find(({name}) => name === volume)?.path ?? source,
+        isReadOnly,
+      }))
+      const files = ['config_files', 'environment_file']
+        .flatMap((label) => container.labels[`${LABEL}.project.${label}`]?.split(',') ?? [])
+        .map((path) => ({path, isReadOnly: true}))
+      const paths = [...mounts, ...files].filter(({path}) => path.startsWith('/'))
+      return {name: container.name, isRunning: isRunning(container), paths}
+    })
+    const used = new Set(neighbors.flatMap(({paths}) => paths.map(({path}) => path)))
+    const resolved = yield* realPaths([...used], daemon)
+    return ok(
+      neighbors.map((neighbor) => ({
+        ...neighbor,
+        paths: neighbor.paths.map(({isReadOnly, path}) => ({path: resolved.get(path) ?? path, isReadOnly})),
+      })),
+    )
+  })
+}

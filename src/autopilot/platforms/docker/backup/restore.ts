@@ -1,0 +1,323 @@
+import {posix} from 'node:path'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../../domain/failure.js'
+import {shellLine} from '../../../../domain/text/shell-words.js'
+import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {ImageOf, Metadata} from '../../databases/restore.js'
+import type {Container} from '../compose/types.js'
+import {LABEL, listContainers} from '../containers.js'
+import {isWithin, outermost, query} from '../../../core/programs/paths.js'
+import {inPhase} from '../../../core/programs/progress.js'
+import type {Programs} from '../../../core/programs/program.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import type {RestorePreview, RestoreSteps, ServiceFiles} from '../../files/kind.js'
+import {checkDisks} from '../../files/mounts.js'
+import {checkIdentity, checkNames} from './conflicts.js'
+import {createResources, isMember, membersOf, recreateContainers, type Recreate} from './create.js'
+import {docker, type Docker} from './definitions.js'
+import {currentRecord, describeApplication, isRunning, realPaths} from './describe.js'
+import {inspectPaths, isBindVolume, locateTargets, locateVolumes, neighborsOf, type HostVolume} from './host.js'
+import {findImage, obtainImage} from './images.js'
+import {isPlainPath, readRecord, storedPathOf, type ApplicationRecord} from './record.js'
+import {candidatePaths, checkTarget, chooseRoots, IN_VOLUME, isSensitive, PERMIT, type Roots} from './roots.js'
+import {rebuildImage, startApplication} from './start.js'
+
+/**
+ * Shell script that marks each path as being restored, by creating the file `PATH.homelab-restore` next to it. After an
+ * interruption, this file allows the next attempt to overwrite the half-restored path. Errors are ignored, because the
+ * restore itself does not need these files.
+ */
+const CREATE_PERMITS = `for path; do mkdir -p -- "\${path%/*}/" && touch -- "$path${PERMIT}"; done 2>/dev/null; true`
+const REMOVE_PERMITS = `for path; do rm -f -- "$path${PERMIT}"; done 2>/dev/null; true`
+
+/**
+ * Shell script that takes pairs of link and target. It creates the missing symbolic links, and prints those that point
+ * elsewhere.
+ */
+const LINK = `while [ $# -gt 0 ]; do
+  if [ ! -e "$2" ]; then :
+  elif [ ! -e "$1" ] && [ ! -L "$1" ]; then mkdir -p -- "\${1%/*}/" && ln -s -- "$2" "$1" || exit
+  elif [ "$(readlink -m -- "$1")" != "$2" ]; then printf '%s\\0' "$1" "$2"
+  fi
+  shift 2
+done`
+
+interface Context extends Docker {
+  readonly service: ServiceSettings
+  readonly files: Pick<ServiceFiles, 'paths' | 'restorable'>
+}
+
+/** The plan for restoring a Docker application on its host. */
+interface Survey extends Roots {
+  readonly members: readonly Container[]
+  readonly volumes: readonly HostVolume[]
+  /** The symbolic links on the host that containers use to access the restored paths, as a map from link to target. */
+  readonly links: ReadonlyMap<string, string>
+}
+
+/**
+ * Prepares to recreate the Docker containers described in a backup's metadata. Changes nothing until the returned
+ * function is called.
+ */
+type PrepareCreation = (service: ServiceSettings, metadata: Metadata, programs: Programs) => Async<Recreate>
+
+/**
+ * Returns the functions that restore a Docker service in place.
+ * @param prepareCreation overrides how containers are created, for hosts such as Unraid that have their own tools
+ */
+export function dockerRestore(
+  prepareCreation: PrepareCreation = () => okAsync(recreateContainers),
+): Pick<ServiceFiles, 'describe' | 'prepareRestore' | 'previewRestore'> {
+  return {
+    describe: describeApplication,
+    previewRestore(this: ServiceFiles, service, storedPaths, programs) {
+      return preview({service, programs, host: service.host, files: this}, storedPaths)
+    },
+    prepareRestore(this: ServiceFiles, service, {metadata, storedPaths}, programs) {
+      const context = {service, programs, host: service.host, files: this}
+      return prepareCreation(service, metadata, programs).andThen((recreate) =>
+        prepare(context, {metadata, recreate}, storedPaths),
+      )
+    },
+  }
+}
+
+/**
+ * Previews a restore based on the application's current containers. The backup's own Docker metadata is not used,
+ * because that would require reading the whole backup.
+ */
+function preview(context: Context, components: readonly string[]): Async<RestorePreview> {
+  return safeTry(async function* () {
+    yield* docker(['version'], context)
+    const storedPaths = yield* outermostPaths(components, context)
+    const current = await currentRecord(context.service, context.programs)
+    if (current.isErr()) return ok({stopped: [], replaced: storedPaths, warnings: []})
+    // The backup may contain paths that the application no longer uses. Assume that the restore will replace them,
+    // because checking would require reading the backup.
+    const used = await context.files.paths(context.service, context.programs)
+    const known = storedPaths.filter((stored) => used.unwrapOr([]).some((path) => isWithin(stored, path)))
+    const {members, roots, warnings} = yield* survey(context, current.value, known)
+    const stopped = members.filter((container) => isRunning(container)).map(({name}) => name)
+    const others = storedPaths.filter((stored) => !known.includes(stored) && !isExcluded(stored, context))
+    return ok({stopped: stopped.sort(), replaced: [...roots.values(), ...others], warnings})
+  })
+}
+
+function prepare(
+  context: Context,
+  {metadata, recreate}: {readonly metadata: Metadata; readonly recreate: Recreate},
+  components: readonly string[],
+): Async<RestoreSteps> {
+  const {host, programs, service} = context
+  return safeTry(async function* () {
+    const storedPaths = yield* outermostPaths(components, context)
+    const stored = yield* readRecord(metadata, programs)
+    if (stored !== undefined) yield* checkIdentity(service, stored)
+    const record = stored ?? (yield* assumedRecord(context, storedPaths))
+    const {kept, links, permits, roots, volumes, warnings} = yield* survey(context, record, storedPaths)
+    const {images, substitutes} = yield* inPhase('getting images', () =>
+      obtainImages(stored?.containers ?? [], context),
+    )
+    yield* createResources(record, volumes, context)
+
+    const restoring = {
+      service,
+      record,
+      images,
+      recreate,
+      isRecorded: stored !== undefined,
+      built: new Map<string, string>(),
+    }
+    const imageOf: ImageOf = (id) => {
+      const container = record.containers.find(({image}) => image.id === id)
+      return images.get(id) ?? (stored && container ? () => rebuildImage(container, restoring, context) : id)
+    }
+    const stop = (): Async<void> =>
+      safeTry(async function* () {
+        yield* stopContainers(record, context)
+        yield* query(CREATE_PERMITS, ['sh', ...permits], host, programs)
+        return ok()
+      })
+    const start = (): Async<readonly string[]> =>
+      safeTry(async function* () {
+        const [link, target] = yield* query(LINK, ['sh', ...[...links].flat()], host, programs)
+        if (link !== undefined) {
+          return fail(
+            'conflict',
+            `${service.name} expects its data at ${link}, which is no longer a link to ${target}`,
+            {
+              hint: `Make ${link} a symbolic link to ${target}, then run the same command again`,
+            },
+          )
+        }
+
+        const started = yield* startApplication(restoring, context)
+        yield* query(REMOVE_PERMITS, ['sh', ...permits], host, programs)
+        return ok([...warnings, ...substitutes, ...started])
+      })
+    return ok({roots, kept, imageOf, stop, start})
+  })
+}
+
+/**
+ * Returns the top-level paths of a backup, from its list of contents. If that list is unreadable, the
+ * service's current paths are used.
+ */
+function outermostPaths(components: readonly string[], {files, programs, service}: Context): Async<readonly string[]> {
+  const named = components.filter((name) => name.startsWith('/') && !isWithin(name, METADATA_FOLDER))
+  return safeTry(async function* () {
+    if (named.length === 0) return ok(yield* await files.paths(service, programs))
+    const invalid = named.find((path) => path === '/' || !isPlainPath(path))
+    if (invalid === undefined) return ok(outermost(named))
+    return fail('refused', `the backup of ${service.name} would replace ${invalid}, which is not a safe path`, {
+      hint: 'Restore the backup to a folder with --to DIR',
+    })
+  })
+}
+
+/**
+ * Reconstructs the Docker metadata if it could not be read when the backup was made. Uses the current containers and
+ * the paths in the backup.
+ */
+function assumedRecord(context: Context, storedPaths: readonly string[]): Async<ApplicationRecord> {
+  const {programs, service} = context
+  return safeTry(async function* () {
+    const record = yield* currentRecord(service, programs).orElse((failed) =>
+      service.compose === undefined || failed.kind !== 'not-found' ? err(failed) : ok(emptyRecord(service)),
+    )
+    const used = record.volumes.map(({path}) => storedPathOf(record, path))
+    const labels = record.compose === undefined ? {} : {[`${LABEL}.project`]: record.compose.name}
+    const volumes = storedPaths.flatMap((stored) => {
+      const [, path, name] = IN_VOLUME.exec(stored) ?? []
+      if (path !== stored || name === undefined || used.includes(path)) return []
+      return {name, path, driver: 'local', options: {}, labels}
+    })
+    return ok({...record, volumes: [...record.volumes, ...volumes]})
+  })
+}
+
+function emptyRecord({compose = '', project}: ServiceSettings): ApplicationRecord {
+  const folder = configuredFolder(compose)
+  const name = project ?? posix.basename(folder).toLowerCase()
+  const invocation = {name, folder, files: [], envFiles: [], profiles: []}
+  return {version: 1, compose: invocation, containers: [], volumes: [], networks: [], links: []}
+}
+
+function configuredFolder(compose: string): string {
+  return /\.(?:ya?ml|json)$/.test(compose) ? posix.dirname(compose) : compose
+}
+
+function isExcluded(path: string, {service}: Context): boolean {
+  return service.exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
+}
+
+/**
+ * Plans the restore of a Docker application. Fails with `refused` or `conflict` if the restore would harm the host or
+ * another application.
+ */
+function survey(context: Context, record: ApplicationRecord, storedPaths: readonly string[]): Async<Survey> {
+  const {host, programs, service} = context
+  return safeTry(async function* () {
+    const containers = yield* await listContainers([], host, programs)
+    const members = containers.filter((container) => isMember(record, container))
+    const others = containers.filter((container) => !members.includes(container))
+    yield* checkNames(service, record, {members, others}, context)
+    const volumes = yield* locateVolumes(record, context)
+    const targets = yield* locateTargets(record, candidatePaths(record, storedPaths), volumes, context)
+    const neighbors = yield* neighborsOf(others, context)
+    const written = [...[...targets.values()].map(({path}) => path), ...record.links.map(({path}) => path)]
+    const trusted = written.some((path) => isSensitive(path)) ? yield* trustedPaths(context) : []
+    const exclude = service.exclude.filter((pattern) => pattern.startsWith('/')).map((path) => posix.resolve(path))
+    const chosen = yield* chooseRoots(service.name, record, storedPaths, {
+      targets,
+      neighbors,
+      trusted,
+      exclude,
+      storage: service.platform,
+    })
+    yield* checkDisks(host, [...chosen.roots.values()], programs)
+
+    // Do not recreate symbolic links for Docker-managed volumes, because Docker decides where those are stored.
+    const managed = record.volumes.filter((volume) => !isBindVolume(volume)).map(({path}) => path)
+    const links = new Map<string, string>()
+    for (const {path, realPath} of record.links.filter((link) => !managed.includes(link.path))) {
+      const root = [...chosen.roots.keys()].find((stored) => isWithin(realPath, stored))
+      if (root !== undefined) links.set(path, chosen.roots.get(root)! + realPath.slice(root.length))
+    }
+
+    const places = yield* inspectPaths([...links.keys()], context)
+    for (const place of places.filter(({content}) => content === 'nothing'))
+      yield* checkTarget(service.name, place, {trusted})
+    return ok({...chosen, members, volumes, links})
+  })
+}
+
+/**
+ * Returns the paths that a restore may write to. They come from the config file and the host, never from the backup.
+ */
+function trustedPaths(context: Context): Async<readonly string[]> {
+  const {files, programs, service} = context
+  return safeTry(async function* () {
+    const current = (await (files.restorable ?? files.paths)(service, programs)).unwrapOr([])
+    // Also let the restore write to the paths that the service's containers mount. The normal lookup of its paths is
+    // not enough, because it fails if a volume or folder is missing.
+    const containers = (await currentRecord(service, programs)).map((record) => record.containers).unwrapOr([])
+    const mounts = containers.flatMap((container) => container.mounts).filter(({isReadOnly}) => !isReadOnly)
+    const folders = service.compose === undefined ? [] : [configuredFolder(service.compose)]
+    const resolved = yield* realPaths([...folders, ...mounts.map(({source}) => source)], context)
+    return ok([...current, ...resolved.values()].filter((path) => path !== '/'))
+  })
+}
+
+/**
+ * Makes the Docker images of the backed-up containers available on the host. Skips images that Compose builds from the
+ * project's files. Fails with `not-found` if an image is unavailable.
+ */
+function obtainImages(
+  containers: ApplicationRecord['containers'],
+  {host, programs}: Docker,
+): Async<{readonly images: ReadonlyMap<string, string>; readonly substitutes: readonly string[]}> {
+  return safeTry(async function* () {
+    const images = new Map<string, string>()
+    const substitutes: string[] = []
+    for (const image of new Map(containers.map((container) => [container.image.id, container.image])).values()) {
+      const obtained = await obtainImage(image, host, programs)
+      if (obtained.isOk() || obtained.error.kind !== 'not-found') {
+        images.set(image.id, yield* obtained)
+        continue
+      }
+
+      // The backed-up version of the Docker image is no longer available. Look for a replacement that the user has
+      // tagged `homelab-substitute:ID`.
+      const substituteTag = `homelab-substitute:${image.id.replace('sha256:', '').slice(0, 12)}`
+      const substitute = yield* findImage([substituteTag], host, programs)
+      if (substitute !== undefined) {
+        images.set(image.id, substitute)
+        substitutes.push(`the image ${substituteTag} is used instead of the backed-up version of ${image.name}`)
+      } else if (image.isBuilt !== true) {
+        const tagCommand = shellLine(['docker', 'tag', 'IMAGE', substituteTag])
+        const hint = `Load the image with docker load, or tag a compatible image to use instead: ${tagCommand}`
+        return err({...obtained.error, hint})
+      }
+    }
+
+    return ok({images, substitutes})
+  })
+}
+
+function stopContainers(record: ApplicationRecord, daemon: Docker): Async<void> {
+  return safeTry(async function* () {
+    // Stop the containers repeatedly, because a management container may restart the others while they are being
+    // stopped.
+    for (let attempt = 0; attempt < 3; attempt++) {
+      const running = (yield* membersOf(record, daemon)).filter((container) => isRunning(container))
+      if (running.length === 0) return ok()
+      yield* docker(['stop', ...running.map(({id}) => id)], daemon)
+    }
+
+    return fail('conflict', 'the containers keep starting again after they are stopped for the restore', {
+      hint: 'Stop the program that restarts the containers, such as a systemd unit, then run the same command again',
+    })
+  })
+}

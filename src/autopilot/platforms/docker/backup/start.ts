@@ -1,0 +1,214 @@
+import {setTimeout as sleep} from 'node:timers/promises'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../../domain/failure.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import {containerProblems, type ComposeService} from '../compose/types.js'
+import {readProject, type ComposeProject} from '../compose/project.js'
+import {LABEL} from '../containers.js'
+import {checkRecreatable} from '../compose/drift.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {retryInDependencyOrder, membersOf, type Recreate} from './create.js'
+import {docker, type Docker} from './definitions.js'
+import {isRunning} from './describe.js'
+import {findImage} from './images.js'
+import type {ApplicationRecord, RecordedContainer} from './record.js'
+
+const POLL_MS = 500
+/** The number of consecutive polls that must find the containers working, because some crash soon after they start. */
+const STEADY_POLLS = 4
+/**
+ * How many polls to wait for a container, by its state. A `restarting` container gets one minute, because it may be
+ * waiting for its database. A `starting` one gets 15 minutes, so that Docker's health check has time to reach a result.
+ */
+const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
+
+/** A Docker application whose files have been restored, and whose containers still need to be started. */
+export interface RestoredApplication {
+  readonly service: ServiceSettings
+  readonly record: ApplicationRecord
+  /**
+   * True if the container settings in `record` come from the backup. If the backup could not record them,
+   * they are read from the host just before the restore.
+   */
+  readonly isRecorded: boolean
+  /** Maps each image ID in the backup to the ID on this host. Images that must be rebuilt are not included. */
+  readonly images: ReadonlyMap<string, string>
+  /** Maps image IDs in the backup to the IDs of the images that this restore has rebuilt so far. */
+  readonly built: Map<string, string>
+  readonly recreate: Recreate
+}
+
+/**
+ * Creates and starts the containers of a restored application, waits until they work, and returns warnings. Fails with
+ * `task-failed` if a container does not start or stay healthy. Also returns the failures of `Programs.run`.
+ */
+export function startApplication(restoring: RestoredApplication, daemon: Docker): Async<string[]> {
+  const {isRecorded, record, service} = restoring
+  const containers = isRecorded ? record.containers : []
+  return safeTry(async function* () {
+    const warnings: string[] = []
+    const project = yield* restoredProject(restoring, daemon).orElse((failed) => {
+      if (containers.length === 0) return err(failed)
+      warnings.push(`the containers were started without Compose, and in no particular order: ${failed.message}`)
+      return ok(undefined)
+    })
+    const images = new Map(restoring.images)
+    for (const container of containers) {
+      if (images.has(container.image.id)) continue
+      images.set(container.image.id, yield* rebuildImage(container, restoring, daemon))
+      warnings.push(`the image ${container.image.name} was rebuilt, and may differ from the backed-up version`)
+    }
+
+    if (containers.length > 0) warnings.push(...(yield* restoring.recreate(record, images, daemon)))
+    else warnings.push('the backup records no image versions, so the images named in the Compose file were used')
+    const composed = project === undefined ? ok() : await composeUp(project, restoring, daemon)
+    // Tell the user that the data was restored but the service did not start. Compose's error alone can mislead,
+    // because it may not name the container that crashed.
+    if (composed.isErr()) return err({...composed.error, message: notWorking(service, composed.error.message)})
+
+    // Start the containers that were running at backup time but that `compose up` does not cover. If a non-Compose
+    // service had none running, start them all: a pre-backup hook had probably stopped them.
+    const wasStopped = project === undefined && !record.containers.some((container) => container.isRunning)
+    const expected = record.containers.filter((container) => container.isRunning || wasStopped)
+    const labeled = project === undefined ? record : {...record, compose: {...record.compose!, name: project.name}}
+    const present = yield* membersOf(labeled, daemon)
+    const isComposed = (name: string | undefined): boolean =>
+      project?.services.some((candidate) => candidate.name === name && !candidate.isOptional) === true
+    const direct = present.filter(
+      (container) => !isComposed(container.service) && expected.some(({name}) => name === container.name),
+    )
+    const start = retryInDependencyOrder(direct, ({id}) => docker(['start', id], daemon))
+    yield* start.mapErr((failed) => ({...failed, message: notWorking(service, failed.message)}))
+
+    const watched = present.filter((container) => direct.includes(container) || isComposed(container.service))
+    const ids = watched.map(({id}) => id)
+    yield* waitUntilHealthy({...restoring, record: labeled}, ids, project?.services ?? [], daemon)
+    for (const {image, name} of containers) {
+      if (present.some((container) => container.name === name && container.image !== images.get(image.id)))
+        warnings.push(
+          `${name} does not run the backed-up version of ${image.name}, because Compose recreated the container`,
+        )
+    }
+
+    const added = present.filter(
+      (container) => !watched.includes(container) && !record.containers.some(({name}) => name === container.name),
+    )
+    for (const {name} of added.filter(
+      (container) => !isRunning(container) && container.labels[`${LABEL}.oneoff`] !== 'True',
+    ))
+      warnings.push(`the container ${name} is not in the backup, and stays stopped`)
+    return ok(warnings)
+  })
+}
+
+function restoredProject(
+  {isRecorded, record, service}: RestoredApplication,
+  {host, programs}: Docker,
+): Async<ComposeProject | undefined> {
+  return safeTry(async function* () {
+    if (service.compose === undefined) return ok(undefined)
+    const invocation = isRecorded ? record.compose : undefined
+    const location = {path: service.compose, project: service.project, host, invocation}
+    return ok(yield* await readProject(location, programs))
+  })
+}
+
+function compose({host, program}: ComposeProject, args: readonly string[], {programs}: Docker): Async<unknown> {
+  return new ResultAsync(programs.run({...program, args: [...program.args, ...args], host}))
+}
+
+/** Starts the restored containers with `docker compose up`, which follows their dependency order. */
+function composeUp(project: ComposeProject, {isRecorded, record}: RestoredApplication, daemon: Docker): Async<unknown> {
+  // Override `pull_policy: always`, which would replace the restored images with newer ones. This is not needed for
+  // Compose v1.
+  const pull = project.isOld ? [] : ['--pull', 'missing']
+  // If the Compose file has inline configs or secrets, Compose must recreate the restored containers. Some versions
+  // copy those files only into containers that Compose itself creates.
+  const hasInlineFiles = record.services?.some(({files}) => files.length > 0) === true
+  const hasContainers = isRecorded && record.containers.length > 0
+  const up = (...options: readonly string[]) => compose(project, ['up', '--detach', ...pull, ...options], daemon)
+  if (!hasContainers) return up()
+  if (!hasInlineFiles) return up('--no-recreate')
+  const hint = 'Run docker compose up -d --force-recreate with the variables that the project was started with.'
+  return checkRecreatable(project, daemon.programs)
+    .mapErr((failed) => (failed.kind === 'conflict' ? {...failed, hint} : failed))
+    .andThen(() => up('--force-recreate'))
+}
+
+/**
+ * Builds the image of a container from the restored files, unless that has been done, and returns its ID. Fails with
+ * `task-failed` if Compose cannot build it.
+ */
+export function rebuildImage(
+  {image, service}: RecordedContainer,
+  restoring: RestoredApplication,
+  daemon: Docker,
+): Async<string> {
+  return safeTry(async function* () {
+    const built = restoring.built.get(image.id)
+    if (built !== undefined) return ok(built)
+    const project = yield* restoredProject(restoring, daemon)
+    if (project !== undefined && service !== undefined) {
+      yield* compose(project, ['build', service], daemon)
+      // The default name of a built image is `project_service` in Compose v1, and `project-service` in v2.
+      const defaults = [`${project.name}_${service}`, `${project.name}-${service}`]
+      const name = defaults.includes(image.name) ? defaults[project.isOld ? 0 : 1]! : image.name
+      const id = yield* findImage([name, image.name], daemon.host, daemon.programs)
+      if (id !== undefined) {
+        restoring.built.set(image.id, id)
+        return ok(id)
+      }
+    }
+
+    return fail('task-failed', `cannot build the image ${image.name} with Compose`, {
+      hint: 'Check that Compose can read the restored project, then run the same command again',
+    })
+  })
+}
+
+/**
+ * Waits until the restored containers are healthy. Fails with `task-failed`, and not with `check-failed`, which would
+ * mark the backup as damaged.
+ */
+function waitUntilHealthy(
+  {record, service}: RestoredApplication,
+  ids: readonly string[],
+  services: readonly ComposeService[],
+  daemon: Docker,
+): Async<void> {
+  return safeTry(async function* () {
+    let steady = 0
+    let lastStarts = ''
+    for (let poll = 0; ; poll++) {
+      const containers = (yield* membersOf(record, daemon)).filter(({id}) => ids.includes(id))
+      // Check the health of each container separately, so that each problem names its container.
+      const problems = containerProblems(
+        containers.map(({name, service: key}) => {
+          const isJob = services.find((candidate) => candidate.name === key)?.isJob ?? false
+          return {name, isJob, isOptional: false, binds: [], volumes: []}
+        }),
+        containers.map((container) => ({...container, service: container.name})),
+      )
+      // Compare the start times too, because a crash-looping container may happen to be running at every poll.
+      const starts = containers.map(({startedAt}) => startedAt).join(' ')
+      if (poll > 0 && starts !== lastStarts) problems.push({text: 'containers keep restarting', state: 'restarting'})
+      lastStarts = starts
+      steady = problems.length === 0 ? steady + 1 : 0
+      if (steady === STEADY_POLLS) return ok()
+      // Give a running but unhealthy container more time, because it may just start more slowly than its health check
+      // allows.
+      const isRecovering = containers.some(({health, status}) => status === 'running' && health === 'unhealthy')
+      if (problems.some(({state}) => poll >= MAX_POLLS[state === 'failed' && isRecovering ? 'restarting' : state])) {
+        return fail('task-failed', notWorking(service, problems.map(({text}) => text).join(', ')), {
+          hint: 'To see why: docker logs CONTAINER. To restore an earlier backup, use --before',
+        })
+      }
+
+      await sleep(POLL_MS)
+    }
+  })
+}
+
+function notWorking({name}: ServiceSettings, problem: string): string {
+  return `the data of ${name} is restored, but the service does not start: ${problem}`
+}

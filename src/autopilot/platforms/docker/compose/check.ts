@@ -1,0 +1,40 @@
+import {readApplication, type Application} from '../application.js'
+import {containerProblems, problemsWithoutProject, type ContainerProblem} from './types.js'
+import type {RemoteHost} from '../../../core/programs/program.js'
+import type {HealthCheck} from '../../../core/settings/health-check.js'
+import {problemOf} from '../../../monitoring/checks/command.js'
+import type {CheckKind} from '../../../core/drivers/check.js'
+
+interface ComposeCheck extends HealthCheck {
+  /** The path of the Docker Compose project's folder or Compose file. */
+  readonly path: string
+  readonly project?: string
+  readonly host?: RemoteHost
+}
+
+/** The built-in health check for a Docker Compose project. */
+export const compose: CheckKind = {
+  type: 'compose',
+  description: 'The health check passes if all containers of a Compose project are running and none is unhealthy.',
+  usesPrograms: true,
+  targetOf: ({path}: ComposeCheck) => path,
+  async find({host, path, project}: ComposeCheck, {programs}) {
+    const application = await readApplication({compose: path, host, project}, programs)
+    if (application.isErr()) return problemOf(application.error)
+    const lasting = problemsOf(application.value).filter(({state}) => state !== 'starting')
+    return lasting.length === 0 ? undefined : lasting.map(({text}) => text).join(', ')
+  },
+}
+
+function problemsOf({containers, project}: Application): ContainerProblem[] {
+  const own = containers.filter(({service}) => service !== undefined)
+  // Some applications start and stop extra containers themselves, outside of Compose. It is normal for those to be
+  // stopped, so check only the running or restarting ones.
+  const siblings = containers.filter(
+    ({service, status}) => service === undefined && ['restarting', 'running'].includes(status),
+  )
+  return [
+    ...(project === undefined ? problemsWithoutProject(own) : containerProblems(project.services, own)),
+    ...(siblings.length === 0 ? [] : problemsWithoutProject(siblings)),
+  ]
+}

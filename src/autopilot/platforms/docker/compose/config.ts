@@ -1,0 +1,162 @@
+import {posix} from 'node:path'
+import * as z from 'zod/mini'
+import {defined} from '../../../../domain/defined.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import type {ComposeInvocation, ComposeService, Container} from './types.js'
+import {MOUNT_FOLDER_LABEL} from './invocations.js'
+
+const filesSchema = z.optional(z.nullable(z.record(z.string(), z.nullish(z.object({file: z.optional(z.string())})))))
+const mountSchema = z.union([
+  z.string(),
+  z.object({type: z.string(), source: z.optional(z.string()), target: z.string(), read_only: z.optional(z.boolean())}),
+])
+
+/**
+ * The fields of `docker compose config` output that Compose v1 and v2 have in common. Version 1 prints mounts in the
+ * short syntax, and omits the project name.
+ */
+const configSchema = z.object({
+  configs: filesSchema,
+  secrets: filesSchema,
+  name: z.optional(z.string()),
+  services: z.record(
+    z.string(),
+    z.object({
+      image: z.optional(z.string()),
+      build: z.optional(z.unknown()),
+      platform: z.optional(z.string()),
+      pull_policy: z.optional(z.string()),
+      profiles: z.optional(z.array(z.string())),
+      depends_on: z.optional(z.union([z.array(z.string()), z.record(z.string(), z.object({condition: z.string()}))])),
+      environment: z.nullish(z.record(z.string(), z.unknown())),
+      volumes: z.optional(z.array(mountSchema)),
+      volumes_from: z.optional(z.array(z.string())),
+    }),
+  ),
+  volumes: z.optional(
+    z.record(z.string(), z.nullish(z.object({name: z.optional(z.string()), external: z.optional(z.unknown())}))),
+  ),
+})
+export type ComposeConfig = z.infer<typeof configSchema>
+
+interface ConfiguredMount {
+  /** The source of the mount: a path on the host, or the key of a volume in the Compose file. */
+  readonly source: string
+  readonly target: string
+  readonly mode: string
+}
+
+/** Parses the output of `docker compose config`; undefined if it is not what was expected. */
+export async function parseConfig(text: string): Promise<ComposeConfig | undefined> {
+  const {parseDocument} = await import('yaml')
+  return configSchema.safeParse(parseDocument(text).toJS()).data
+}
+
+type Fields = Readonly<Record<string, unknown>>
+
+/** Parses a Compose file without expanding its variables. Returns no services for text that is not a Compose file. */
+export async function parseComposeFile(text: string): Promise<{include?: unknown; services: Map<string, Fields>}> {
+  const {parse} = await import('yaml')
+  try {
+    const {include, services} = Object(parse(text, {logLevel: 'silent', merge: true})) as Fields
+    const entries = Object.entries(Object(services) as Fields)
+    return {include, services: new Map(entries.map(([name, service]) => [name, Object(service) as Fields]))}
+  } catch {
+    return {services: new Map()}
+  }
+}
+
+export function servicesOf({services, volumes = {}}: ComposeConfig, invocation: ComposeInvocation): ComposeService[] {
+  const all = Object.entries(services)
+  const jobs = new Set(
+    all.flatMap(([, {depends_on: needed = {}}]) =>
+      Object.entries(needed).flatMap(([name, how]) =>
+        typeof how === 'object' && how.condition === 'service_completed_successfully' ? [name] : [],
+      ),
+    ),
+  )
+  const onHost = (source: string): string => {
+    if (source.startsWith('/')) return bindSource(posix.resolve(unescaped(source)), invocation)
+    const {external, name} = volumes?.[source] ?? {}
+    return name ?? (external ? source : `${invocation.name}_${source}`)
+  }
+  return all.map(([name, service]) => {
+    const {build, environment, image, platform, profiles = [], pull_policy: policy} = service
+    const mounts = new Map(
+      mountsOf(service).map(({source, target}) => [posix.resolve('/', unescaped(target)), onHost(source)]),
+    )
+    const variables = Object.entries(environment ?? {})
+    const isPulled = build === undefined && policy !== 'never' && policy !== 'build'
+    return {
+      name,
+      isJob: jobs.has(name),
+      isOptional: profiles.length > 0,
+      mounts,
+      binds: [...mounts.values()].filter((source) => source.startsWith('/')),
+      volumes: [...mounts.values()].filter((source) => !source.startsWith('/')),
+      hasVolumesFrom: service.volumes_from !== undefined,
+      environment: new Map(variables.map(([key, value]) => [key, value === null ? null : unescaped(String(value))])),
+      ...(isPulled && defined({image, platform})),
+      ...(build !== undefined && {isBuilt: true}),
+    }
+  })
+}
+
+/**
+ * Converts `$$` back to `$`. `docker compose config` escapes dollar signs so that its output is a valid Compose file.
+ */
+function unescaped(text: string): string {
+  return text.replaceAll('$$', '$')
+}
+
+/** Returns the bind mounts and named volumes of a service. */
+function mountsOf({volumes = []}: ComposeConfig['services'][string]): ConfiguredMount[] {
+  return volumes.flatMap((mount) => {
+    if (typeof mount === 'string') {
+      // In Compose, a mount with a target but no source is an anonymous volume.
+      const [source = '', target, mode = 'rw'] = mount.split(':')
+      return target === undefined ? [] : {source, target, mode}
+    }
+
+    const {read_only: isReadOnly, source, target, type} = mount
+    return source === undefined || type === 'tmpfs' || type === 'image'
+      ? []
+      : {source, target, mode: isReadOnly === true ? 'ro' : 'rw'}
+  })
+}
+
+function bindSource(path: string, {folder, mountFolder}: ComposeInvocation): string {
+  return mountFolder !== undefined && isWithin(path, folder) ? posix.join(mountFolder, path.slice(folder.length)) : path
+}
+
+/**
+ * Returns a Compose override file that resolves relative bind mounts against `mountFolder`, or undefined if there are
+ * no such mounts. Portainer needs this, because it keeps a stack's Compose files and mounted data in different folders.
+ */
+export function mountOverride({services}: ComposeConfig, invocation: ComposeInvocation): string | undefined {
+  if (invocation.mountFolder === undefined) return undefined
+  const overrides = Object.entries(services).map(([name, service]) => {
+    const volumes = mountsOf(service)
+      .filter(({source}) => isWithin(source, invocation.folder))
+      .map(({mode, source, target}) => `${bindSource(source, invocation)}:${target}:${mode}`)
+    return [name, {volumes, labels: {[MOUNT_FOLDER_LABEL]: invocation.mountFolder}}] as const
+  })
+  const hasMounts = overrides.some(([, {volumes}]) => volumes.length > 0)
+  return hasMounts ? JSON.stringify({services: Object.fromEntries(overrides)}) : undefined
+}
+
+/**
+ * Infers which Compose profiles were enabled, because Docker does not record that. A profile counts as enabled if all
+ * its services have a container. A profile with only finished one-off jobs does not count, so that `docker compose up`
+ * does not rerun them.
+ */
+export function enabledProfiles({services}: ComposeConfig, containers: readonly Container[]): string[] {
+  const all = Object.entries(services)
+  const names = new Set(all.flatMap(([, {profiles = []}]) => profiles))
+  return [...names].sort().filter((profile) => {
+    const members = all
+      .filter(([, {profiles = []}]) => profiles.includes(profile))
+      .map(([name]) => containers.find(({service}) => service === name))
+    return !members.includes(undefined) && members.some((container) => container?.isFinishedJob !== true)
+  })
+}

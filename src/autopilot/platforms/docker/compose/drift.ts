@@ -1,0 +1,126 @@
+import {posix} from 'node:path'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import * as z from 'zod/mini'
+import {failure, type Failure} from '../../../../domain/failure.js'
+import {query} from '../../../core/programs/paths.js'
+import type {Programs} from '../../../core/programs/program.js'
+import {parseComposeFile} from './config.js'
+import {isSystemPath, serviceMounts, type Container, type ServiceMount} from './types.js'
+import {containersOf, type ComposeProject} from './project.js'
+import {parseDockerJson} from '../containers.js'
+import {DEFAULT_FILES} from './invocations.js'
+
+const ANONYMOUS_VOLUME = /^[\da-f]{64}$/
+const TEXTS = `for file; do [ ! -f "$file" ] || head -c 1000000 -- "$file"; printf '\\0'; done`
+const environmentsSchema = z.array(z.nullable(z.array(z.string())))
+
+/**
+ * Fails with `conflict` if `docker compose up` would change a container's mounts or drop an environment variable. For
+ * example, the user may have run `DATA=/srv docker compose up`, and the autopilot cannot know that value of `DATA`.
+ */
+export function checkRecreatable(project: ComposeProject, programs: Programs): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const containers = yield* await containersOf(project, programs)
+    yield* checkMounts(project, serviceMounts(containers))
+    const [lost] = yield* lostVariables(project, containers, programs)
+    return lost === undefined ? ok() : err(refusal(project, lost))
+  })
+}
+
+/** Fails with `conflict` if the Compose files specify different mounts than the containers last used. */
+export function checkMounts(project: ComposeProject, mounts: readonly ServiceMount[]): Result<void, Failure> {
+  for (const {destination, service: name, source} of mounts) {
+    const service = project.services.find((candidate) => candidate.name === name)
+    if (service === undefined || isSystemPath(source) || project.files.includes(source)) continue
+    const planned = service.mounts?.get(destination)
+    // An anonymous volume is not lost when Compose recreates a container, because the new container inherits it.
+    const isKept = planned === undefined && (ANONYMOUS_VOLUME.test(source) || service.hasVolumesFrom === true)
+    const newSource = planned ?? 'nothing'
+    if (planned !== source && !isKept)
+      return err(refusal(project, `${name} would mount ${newSource} instead of ${source} at ${destination}`))
+  }
+
+  return ok()
+}
+
+function refusal({invocation, name}: ComposeProject, change: string): Failure {
+  const envFile = invocation.envFiles.at(-1) ?? posix.join(invocation.folder, '.env')
+  return failure('conflict', `refusing to recreate the containers of ${name}: ${change}`, {
+    hint: `If the project was started with shell variables, add them to ${envFile}. If the change is intended, apply it once with docker compose up -d`,
+  })
+}
+
+/**
+ * Lists the images and environment variables that would change if the containers were recreated. They can change if the
+ * Compose files use a variable that was set only in the user's shell, and not in an env file.
+ */
+function lostVariables(
+  project: ComposeProject,
+  containers: readonly Container[],
+  programs: Programs,
+): ResultAsync<string[], Failure> {
+  return safeTry(async function* () {
+    if (containers.length === 0) return ok([])
+    const undefinedIn = yield* undefinedVariables(project, programs)
+    const args = ['container', 'inspect', '--format', '{{json .Config.Env}}', ...containers.map(({id}) => id)]
+    const printed = yield* await programs.run({command: 'docker', args, host: project.host})
+    const environments = yield* parseDockerJson(`[${printed.trim().split('\n').join(',')}]`, environmentsSchema)
+    const changes = containers.flatMap((container, index) => {
+      const service = project.services.find(({name}) => name === container.service)
+      if (service === undefined) return []
+      const variables = (environments[index] ?? []).map((entry) => {
+        const [key = ''] = entry.split('=', 1)
+        const planned = service.environment?.get(key)
+        if (planned === undefined || entry === key || entry === `${key}=${planned ?? ''}`) return undefined
+        // If a Compose file lists an environment variable without a value, Compose takes the value from the shell.
+        return planned === null ? key : undefinedIn.get(`${service.name} ${key}`)
+      })
+      if (service.image !== undefined && service.image !== container.imageName)
+        variables.push(undefinedIn.get(service.name))
+      return variables
+        .filter((variable) => variable !== undefined)
+        .map(
+          (variable) =>
+            `${service.name} was started with a value for ${variable}, but no env file defines that variable`,
+        )
+    })
+    return ok(changes)
+  })
+}
+
+/**
+ * Finds the variables that Compose files use but no env file defines. The map's key says where each variable is used:
+ * `SERVICE` for a service's image name, or `SERVICE NAME` for its environment entry NAME.
+ */
+function undefinedVariables(
+  {host, invocation}: ComposeProject,
+  programs: Programs,
+): ResultAsync<ReadonlyMap<string, string | undefined>, Failure> {
+  return safeTry(async function* () {
+    const orDefault = (named: readonly string[], defaults: readonly string[]): readonly string[] =>
+      named.length > 0 ? named : defaults.map((name) => posix.join(invocation.folder, name))
+    const envFiles = orDefault(invocation.envFiles, ['.env'])
+    const files = orDefault(invocation.files, DEFAULT_FILES)
+    const texts = yield* query(TEXTS, ['sh', ...envFiles, ...files], host, programs)
+    const definitions = texts.slice(0, envFiles.length).join('\n')
+    const known = new Set(definitions.match(/(?<=^(?:export )?)\w+(?= *[:=])/gm))
+    const firstUndefined = (value: unknown): string | undefined =>
+      String(value)
+        .replaceAll('$$', '')
+        .match(/(?<=\$\{?)[A-Za-z_]\w*/g)
+        ?.find((variable) => !known.has(variable))
+
+    const found = new Map<string, string | undefined>()
+    for (const text of texts.slice(envFiles.length)) {
+      for (const [name, {environment, image}] of (await parseComposeFile(text)).services) {
+        if (image !== undefined) found.set(name, firstUndefined(image))
+        const entries = Array.isArray(environment)
+          ? environment.map((entry) => [String(entry).split('=', 1)[0], entry])
+          : Object.entries(Object(environment) as object)
+        for (const [key, value] of entries) found.set(`${name} ${String(key)}`, firstUndefined(value))
+      }
+    }
+
+    return ok(found)
+  })
+}

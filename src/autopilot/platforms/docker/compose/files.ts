@@ -1,0 +1,170 @@
+import {posix} from 'node:path'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import {isWithin, outermost, query} from '../../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../../core/programs/program.js'
+import {readVolumes, type Application} from '../application.js'
+import {parseComposeFile} from './config.js'
+import {isSystemPath, type ComposeInvocation, type ComposeService} from './types.js'
+import {DEFAULT_FILES} from './invocations.js'
+
+const NOT_EMPTY = `[ -z "$(ls -A -- "$1" 2>/dev/null)" ] || printf '%s\\0' "$1"`
+const UNMOUNTED = 'for path; do mountpoint -q -- "$path" || printf "%s\\n" "$path"; done'
+
+/** Shell script that prints the type and the real path of each given path. */
+const LOCATE = `for path; do
+if [ -d "$path" ] || [ -f "$path" ]; then echo "file $(readlink -f -- "$path")"
+elif [ -e "$path" ]; then echo other; else echo missing; fi
+done`
+
+/**
+ * Returns the paths to back up for a Docker application: its project folder, Compose files, bind mounts and volumes.
+ * System paths of the host are excluded. Fails with `not-found` if a path is missing.
+ */
+export function applicationPaths(
+  application: Application,
+  {exclude, excludedMounts = []}: {readonly exclude: readonly string[]; readonly excludedMounts?: readonly string[]},
+  programs: Programs,
+): ResultAsync<readonly string[], Failure> {
+  return safeTry(async function* () {
+    const {containers, host, project} = application
+    const invocation = project?.invocation ?? application.unreadable?.invocation
+    const isExcluded = (path: string): boolean =>
+      isSystemPath(path) ||
+      excludedMounts.includes(posix.resolve(path)) ||
+      exclude.some((pattern) => pattern.startsWith('/') && isWithin(path, pattern))
+    // Prefer the mounts of existing containers to those in the Compose files, which may have changed or depend on shell
+    // variables.
+    const notCreated = (project?.services ?? []).filter(({name}) => !containers.some(({service}) => service === name))
+    const required = notCreated.filter(({isOptional}) => !isOptional)
+    const volumes = yield* volumePaths(application, required, isExcluded, programs)
+    const secrets = project?.files.filter((file) => file.startsWith('/') && !isWithin(file, project.folder)) ?? []
+    const needed = [
+      ...(project === undefined ? [] : [project.folder]),
+      ...required.flatMap(({binds}) => binds),
+      ...containers.flatMap(({mounts}) => mounts.filter(({type}) => type === 'bind').map(({source}) => source)),
+      ...volumes,
+      ...secrets,
+    ]
+    // If the Compose files are gone, back up the project folder only if it still has contents. Backing up an empty
+    // folder would cause a false alert about an unmounted disk.
+    const remains = application.unreadable?.invocation.folder
+    const leftover = remains === undefined ? [] : yield* query(NOT_EMPTY, ['sh', remains], host, programs)
+    const optional = [
+      ...leftover,
+      // If a Compose service has no container yet, its bind-mounted folders are allowed to be missing. Docker creates
+      // them only at the first start.
+      ...notCreated.flatMap(({binds}) => binds),
+      // Portainer keeps a stack's relative bind mounts, such as `./data`, in one folder. Back up that folder as a
+      // whole. Otherwise, an empty mount would be mistaken for an unmounted disk.
+      ...(invocation?.mountFolder === undefined ? [] : [invocation.mountFolder]),
+      ...(invocation === undefined ? [] : await filesOfProject(invocation, host, programs)),
+    ]
+
+    const wanted = [...new Set([...needed, ...optional])].filter((path) => !isExcluded(path))
+    const printed = yield* await programs.run({command: 'sh', args: ['-c', LOCATE, 'sh', ...wanted], host})
+    const lines = printed.split('\n')
+    const missing = wanted.filter((path, index) => lines[index] === 'missing' && needed.includes(path))
+    if (missing.length > 0) {
+      return fail('not-found', `${missing.join(', ')} not found`, {
+        hint: 'Check that the disk is mounted and that you can read the path (volumes need root). If the path was deleted on purpose, add it to the exclude setting',
+      })
+    }
+
+    const paths = lines.flatMap((line) => (line.startsWith('file ') ? line.slice('file '.length) : []))
+    const roots = outermost(paths.filter((path) => !isSystemPath(path)))
+    return roots.length > 0
+      ? ok(roots)
+      : fail('config-invalid', 'the service has no volumes or bind mounts with data', {
+          hint: 'Store the data of the service in a volume, or set backup: false',
+        })
+  })
+}
+
+/**
+ * Returns the host paths of an application's Docker volumes.
+ * @param required Compose services whose volumes must exist; a missing volume fails with `not-found`
+ */
+function volumePaths(
+  application: Application,
+  required: readonly ComposeService[],
+  isExcluded: (path: string) => boolean,
+  programs: Programs,
+): ResultAsync<readonly string[], Failure> {
+  return safeTry(async function* () {
+    const existing = yield* await readVolumes(application, programs)
+    const names = new Set(required.flatMap((service) => service.volumes))
+    const missing = [...names].filter((name) => !existing.some((volume) => volume.name === name))
+    if (missing.length > 0) {
+      return fail('not-found', `volume ${missing.join(', ')} does not exist`, {
+        hint: 'If the Compose project is new, start it once with docker compose up -d. If it is not new, the data in the volume is gone',
+      })
+    }
+
+    const volumes = existing.filter(({options, path}) => options['type'] !== 'tmpfs' && !isExcluded(path))
+    // Docker mounts a volume on an NFS share or a block device only while a container uses it. Check that these volumes
+    // are mounted now.
+    const devices = volumes.filter(
+      ({mountpoint, options, path}) => options['device'] !== undefined && path === mountpoint,
+    )
+    const args = ['-c', UNMOUNTED, 'sh', ...devices.map(({path}) => path)]
+    const printed = devices.length === 0 ? '' : yield* await programs.run({command: 'sh', args, host: application.host})
+    const unmounted = devices.find(({path}) => printed.split('\n').includes(path))
+    return unmounted === undefined
+      ? ok(volumes.map(({path}) => path))
+      : fail('not-found', `volume ${unmounted.name} is not mounted`, {
+          hint: 'Docker mounts the volume only while a container uses it. Start the service first',
+        })
+  })
+}
+
+/** Maximum depth to which Compose files that include other files are followed. */
+const ROUNDS = 5
+
+/** Shell script that prints the name and contents of each existing file, each followed by a NUL. */
+const PRINT = `for file; do [ -f "$file" ] && printf '%s\\0' "$file" && head -c 1000000 -- "$file" && printf '\\0'; done; true`
+
+/**
+ * Returns all files that define a Compose project, wherever they are: Compose files, included files and env files.
+ * Compose has no command that lists them.
+ */
+async function filesOfProject(
+  {envFiles, files, folder}: ComposeInvocation,
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<readonly string[]> {
+  const found = new Set([posix.join(folder, '.env'), ...envFiles])
+  let next = files.length === 0 ? DEFAULT_FILES.map((name) => posix.join(folder, name)) : files
+  for (let round = 0; round < ROUNDS && next.length > 0; round++) {
+    const printed = await programs.run({command: 'sh', args: ['-c', PRINT, 'sh', ...next], host})
+    const words = printed.unwrapOr('').split('\0')
+    const named: string[] = []
+    for (let index = 0; index + 1 < words.length; index += 2) {
+      const [file = '', text = ''] = words.slice(index)
+      found.add(file)
+      // Relative paths in a top-level Compose file start at the project folder; those in an included file start at that
+      // file's folder.
+      const base = round === 0 ? folder : posix.dirname(file)
+      named.push(...(await namedIn(text)).map((name) => posix.resolve(base, name)))
+    }
+
+    next = named.filter((name) => !found.has(name))
+  }
+
+  return [...found]
+}
+
+/** Returns the paths of the files that a Compose file refers to. Returns none for text that is not a Compose file. */
+async function namedIn(text: string): Promise<string[]> {
+  const {include, services} = await parseComposeFile(text)
+  const ofServices = [...services.values()].flatMap(({env_file: variables, extends: base, label_file: labels}) => [
+    variables,
+    labels,
+    (Object(base) as {readonly file?: unknown}).file,
+  ])
+  const entries = [include, ...ofServices].flat().flatMap((entry) => {
+    const {env_file: variables, path} = Object(entry) as Record<string, unknown>
+    return [entry, path, variables].flat()
+  })
+  return entries.filter((entry) => typeof entry === 'string' && !entry.includes('$')) as string[]
+}

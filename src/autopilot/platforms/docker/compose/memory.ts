@@ -1,0 +1,72 @@
+import {createHash, randomUUID} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import * as z from 'zod/mini'
+import {addressOf, type Programs} from '../../../core/programs/program.js'
+import type {ComposeInvocation, ComposeLocation} from './types.js'
+import {parseDockerJson} from '../containers.js'
+
+const strings = z.array(z.string())
+const memorySchema = z.object({
+  invocation: z.optional(
+    z.object({
+      name: z.string(),
+      folder: z.string(),
+      files: strings,
+      envFiles: strings,
+      profiles: strings,
+      mountFolder: z.optional(z.string()),
+    }),
+  ),
+  mounts: z.optional(z.array(z.object({service: z.string(), destination: z.string(), source: z.string()}))),
+  stopped: z.optional(strings),
+})
+
+/**
+ * The last seen state of a Compose project. It is saved because `docker compose down` deletes the containers, whose
+ * labels are the only other record.
+ */
+export interface ProjectMemory {
+  readonly invocation?: ComposeInvocation | undefined
+  readonly mounts?: z.infer<typeof memorySchema>['mounts']
+  /** The names of the containers that `autopilot stop` has stopped. */
+  readonly stopped?: readonly string[] | undefined
+}
+
+/** Returns the saved state of a Compose project, or an empty object if the record is missing or damaged. */
+export function loadProjectMemory(location: ComposeLocation, programs: Programs): ProjectMemory {
+  const file = fileOf(location, programs)
+  try {
+    return file === undefined ? {} : parseDockerJson(fs.readFileSync(file, 'utf8'), memorySchema).unwrapOr({})
+  } catch {
+    return {}
+  }
+}
+
+/**
+ * Updates the saved state of a Compose project. Never fails, because an unwritable state folder must not prevent a
+ * backup.
+ */
+export function saveProjectMemory(location: ComposeLocation, seen: ProjectMemory, programs: Programs): void {
+  const file = fileOf(location, programs)
+  const before = loadProjectMemory(location, programs)
+  const text = JSON.stringify({...before, ...seen})
+  if (file === undefined || text === JSON.stringify(before)) return
+  const temporary = `${file}.${randomUUID()}`
+  try {
+    fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
+    try {
+      fs.writeFileSync(temporary, text, {mode: 0o600})
+      fs.renameSync(temporary, file)
+    } finally {
+      fs.rmSync(temporary, {force: true})
+    }
+  } catch {
+    // Ignore write errors, because the next health check saves the project's state again.
+  }
+}
+
+function fileOf({host, path: composePath, project}: ComposeLocation, {memory}: Programs): string | undefined {
+  const key = createHash('sha256').update(JSON.stringify([addressOf(host), composePath, project]))
+  return memory && path.join(memory.folder, 'compose', `${key.digest('hex').slice(0, 32)}.json`)
+}

@@ -1,0 +1,175 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import * as z from 'zod/mini'
+import {defined} from '../../../domain/defined.js'
+import {failure, type Failure} from '../../../domain/failure.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Container} from './compose/types.js'
+import {finishedJobs} from './one-shot.js'
+
+/** Prefix of the labels that Compose sets. */
+export const LABEL = 'com.docker.compose'
+
+const labelsSchema = z.nullish(z.record(z.string(), z.string()))
+const containersSchema = z.array(
+  z.object({
+    Id: z.string(),
+    Name: z.string(),
+    Image: z.string(),
+    State: z.object({
+      Status: z.string(),
+      ExitCode: z.int(),
+      StartedAt: z.string(),
+      Health: z.nullish(z.object({Status: z.string()})),
+    }),
+    HostConfig: z.object({AutoRemove: z.optional(z.boolean()), RestartPolicy: z.object({Name: z.string()})}),
+    Config: z.object({Image: z.string(), Labels: labelsSchema}),
+    Mounts: z.nullish(
+      z.array(
+        z.object({
+          Type: z.string(),
+          Name: z.optional(z.string()),
+          Source: z.optional(z.string()),
+          Destination: z.string(),
+          RW: z.optional(z.boolean()),
+        }),
+      ),
+    ),
+  }),
+)
+type Labels = Container['labels']
+type Inspected = z.infer<typeof containersSchema>[number]
+
+const imagesSchema = z.array(z.object({Id: z.string(), Config: z.nullish(z.object({Labels: labelsSchema}))}))
+
+/**
+ * Shell script that inspects all matching containers. It retries if a container is removed between `docker ps` and
+ * `docker inspect`.
+ */
+const INSPECT = `
+ids=$(docker ps --all --quiet --no-trunc "$@") || exit
+while [ -n "$ids" ]; do
+  if json=$(docker container inspect $ids); then printf %s "$json"; exit; fi
+  before=$ids
+  ids=$(docker ps --all --quiet --no-trunc "$@") && [ "$ids" != "$before" ] || exit 1
+done
+echo '[]'`
+/**
+ * Shell script that inspects images and ignores missing ones, because the image of a stopped container can be
+ * force-deleted.
+ */
+const INSPECT_IMAGES = `docker image inspect "$@" 2>/dev/null || true`
+
+/** Compose sets these labels on all of its containers. */
+const MEMBER_LABELS = ['project', 'service', 'oneoff'].map((name) => `${LABEL}.${name}`)
+/** Labels that only Compose sets, which prove that Compose created a container. */
+const CREATOR_LABELS = ['oneoff', 'config-hash', 'image'].map((name) => `${LABEL}.${name}`)
+
+/**
+ * Returns the containers of a host, including stopped ones, newest first. Fails with `unexpected` if Docker's output
+ * cannot be parsed. Also returns the failures of `Programs.run`.
+ * @param filters values for `docker ps --filter`
+ */
+export async function listContainers(
+  filters: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<Result<Container[], Failure>> {
+  const containers = await inspectContainers(filters, host, programs)
+  return containers.isErr() ? containers : withFinishedJobs(containers.value, host, programs)
+}
+
+/**
+ * A faster `listContainers`, with the same failures. It does not detect finished one-off jobs, because that takes
+ * several commands per exited container.
+ */
+export async function inspectContainers(
+  filters: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<Result<Container[], Failure>> {
+  return safeTry(async function* () {
+    const words = filters.flatMap((filter) => ['--filter', filter])
+    const containers = yield* parseDockerJson(yield* await runDocker(INSPECT, words, host, programs), containersSchema)
+    const ids = [...new Set(containers.map(({Image}) => Image))]
+    const printed = ids.length === 0 ? '' : yield* await runDocker(INSPECT_IMAGES, ids, host, programs)
+    const images = yield* parseDockerJson(printed || '[]', imagesSchema)
+    const inherited = new Map(images.map(({Config, Id}) => [Id, Config?.Labels]))
+    return ok(containers.map((container) => toContainer(container, inherited.get(container.Image) ?? {})))
+  })
+}
+
+/**
+ * Marks the Docker containers that are finished one-off jobs, by setting `isFinishedJob`. Fails like `Programs.run`.
+ */
+export async function withFinishedJobs(
+  containers: readonly Container[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<Result<Container[], Failure>> {
+  return finishedJobs(containers, host, programs).map((finished) =>
+    containers.map((container) => ({...container, isFinishedJob: finished.includes(container.id)})),
+  )
+}
+
+/**
+ * Removes the labels that a container inherited from its image, because they can mislead. For example, they may name
+ * the Compose project that built the image, or any file path that the image's author chose.
+ */
+function ownLabels(labels: Labels, inherited: Labels): Labels {
+  const isOwn = (name: string): boolean => labels[name] !== undefined && labels[name] !== inherited[name]
+  const isFromCompose = CREATOR_LABELS.some((name) => isOwn(name))
+  const entries = Object.entries(labels)
+  return Object.fromEntries(entries.filter(([name]) => isOwn(name) || (isFromCompose && MEMBER_LABELS.includes(name))))
+}
+
+function toContainer({Config, HostConfig, Id, Image, Mounts, Name, State}: Inspected, inherited: Labels): Container {
+  const labels = ownLabels(Config.Labels ?? {}, inherited)
+  const project = labels[`${LABEL}.project`] ?? ''
+  return {
+    id: Id,
+    name: Name.replace(/^\//, ''),
+    image: Image,
+    imageName: Config.Image,
+    status: State.Status,
+    exitCode: State.ExitCode,
+    startedAt: State.StartedAt,
+    isAutoRemoved: HostConfig.AutoRemove === true,
+    restarts: !['', 'no'].includes(HostConfig.RestartPolicy.Name),
+    restartPolicy: HostConfig.RestartPolicy.Name,
+    labels,
+    mounts: (Mounts ?? []).map((mount) => ({
+      type: mount.Type,
+      source: mount.Source ?? '',
+      destination: mount.Destination,
+      isReadOnly: mount.RW === false,
+      ...defined({volume: mount.Type === 'volume' ? mount.Name : undefined}),
+    })),
+    ...defined({
+      health: State.Health?.Status,
+      project: /^\w[\w-]*$/.test(project) ? project : undefined,
+      service: labels[`${LABEL}.oneoff`] === 'False' ? labels[`${LABEL}.service`] : undefined,
+    }),
+  }
+}
+
+/**
+ * Runs a shell script of docker commands. Fails like `Programs.run`, with a message that names docker instead of sh.
+ */
+export async function runDocker(
+  script: string,
+  words: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<Result<string, Failure>> {
+  const done = await programs.run({command: 'sh', args: ['-c', script, 'sh', ...words], host})
+  return done.mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'docker ')}))
+}
+
+/** Parses and validates JSON output from Docker. Fails with `unexpected` if it does not match the schema. */
+export function parseDockerJson<T>(text: string, schema: z.ZodMiniType<T>): Result<T, Failure> {
+  try {
+    return ok(z.parse(schema, JSON.parse(text)))
+  } catch {
+    return err(failure('unexpected', 'cannot parse the output of docker'))
+  }
+}

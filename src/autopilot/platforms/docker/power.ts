@@ -1,0 +1,74 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Programs} from '../../core/programs/program.js'
+import {readApplication, type Application, type DockerService} from './application.js'
+import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
+import type {Container} from './compose/types.js'
+import {checkMounts} from './compose/drift.js'
+
+const isRunning = ({status}: Container): boolean => ['paused', 'restarting', 'running'].includes(status)
+
+/**
+ * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.
+ * Fails with `task-failed` if Docker cannot stop one. Also returns the failures of `readApplication`.
+ */
+export function stopApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const application = yield* await readApplication(service, programs)
+    const {containers, host, project} = application
+    const running = containers.filter((container) => isRunning(container))
+    if (running.length === 0) return ok()
+    if (project !== undefined) {
+      saveProjectMemory(project, {stopped: running.map(({name}) => name)}, programs)
+      // Compose stops the services in the order of their dependencies.
+      yield* await programs.run({...project.program, args: [...project.program.args, 'stop'], host})
+    }
+
+    // Stop the newest container first, because it usually depends on the others.
+    for (const container of running) yield* docker('stop', container, application, programs)
+    return ok()
+  })
+}
+
+/**
+ * Starts a Docker service's containers, without recreating those that exist. Fails with `conflict` if a deleted
+ * container would be recreated with different mounts.
+ */
+export function startApplication(service: DockerService, programs: Programs): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const application = yield* await readApplication(service, programs)
+    const {containers, host, project} = application
+    const {mounts = [], stopped = []} = project === undefined ? {} : loadProjectMemory(project, programs)
+    if (project !== undefined) {
+      const removed = mounts.filter((mount) => !containers.some((container) => container.service === mount.service))
+      yield* checkMounts(project, removed)
+      const args = [...project.program.args, 'up', '--detach', '--no-recreate']
+      yield* await programs.run({...project.program, args, host})
+    }
+
+    // A non-Compose container without a restart policy may be a one-off job, such as a Nextcloud AIO restore. Running
+    // it again could do harm, so by default it is not started.
+    const isWanted = ({isFinishedJob, name, restarts, service: own}: Container): boolean => {
+      if (stopped.includes(name) || service.container !== undefined) return true
+      return own === undefined ? restarts : project === undefined && isFinishedJob !== true
+    }
+    for (const container of containers.toReversed()) {
+      if (!isRunning(container) && isWanted(container)) yield* docker('start', container, application, programs)
+    }
+
+    if (project !== undefined) saveProjectMemory(project, {stopped: []}, programs)
+    return ok()
+  })
+}
+
+function docker(
+  change: 'start' | 'stop',
+  {id, isAutoRemoved}: Container,
+  {host}: Application,
+  programs: Programs,
+): ResultAsync<string, Failure> {
+  // Ignore the error if the container was started with --rm, because Docker deletes such a container as soon as it
+  // stops.
+  const accepted = isAutoRemoved === true ? [0, 1] : [0]
+  return new ResultAsync(programs.run({command: 'docker', args: [change, id], host}, {accepted}))
+}

@@ -1,0 +1,92 @@
+import {posix} from 'node:path'
+import {ResultAsync} from 'neverthrow'
+import * as z from 'zod/mini'
+import {defined} from '../../../domain/defined.js'
+import {containerCheck} from './container-check.js'
+import {readApplication} from './application.js'
+import {applicationPaths} from './compose/files.js'
+import {discoverApplications, hasData, type DiscoveredApplication} from './discovery.js'
+import {startApplication, stopApplication} from './power.js'
+import {optional} from '../../../domain/described.js'
+import {path} from '../../core/settings/fields.js'
+import {dockerRestore} from './backup/restore.js'
+import {fromFiles, type Found, type ServiceKind} from '../service-kind.js'
+import {fileSettings} from '../files/settings.js'
+
+const {backup_paths: _, ...settings} = fileSettings
+
+/** The service type for a Compose project, or for a container that was started with `docker run`. */
+export const compose: ServiceKind = {
+  type: 'docker',
+  description:
+    'A Docker Compose project, or a container that was started with `docker run`. The backup contains the volumes, the bind mounts and the project folder. The built-in health check tests that all containers are running and none is unhealthy.',
+  settings: {
+    ...settings,
+    compose: optional(
+      path,
+      'Folder or Compose file of the Docker Compose project. The service type `docker` requires either `compose` or `container`.',
+    ),
+    project: optional(
+      z.string().check(z.regex(/^[a-z\d][a-z\d_-]*$/)),
+      'Name of the Docker Compose project, as in `docker compose -p`. Required if several projects were started from the `compose` folder. Default: the name in the labels of the containers.',
+    ),
+    container: optional(
+      z.string().check(z.regex(/^[A-Za-z\d][\w.-]*$/)),
+      'Name of a Docker container that was started with `docker run`. Use `container` instead of `compose`.',
+    ),
+    exclude_mounts: optional(
+      z.array(path),
+      'Host paths of bind mounts to skip in the backup of a `docker` service, such as a media library. A subfolder that has its own bind mount is still backed up. To skip such subfolders too, use `exclude`.',
+    ),
+  },
+  withoutFiles:
+    'to back up other files, add a second service of type generic; bind mounts and volumes are backed up automatically',
+  read: (fields) => {
+    const {compose: composePath, container, project} = fields as Readonly<Record<string, string | undefined>>
+    // Normalize the paths, because tar would restore files elsewhere if a path contained `..`.
+    const excludedMounts = (fields['exclude_mounts'] as string[] | undefined)?.map((mount) => posix.resolve(mount))
+    return defined({compose: composePath && posix.resolve(composePath), container, project, excludedMounts})
+  },
+  missing: ({compose: composePath, container}) =>
+    composePath === undefined && container === undefined
+      ? [{path: ['compose'], remedy: 'add the folder of the Compose project, e.g. /srv/paperless, or container: NAME'}]
+      : [],
+  checks: ({compose: composePath, container, project}) => [
+    container === undefined ? {type: 'compose', path: composePath, ...defined({project})} : containerCheck(container),
+  ],
+  finder: {
+    script: 'if docker ps --quiet >/dev/null 2>&1; then echo docker daemon; fi',
+    read: (_place, host, programs) =>
+      discoverApplications(host, programs).map((found) => found.map((application) => toService(application))),
+  },
+  power: async (change, service, {programs}) =>
+    (change === 'start' ? startApplication : stopApplication)(service, programs),
+  ...fromFiles({
+    paths: async (service, programs) =>
+      new ResultAsync(readApplication(service, programs))
+        .andThen((application) => applicationPaths(application, service, programs))
+        .mapErr((failed) => ({...failed, message: `cannot back up ${service.name}: ${failed.message}`})),
+    async warnings(service, programs) {
+      const unreadable = (await readApplication(service, programs)).unwrapOr(undefined)?.unreadable
+      if (unreadable === undefined) return []
+      return [
+        `the Compose files cannot be read, so the backup describes only the existing containers: ${unreadable.failure.message}`,
+      ]
+    },
+    allowsDirectRead: true,
+    hookFolder: ({compose: composePath}) => composePath,
+    ...dockerRestore(),
+  }),
+}
+
+/** Returns the service entry that `autopilot init` proposes for a discovered Docker application. */
+export function toService({containers, name, settings: identity}: DiscoveredApplication): Found {
+  if ('compose' in identity) return {name, settings: identity}
+  const isStopped = containers.every(({status}) => status === 'exited' || status === 'created')
+  const isStateless = !containers.some((container) => hasData(container))
+  return {
+    name,
+    settings: identity,
+    options: {...(isStateless && {backup: false}), ...(isStopped && {health_checks: []})},
+  }
+}

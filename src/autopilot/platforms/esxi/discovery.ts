@@ -1,0 +1,23 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Clock} from '../../../domain/time/clock.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {EsxiHost} from './settings.js'
+import {Esxi} from './api/client.js'
+import {Session} from './api/session.js'
+import {listVms, type Inventory} from './api/vms.js'
+import {testRunOf} from './restore/sandbox.js'
+
+/**
+ * Lists the VMs that can become services: all except for templates and the VMs of restore tests. Fails if a request to
+ * the ESXi host fails.
+ */
+export function discoverVms(host: EsxiHost, clock: Clock, signal: AbortSignal): Async<Inventory> {
+  const session = new Session(host, clock)
+  return session.hold(() =>
+    safeTry(async function* () {
+      const {invalid, vms} = yield* listVms(new Esxi(session, signal))
+      const wanted = vms.filter(({isTemplate, vmx}) => !isTemplate && testRunOf(vmx.path.split('/')[0]!) === undefined)
+      return ok({invalid, vms: wanted})
+    }),
+  )
+}

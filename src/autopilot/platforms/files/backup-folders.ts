@@ -1,0 +1,113 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {repositoryAddress} from '../../core/settings/location.js'
+import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {isFolderResponsive} from '../../core/backup-folder.js'
+
+/**
+ * Matches the names of the files and folders in a backup folder that are not user data. They are created by the
+ * autopilot, Proxmox VE or the filesystem.
+ */
+const OWN_NAME = /^(?:\..*|.*\.password|dump|lost\+found|restic)$/
+const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
+
+/**
+ * Returns the destination folders on this machine, except for mounts of an unreachable server, where every access would
+ * hang.
+ */
+export async function backupFolders({backup, copies}: Pick<AutopilotSettings, 'backup' | 'copies'>): Promise<string[]> {
+  const addresses = [backup, ...copies.map((copy) => copy.backup)].flatMap((settings) => addressOf(settings) ?? [])
+  const folders = addresses.filter((address) => path.isAbsolute(address))
+  const answers = await Promise.all(folders.map((folder) => isFolderResponsive(folder)))
+  return folders.filter((_, index) => answers[index])
+}
+
+function addressOf(backup: BackupSettings): string | undefined {
+  return backup.backend === 'files' ? backup.root : repositoryAddress(backup)
+}
+
+/**
+ * Returns the destination folders to exclude, so that a backup never contains other backups. If a destination folder
+ * also holds the service's live data, only the subfolder with the service's backups is excluded. Fails with
+ * `config-invalid` if the live data is in that subfolder.
+ */
+export function excludedFolders(
+  {name}: Pick<ServiceSettings, 'name'>,
+  paths: readonly string[],
+  folders: readonly string[],
+): Result<readonly string[], Failure> {
+  const containsFiles = (folder: string): boolean => paths.some((file) => isWithin(realPath(file), realPath(folder)))
+  const excluded = folders.map((folder) => (containsFiles(folder) ? path.join(folder, name) : folder))
+  const mixed = excluded.find((folder) => containsFiles(folder))
+  if (mixed === undefined) return ok(excluded.flatMap((folder) => namesOf(folder, paths)))
+  return fail('config-invalid', `cannot back up ${name}: its backups would be stored among its files, in ${mixed}`, {
+    hint: 'Choose another backup folder in the config file',
+  })
+}
+
+/**
+ * Returns a local file's path and its aliases through the symlinks in `paths`. For example, if `/data` links to
+ * `/mnt/a`, then `/mnt/a/x` is also `/data/x`.
+ */
+export function namesOf(file: string, paths: readonly string[]): string[] {
+  const real = realPath(file)
+  const aliases = paths
+    .filter((root) => isWithin(real, realPath(root)))
+    .map((root) => path.join(root, path.relative(realPath(root), real)))
+  return [...new Set([file, ...aliases])]
+}
+
+/** Resolves the symbolic links in a path whose last segments may not exist yet. */
+function realPath(file: string): string {
+  try {
+    return fs.realpathSync(file)
+  } catch {
+    const parent = path.dirname(file)
+    return parent === file ? file : path.join(realPath(parent), path.basename(file))
+  }
+}
+
+/**
+ * Finds user files that a backup of `paths` would miss. These files are inside a backup destination's folder, which is
+ * always excluded.
+ */
+export function filesBesideBackups(
+  paths: readonly string[],
+  folders: readonly string[],
+  services: readonly ServiceSettings[],
+): string[] {
+  const roots = paths.map((root) => realPath(root))
+  const excluded = [...new Set(folders.map((folder) => realPath(folder)))].filter(
+    (folder) => roots.some((root) => isWithin(folder, root)) && !roots.some((root) => isWithin(root, folder)),
+  )
+  const isBackupData = (file: string): boolean =>
+    OWN_NAME.test(path.basename(file)) ||
+    services.some(({name}) => name === path.basename(file)) ||
+    excluded.some((folder) => isWithin(folder, file)) ||
+    isRepository(file) ||
+    entriesOf(file).some((name) => MANIFEST.test(name))
+  return excluded
+    .filter((folder) => !isRepository(folder))
+    .flatMap((folder) => entriesOf(folder).map((name) => path.join(folder, name)))
+    .filter((file) => !isBackupData(file))
+}
+
+/** True if a backup folder has archives of any service. */
+export function hasArchives(root: string): boolean {
+  return entriesOf(root).some((service) => entriesOf(path.join(root, service)).some((name) => MANIFEST.test(name)))
+}
+
+function isRepository(folder: string): boolean {
+  return entriesOf(folder).includes('snapshots')
+}
+
+function entriesOf(folder: string): string[] {
+  try {
+    return fs.readdirSync(folder)
+  } catch {
+    return []
+  }
+}

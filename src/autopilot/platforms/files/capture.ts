@@ -1,0 +1,122 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async, Payload} from '../../core/drivers/payload.js'
+import type {CaptureContext, Captured, Capturer} from '../../core/drivers/source.js'
+import {isWithin} from '../../core/programs/paths.js'
+import type {Component} from '../../core/settings/component.js'
+import type {DatabasePlan} from '../../core/settings/database.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {databasePlans, withDatabases} from './databases.js'
+import {missingTools} from './file-set/file-set.js'
+import {withHooks} from './hooks.js'
+import type {ServiceFiles} from './kind.js'
+import {leftOutComponents} from './left-out.js'
+import {allowsDirectRead, payloadOf, type Overlay} from './packing.js'
+import {checkPaths} from './paths.js'
+import {rootComponents} from './roots.js'
+import {selectFiles, type Selection} from './selection.js'
+import {captureStaged} from './staging.js'
+import {removeLeftovers} from './temporary.js'
+
+type Use<T> = (payload: Payload) => Async<T>
+
+/**
+ * Returns the backup implementation for a service that consists of files. A backup fails only if the files cannot be
+ * read: with `not-found` for a missing path, and with `unreachable` for an offline host. Lesser problems are recorded
+ * in the backup's metadata for the affected path or database.
+ */
+export function fileCapturer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Capturer {
+  const {programs} = autopilot
+
+  function capture<T>(context: CaptureContext, use: Use<T>): Async<Captured<T>> {
+    return safeTry(async function* () {
+      await removeLeftovers(autopilot.state)
+      const {value: captured, ...cleanup} = yield* withHooks(service, files, programs, () =>
+        files.write === undefined
+          ? capturePaths(context, use)
+          : captureStaged(service, files.write.bind(files), {...context, programs}, use),
+      )
+      return ok({...captured, ...cleanup})
+    })
+  }
+
+  function capturePaths<T>({earlier, run}: CaptureContext, use: Use<T>): Async<Captured<T>> {
+    return safeTry(async function* () {
+      const selection = yield* selectFiles(service, files, autopilot)
+      const sources = {service, files, selection, programs}
+      const previous = earlier[0] && (earlier[0].components ?? [])
+      const components = yield* componentsOf(selection, previous ?? [])
+      const {components: databases, ...used} = yield* withDatabases(sources, {previous, run}, (overlay) =>
+        offer(selection, overlay, use),
+      )
+      const warnings = (await files.warnings?.(service, programs)) ?? []
+      return ok({...used, components: merged(components, databases), warnings})
+    })
+  }
+
+  function componentsOf(selection: Selection, previous: readonly Component[]): Async<Component[]> {
+    return safeTry(async function* () {
+      const {components, realPaths} = yield* rootComponents(service, selection, previous, programs)
+      const optional = service.paths.length === 0 ? (files.optionalPaths ?? []) : []
+      const roots = components.map((root): Component =>
+        optional.includes(root.name) ? {...root, mayBeEmpty: true} : root,
+      )
+      const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
+      // Remove duplicate paths, keeping the last entry. A path that was both requested and excluded is thus recorded as
+      // excluded.
+      return ok([...new Map([...roots, ...leftOut].map((entry) => [entry.name, entry])).values()])
+    })
+  }
+
+  /**
+   * Passes the files to back up to the callback `use`. It can read them as a tar stream or, where possible, one by one.
+   */
+  function offer<T>(selection: Selection, overlay: Overlay, use: Use<T>): Async<T> {
+    const payload = payloadOf(service, files, selection, overlay, programs)
+    if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)
+    return safeTry(async function* () {
+      const used = await use(payload)
+      // Check that the backed-up paths still exist after the backup. A file-by-file backup does not fail if a path
+      // disappears midway: it only warns, and restic 0.14 does not even do that.
+      const checked = await checkPaths(service, selection.paths, programs)
+      if (used.isOk() || (checked.isErr() && checked.error.kind === 'not-found')) yield* checked
+      return used
+    })
+  }
+
+  function databases(): Async<DatabasePlan[]> {
+    return selectFiles(service, files, autopilot).andThen((selection) =>
+      databasePlans({service, files, selection, programs}),
+    )
+  }
+
+  async function limitation(): Promise<string | undefined> {
+    const isListed = !allowsDirectRead(service, files) && files.hasDiskImages !== true
+    return isListed ? missingTools(service.host, programs) : undefined
+  }
+
+  return {
+    check: () => new ResultAsync(files.paths(service, programs)).map(() => undefined),
+    whyNoFileSet: limitation,
+    ...(files.write === undefined && files.hasDiskImages !== true && {databases}),
+    capture,
+  }
+}
+
+/**
+ * Merges the lists of backed-up paths and databases. A database is often stored as a dump instead of as files, so its
+ * folder is allowed to be empty in the backup. Missing databases have their own alert.
+ */
+function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
+  const directories = databases.flatMap(({paths = []}) => paths)
+  const paths = components.map((component): Component => {
+    const {name} = component
+    if (directories.some((directory) => isWithin(directory, name))) return {...component, mayBeEmpty: true}
+    const file = databases.find((database) => database.name === name)
+    return file === undefined
+      ? component
+      : {...component, ...defined({database: file.database, problem: file.problem, remedy: file.remedy})}
+  })
+  return [...paths, ...databases.filter(({name}) => !paths.some((component) => component.name === name))]
+}

@@ -1,0 +1,157 @@
+import {pipeline} from 'node:stream/promises'
+import {createGunzip} from 'node:zlib'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Async, FileSet, ListedFile, Sink} from '../../../core/drivers/payload.js'
+import {startWithoutInput} from '../../../core/programs/long-command.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {failureOfProgram, type Program, type Programs, type RemoteHost} from '../../../core/programs/program.js'
+import {metered} from '../../../core/programs/progress.js'
+import {drain, splitRecords, type Chunks} from '../../../core/programs/streams.js'
+import {readEntries} from '../../../core/programs/tar-entries.js'
+import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
+import {
+  absoluteName,
+  ATTRIBUTES,
+  exclusions,
+  relative,
+  stagedNames,
+  TAR_ACCEPTED,
+  type StagedFiles,
+} from '../../../core/programs/tar.js'
+import {LIST, READ, REQUIRE_TOOLS, UNSUPPORTED} from './scripts.js'
+
+const RECORD = /^(\d+) (\d+) ((\d+) (\d+) ([\da-f]+) \d+ \d+ [\d.-]+ ([\d.-]+)) (\..*)$/s
+const TYPE_MASK = 0o170_000
+const REGULAR = 0o100_000
+const DIRECTORY = 0o040_000
+const SOCKET = 0o140_000
+/** The coarsest timestamp resolution of any filesystem (FAT), in seconds. */
+const TIME_STEP = 2
+
+export interface FileSetSelection {
+  readonly host?: RemoteHost | undefined
+  /** Folder to which all paths are relative. Default: `/`. */
+  readonly root?: string
+  readonly paths: readonly string[]
+  readonly exclude: readonly string[]
+  readonly excludedPaths?: readonly string[]
+  readonly staged?: StagedFiles | undefined
+}
+
+/**
+ * Checks that a host has the tools for a file-by-file backup. Returns the problem, or undefined if the tools exist or
+ * the host is unreachable.
+ */
+export async function missingTools(host: RemoteHost | undefined, programs: Programs): Promise<string | undefined> {
+  const checked = await runScript({command: 'sh', args: ['-c', REQUIRE_TOOLS], host}, programs, drain)
+  return checked.isErr() && checked.error.kind === 'not-supported' ? checked.error.message : undefined
+}
+
+/**
+ * Lists the files to back up individually instead of as one tar archive, so that a destination can request only the
+ * changed ones.
+ */
+export function fileSet(selection: FileSetSelection, programs: Programs): FileSet {
+  const {excludedPaths = [], host, paths, root = '/', staged = {folder: '', paths: []}} = selection
+  const folder = toBytes(staged.folder)
+  const stagedPaths = staged.paths.map((path) => toBytes(path))
+  const isStaged = (path: ByteString): boolean => stagedPaths.some((top) => isWithin(path, top))
+  const sourcePath = (path: ByteString): ByteString => (isStaged(path) ? folder + path : path)
+
+  function storedPath(source: ByteString): ByteString {
+    const path = source.slice(folder.length)
+    return source.startsWith(folder) && isStaged(path) ? path : source
+  }
+
+  function list(onFile: (file: ListedFile) => void): Async<readonly string[]> {
+    const filtered = [...exclusions(selection, excludedPaths), '--', ...paths.map((path) => relative(path))]
+    const args = ['-c', LIST, root, ...stagedNames(staged), ...(paths.length === 0 ? [] : filtered)]
+    const missing = new Set([...paths.map((path) => absoluteName(toBytes(path))), ...stagedPaths])
+    const total = missing.size
+
+    async function parse(records: AsyncIterable<string>): Promise<void> {
+      let now: number | undefined
+      for await (const record of records) {
+        const file = now === undefined ? undefined : parseRecord(record, now)
+        now ??= Number(record)
+        if (file === undefined) continue
+        const path = storedPath(file.path)
+        missing.delete(path)
+        onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
+      }
+
+      // Check that the file list is complete. It must have every generated file, such as a database dump. It needs only
+      // one of the configured paths, because the user may have excluded the others.
+      if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
+        throw new Error('the list of files is incomplete')
+    }
+
+    const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
+    return runScript({command: 'sh', args, host}, programs, sink)
+  }
+
+  const read: FileSet['read'] = (chosen, onFile) => {
+    const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
+    const names = ['--hard-dereference', '--no-recursion', '--null', '--no-unquote', '--files-from=-']
+    const input = Buffer.from(chosen.map((path) => `.${sourcePath(path)}\0`).join(''), 'latin1')
+    const sink: Sink = async (bytes) => {
+      for await (const {entry, take} of readEntries(metered(bytes)))
+        await onFile({...entry, path: storedPath(entry.path)}, take)
+    }
+
+    return runScript({command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}, programs, sink, input)
+  }
+
+  return {list, read}
+}
+
+function parseRecord(record: string, now: number): ListedFile | undefined {
+  const [, links, device, state, inode, size, mode = '', ctime = '', name] = RECORD.exec(record) ?? []
+  if (name === undefined) throw new Error('the list of files is malformed')
+  const type = Number.parseInt(mode, 16) & TYPE_MASK
+  if (type === SOCKET) return undefined
+  // Some filesystems store times in whole seconds. On those, always treat a recently modified file as changed, because
+  // another write within the same second would not change its ctime.
+  const isUncertain = ctime.endsWith('.000000000') && Math.abs(now - Number(ctime)) <= TIME_STEP
+  return {
+    path: absoluteName(name),
+    sizeBytes: type === REGULAR ? Number(size) : 0,
+    fingerprint: isUncertain ? `${state} ${Math.random()}` : state!,
+    ...(type !== DIRECTORY && links !== '1' && {inode: `${device}:${inode}`}),
+  }
+}
+
+/** Runs a script, and streams its output to `sink`. Returns any warnings that tar printed. */
+function runScript(program: Program, programs: Programs, sink: Sink, input?: Buffer): Async<readonly string[]> {
+  async function run(): Promise<Result<readonly string[], Failure>> {
+    const script = input === undefined ? startWithoutInput(program, programs) : programs.start(program)
+    const {stdin, stdout} = script.process
+    if (input !== undefined) stdin.end(input)
+    // Node discards the unread output of a program that exits, unless there is a listener.
+    stdout.on('readable', () => {})
+    async function* output(): Chunks {
+      yield* stdout as Chunks
+    }
+
+    const consumed = await ResultAsync.fromThrowable(sink, (error) => (error as Error).message)(output())
+    const isCutOff = consumed.isErr() && !stdout.readableEnded
+    if (isCutOff) {
+      script.stop()
+      stdout.destroy()
+    }
+
+    const ended = await script.ended
+    if (ended.code === UNSUPPORTED)
+      return fail(
+        'not-supported',
+        `cannot list files on ${program.host?.destination ?? 'this machine'}: ${ended.stderr}`,
+      )
+    const failed = isCutOff ? undefined : failureOfProgram({...program, command: 'tar'}, ended, TAR_ACCEPTED)
+    if (failed !== undefined) return err(failed)
+    if (consumed.isErr()) return fail('not-supported', consumed.error)
+    return ok(ended.code === 0 ? [] : [`files changed while they were read: ${ended.stderr}`])
+  }
+
+  return new ResultAsync(run())
+}

@@ -1,0 +1,17 @@
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Source} from '../../core/drivers/source.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {fileCapturer} from './capture.js'
+import type {ServiceFiles} from './kind.js'
+import {fileRestorer} from './restore-files.js'
+import {surveyFiles} from './survey.js'
+
+/** Returns the backup and restore operations for a service whose data is backed up as files. */
+export function fileSource(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Source {
+  const canSurvey = files.freeze === undefined && files.write === undefined
+  return {
+    ...fileCapturer(service, files, autopilot),
+    ...fileRestorer(service, files, autopilot),
+    ...(canSurvey && {survey: () => surveyFiles(service, files, autopilot)}),
+  }
+}

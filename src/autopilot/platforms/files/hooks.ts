@@ -1,0 +1,64 @@
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Programs} from '../../core/programs/program.js'
+import {strictShellArguments} from '../../core/programs/strict-shell.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {ServiceFiles} from './kind.js'
+
+/** Default time limit for each of a service's `pre` and `post` backup hooks. */
+export const COMMAND_MS = 3_600_000
+/** Time limit for merging the changes made during a backup into the disks of a virtual machine. */
+const THAW_MS = 2 * 3_600_000
+
+/**
+ * Runs the `pre` hook, freezes the service's files, and calls `read`. Always unfreezes the files and runs the `post`
+ * hook afterwards, even after Ctrl-C.
+ */
+export function withHooks<T>(
+  service: ServiceSettings,
+  files: Pick<ServiceFiles, 'freeze' | 'hookFolder' | 'thaw'>,
+  programs: Programs,
+  read: () => Async<T>,
+): Async<{readonly value: T; readonly cleanupFailure?: Failure}> {
+  const {commandMs = COMMAND_MS, host} = service
+
+  async function runHook(hook: 'post' | 'pre', runner: Programs): Promise<Result<unknown, Failure>> {
+    const line = service[hook]
+    if (line === undefined) return ok()
+    const program = {command: 'sh', args: strictShellArguments(line, files.hookFolder?.(service)), host}
+    const ended = await runner.within(commandMs, (limited) => limited.run(program))
+    return ended.mapErr((failed) => ({...failed, message: `${hook}: ${failed.message}`}))
+  }
+
+  function prepareAndRead(): Async<T> {
+    return safeTry(async function* () {
+      yield* await runHook('pre', programs)
+      if (files.freeze !== undefined) yield* await files.freeze(service, programs)
+      return read()
+    })
+  }
+
+  async function cleanUp(): Promise<Result<unknown, Failure>> {
+    const lasting = programs.uninterruptible()
+    const thawed = await lasting.within(THAW_MS, async (limited) => files.thaw?.(service, limited) ?? ok())
+    const posted = await runHook('post', lasting)
+    return thawed.isErr() ? thawed : posted
+  }
+
+  async function run(): Promise<Result<{value: T; cleanupFailure?: Failure}, Failure>> {
+    let result: Result<T, Failure>
+    let cleaned: Result<unknown, Failure>
+    try {
+      result = await prepareAndRead()
+    } finally {
+      cleaned = await programs.finish(cleanUp())
+    }
+
+    if (cleaned.isOk()) return result.map((value) => ({value}))
+    if (result.isOk()) return ok({value: result.value, cleanupFailure: cleaned.error})
+    return err({...result.error, message: `${result.error.message}; ${cleaned.error.message}`})
+  }
+
+  return new ResultAsync(run())
+}

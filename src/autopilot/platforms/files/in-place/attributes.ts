@@ -1,0 +1,89 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {counted} from '../../../../domain/text/lines.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {Chunks} from '../../../core/programs/streams.js'
+import {ARCHIVE_END, encodeHeader, type TarEntry} from '../../../core/programs/tar-entries.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {unpackingProgram} from '../../../core/programs/tar.js'
+import {privateFile, unpack, withHostFolder} from './contents.js'
+import {queryScript, quote, runScript} from './host.js'
+import {listHost, type LiveFile, type RestoreSite} from './survey.js'
+import {ENTER} from './swap.js'
+import {copyString, parentOf, type Attributes, type Tree} from './tree.js'
+
+/** For a file path, returns a shell command that enters the parent directory, and the quoted file name to use there. */
+function enterParent(path: ByteString): [enter: string, name: string] {
+  return [`enter ${quote(parentOf(path))}`, quote(`.${path.slice(path.lastIndexOf('/'))}`)]
+}
+
+export function hasAttributes(wanted: Partial<Attributes>, file: LiveFile): boolean {
+  return wanted.mode === file.mode && wanted.uid === file.uid && wanted.gid === file.gid && wanted.mtime === file.mtime
+}
+
+/**
+ * Sets the owner, mode and modification time of each restored file. As with tar, owners are restored only when running
+ * as root. Returns the failures of `runCommand`.
+ */
+export function setAttributes(site: RestoreSite, tree: Tree, isSuperuser: boolean): Async<void> {
+  const fixes: {path: ByteString; hasOwner: boolean; hasMode: boolean; hasTime: boolean}[] = []
+  function onFile({gid, mode, mtime, path, type, uid}: LiveFile): void {
+    const wanted = tree.get(path)
+    if (wanted?.mode === undefined || wanted.type !== type) return
+    const hasOwner = !isSuperuser || (wanted.uid === uid && wanted.gid === gid)
+    // If the owner must be changed, set the mode again too, because chown clears the setuid bit.
+    const hasMode = type === 'symlink' || (wanted.mode === mode && hasOwner)
+    const hasTime = wanted.mtime === mtime
+    if (!hasOwner || !hasMode || !hasTime) fixes.push({path: copyString(path), hasOwner, hasMode, hasTime})
+  }
+
+  function* commands(): Generator<ByteString> {
+    yield ENTER
+    // Process the contents of a directory before the directory itself, because its new mode may lock its owner out.
+    for (const {hasMode, hasOwner, hasTime, path} of fixes.reverse()) {
+      const {gid, mode, mtime, uid} = tree.get(path)!
+      const [enter, name] = enterParent(path)
+      yield enter
+      if (!hasOwner) yield `chown -h +${uid}:+${gid} ${name}`
+      // Pad the mode with leading zeros. With fewer digits, chmod keeps the setgid bit of a directory.
+      if (!hasMode) yield `[ -L ${name} ] || chmod ${mode!.toString(8).padStart(5, '0')} ${name}`
+      if (!hasTime) yield `touch -c -h -m -d ${quote(`@${mtime}`)} ${name}`
+    }
+  }
+
+  const action = `set the owners, modes and times of the files of ${site.service}`
+  return listHost(site, onFile).andThen(() => (fixes.length === 0 ? ok() : runScript(site, action, commands())))
+}
+
+/**
+ * Restores only the ACLs and extended attributes of the given files. The host may lack setfacl and setfattr, so this
+ * unpacks empty files with the right attributes and copies the attributes from those. Returns warnings, or the failures
+ * of `runCommand`.
+ */
+export function setExtendedAttributes(site: RestoreSite, tree: Tree, paths: readonly ByteString[]): Async<string[]> {
+  if (paths.length === 0) return okAsync([])
+  async function* placeholders(): Chunks {
+    for (const [index, path] of paths.entries()) {
+      const {extended, mode, type} = tree.get(path)!
+      const attributes = JSON.parse(extended!) as NonNullable<TarEntry['attributes']>
+      const kind = type === 'directory' ? type : 'file'
+      yield encodeHeader({...privateFile(`/${index}`, 0), type: kind, mode: mode!, attributes})
+    }
+
+    yield ARCHIVE_END
+  }
+
+  return withHostFolder(site, site.service, (folder) =>
+    safeTry(async function* () {
+      const commands = paths.map((path, index) => {
+        const [enter, name] = enterParent(path)
+        const copy = `cp -RT --attributes-only --preserve=mode,xattr ${quote(`${folder}/${index}`)} ${name}`
+        return `${enter}; [ -L ${name} ] || ${copy} || printf '%s\\0' ${quote(path)}`
+      })
+      yield* unpack(placeholders(), unpackingProgram(folder, site.host), site)
+      const failed = yield* queryScript(site, 'set extended attributes', [ENTER, ...commands])
+      if (failed.length === 0) return ok([])
+      const files = `${counted(failed.length, 'unchanged file')}, such as ${toText(failed[0]!)}`
+      return ok([`cannot set the ACLs and extended attributes of ${files}`])
+    }),
+  )
+}

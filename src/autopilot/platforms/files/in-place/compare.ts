@@ -1,0 +1,134 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {dictionary} from '../../../../domain/dictionary.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {runCommand} from './host.js'
+import {checkMovable, survey, type LiveFile, type RestoreSite, type Survey} from './survey.js'
+import {databaseOf, copyString, parentOf, shortChecksum, type Tree, type DesiredFile} from './tree.js'
+
+/** xargs exits with this code if sha256sum could not read a file. Such a file counts as changed. */
+const SOME_FAILED = 123
+const ESCAPES = dictionary<string>({n: '\n', r: '\r'})
+
+/** The changes that a restore has to make. Only topmost paths are listed: a directory stands for its contents. */
+export interface Changes extends Survey {
+  /** The existing paths that the restore moves aside. */
+  readonly displaced: readonly ByteString[]
+  /** The paths that the restore has to extract from the backup. */
+  readonly incoming: readonly ByteString[]
+  readonly warnings: readonly string[]
+}
+
+export interface CompareOptions {
+  /**
+   * True to compare file contents with the backup. If false, files of the same size count as unchanged, so some changes
+   * may be missed.
+   */
+  readonly readsContents: boolean
+  readonly onFile?: (file: LiveFile) => void
+}
+
+/** Finds the differences between the host and a backup. Fails with `refused` if a path cannot be replaced. */
+export function compare(site: RestoreSite, tree: Tree, {onFile, readsContents}: CompareOptions): Async<Changes> {
+  const groupOfInode = new Map<string, string>()
+  const inodeOfGroup = new Map<string, string>()
+
+  /** True if a file's hard links on the host match those in the backup, judging by the files visited so far. */
+  function hasSameLinks({linkGroup}: DesiredFile, {inode, links, path}: LiveFile): boolean {
+    const group = linkGroup ?? path
+    if ((groupOfInode.get(inode) ?? group) !== group || (inodeOfGroup.get(group) ?? inode) !== inode) return false
+    if (links > 1) groupOfInode.set(copyString(inode), copyString(group))
+    if (linkGroup !== undefined) inodeOfGroup.set(linkGroup, copyString(inode))
+    return true
+  }
+
+  function matches(wanted: DesiredFile, file: LiveFile): boolean {
+    if (file.type === 'symlink' && !isSameTarget(wanted.content, file.target)) return false
+    if (file.type === 'file' && (wanted.size !== file.size || wanted.content === undefined)) return false
+    // Replace a hard-linked file instead of changing its owner or mode, because its other names may be outside the
+    // service.
+    if (file.links > 1 && (wanted.uid !== file.uid || wanted.gid !== file.gid || wanted.mode !== file.mode))
+      return false
+    return hasSameLinks(wanted, file)
+  }
+
+  return safeTry(async function* () {
+    const found = yield* survey(site, tree, matches, onFile)
+    if (readsContents) yield* compareContents(site, tree)
+    replaceDatabases(tree, found.extras)
+    replaceLinkGroups(tree)
+
+    const incoming: ByteString[] = []
+    const warnings: string[] = []
+    for (const [path, wanted] of tree) {
+      if (wanted.state === 'same') continue
+      if (wanted.type === 'file' && found.boundaries.has(path)) {
+        warnings.push(`${toText(path)} was not restored, because it is a mount point`)
+        if (readsContents) tree.delete(path)
+      } else if ((tree.get(parentOf(path))?.state ?? 'same') === 'same') {
+        incoming.push(path)
+      }
+    }
+
+    const replaced = incoming.filter((path) => tree.get(path)!.state === 'different')
+    yield* checkMovable(replaced, found)
+    return ok({...found, displaced: [...found.extras, ...replaced], incoming, warnings})
+  })
+}
+
+/**
+ * True if a symbolic link has the same target on the host as in the backup. restic before 0.17 corrupts targets that
+ * are not UTF-8, so a target that differs only by this corruption counts as the same.
+ */
+function isSameTarget(stored: ByteString | undefined, present: ByteString): boolean {
+  return stored === present || stored === toBytes(toText(present))
+}
+
+/** Compares file contents by checksums that the host computes, so that no contents cross the network. */
+function compareContents(site: RestoreSite, tree: Tree): Async<void> {
+  const candidates: ByteString[] = []
+  for (const [path, wanted] of tree) {
+    if (wanted.state !== 'same' || wanted.type !== 'file' || wanted.size === 0) continue
+    wanted.state = 'different'
+    candidates.push(path)
+  }
+
+  if (candidates.length === 0) return okAsync()
+  function* input(): Generator<ByteString> {
+    for (const path of candidates) yield `${path}\0`
+  }
+
+  const words = ['xargs', '-0', '-r', 'sha256sum']
+  const action = `read the files of ${site.service}`
+  return runCommand(site, {action, words, input: input(), separator: '\n', accepted: [0, SOME_FAILED]}, (line) => {
+    const [, escaped, checksum = '', name = ''] = /^(\\?)([\da-f]{64}) .(.*)$/s.exec(line) ?? []
+    const path = escaped ? name.replaceAll(/\\(.)/g, (_match, letter: string) => ESCAPES[letter] ?? letter) : name
+    const wanted = tree.get(path)
+    if (wanted?.content === shortChecksum(Buffer.from(checksum, 'hex'))) wanted.state = 'same'
+  })
+}
+
+/**
+ * A restore moves the files that it replaces aside. If one of them is an SQLite journal, this marks its database for
+ * replacement too, so that the two stay together.
+ */
+function replaceDatabases(tree: Tree, extras: readonly ByteString[]): void {
+  const journals = [...extras]
+  for (const [path, {state}] of tree) if (state === 'different') journals.push(path)
+  for (const journal of journals) {
+    const database = tree.get(databaseOf(journal) ?? '')
+    if (database?.type === 'file' && database.state === 'same') database.state = 'different'
+  }
+}
+
+/**
+ * If a hard-linked file has to be restored, marks all of its links for restoring. Restoring just one of them would
+ * break the link.
+ */
+function replaceLinkGroups(tree: Tree): void {
+  const changed = new Set<string | undefined>()
+  for (const {linkGroup, state} of tree.values())
+    if (linkGroup !== undefined && state !== 'same') changed.add(linkGroup)
+  for (const wanted of tree.values())
+    if (wanted.state === 'same' && changed.has(wanted.linkGroup)) wanted.state = 'different'
+}

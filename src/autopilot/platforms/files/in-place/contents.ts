@@ -1,0 +1,213 @@
+import {err, ok, ResultAsync} from 'neverthrow'
+import {METADATA_FOLDER} from '../../../core/drivers/metadata.js'
+import {
+  sinkFailure,
+  withCleanup,
+  type Async,
+  type Snapshot,
+  type SnapshotEntry,
+  type Stream,
+} from '../../../core/drivers/payload.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import type {Program} from '../../../core/programs/program.js'
+import type {Chunks} from '../../../core/programs/streams.js'
+import {
+  ARCHIVE_END,
+  encodeHeader,
+  extentsOf,
+  padding,
+  readEntries,
+  type Take,
+  type TarEntry,
+} from '../../../core/programs/tar-entries.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {absoluteName} from '../../../core/programs/tar.js'
+import {TEMPORARY} from '../temporary.js'
+import {foreignFile, pipeInto} from '../unpack.js'
+import {queryScript, quote, runScript, type Host} from './host.js'
+import {
+  copyString,
+  isPlainPath,
+  checksumEntry,
+  normalTime,
+  parentOf,
+  rebase,
+  type Tree,
+  type DesiredFile,
+} from './tree.js'
+
+/**
+ * Shell script that creates a temporary folder for a restore. It also deletes leftover folders from killed restores of
+ * the same service.
+ */
+const CREATE_FOLDER = `find ${TEMPORARY}/ -maxdepth 1 -user "$(id -u)" -name "$name-??????" -mmin +1440 -exec rm -rf {} + 2>/dev/null || :
+printf '%s\\0' "$(mktemp -d "${TEMPORARY}/$name-XXXXXX")"`
+
+/** The data to restore: a whole backup, or only the file or folder at `path`. */
+export interface BackupSource {
+  readonly path: string
+  readonly stream: Stream
+  /**
+   * Direct access to the files in the backup's restic snapshot. This is better than having restic export a tar archive,
+   * which loses hard links, FIFOs and exact timestamps.
+   */
+  readonly snapshot: Snapshot['files']
+}
+
+/**
+ * Passes a new private folder on a host to `use`, and deletes the folder afterwards. Returns the failures of
+ * `runCommand` and `use`.
+ */
+export function withHostFolder<T>(host: Host, service: string, use: (folder: string) => Async<T>): Async<T> {
+  const name = `homelab-restore-${encodeURIComponent(service)}`
+  const action = `create a folder in ${TEMPORARY}`
+  return queryScript(host, action, [`name=${quote(name)}`, CREATE_FOLDER, 'true']).andThen(([folder = '']) => {
+    if (!folder.startsWith(`${TEMPORARY}/${name}-`)) return err(sinkFailure(new Error(`cannot ${action}`)))
+    const lasting = {...host, programs: host.programs.uninterruptible()}
+    return withCleanup(use(folder), async () => runScript(lasting, 'clean up', [`rm -rf ${quote(folder)}`]))
+  })
+}
+
+/** Pipes an in-memory archive into the program that extracts it. Fails like `pipeInto`. */
+export function unpack(archive: Chunks, program: Program, {programs}: Host): Async<void> {
+  const read: Stream['read'] = (sink) => ResultAsync.fromPromise(sink(archive), sinkFailure).map(() => [])
+  return pipeInto({read}, program, programs)
+}
+
+/**
+ * Returns the tar command that extracts a backup's metadata files into a folder. The files will belong to the current
+ * user.
+ */
+export function metadataProgram(folder: string, {host}: Host): Program {
+  return {command: 'tar', args: ['--extract', '--file=-', '--no-same-owner', `--directory=${folder}`], host}
+}
+
+export function privateFile(path: ByteString, size: number): TarEntry {
+  return {path, size, type: 'file', mode: 0o600, uid: 0, gid: 0, mtime: '0'}
+}
+
+/** Encodes a file's header and data for a tar archive. */
+export async function* encodeEntry(entry: TarEntry, take: Take): Chunks {
+  const storedBytes = extentsOf(entry).reduce((sum, [, length]) => sum + length, 0)
+  yield encodeHeader(entry)
+  if (storedBytes === 0) return
+  yield* take(storedBytes)
+  yield padding(storedBytes)
+}
+
+/**
+ * Reads and verifies all data of a backup, and returns its files by their stored paths. Fails with `check-failed` if it
+ * is damaged, and with `refused` if a file name or hard link points outside the backup.
+ * @param metadataFolder a folder on the host that receives the regular files in `METADATA_FOLDER`
+ */
+export function readContents(source: BackupSource, service: string, host: Host, metadataFolder?: string): Async<Tree> {
+  const tree: Tree = new Map()
+  let escaping: ByteString | undefined
+  let hasMetadata = false
+
+  async function add(entry: SnapshotEntry, take: Take | undefined): Promise<void> {
+    const {path, type} = entry
+    hasMetadata ||= path.startsWith(`${METADATA_FOLDER}/`)
+    // Skip duplicates, which an archive contains if the backed-up paths overlap.
+    if (tree.has(path) || isWithin(path, METADATA_FOLDER)) return
+    if (!isPlainPath(path)) {
+      escaping ??= path
+    } else if (entry.hasUnknownName) {
+      const parent = tree.get(parentOf(path))
+      if (parent !== undefined) parent.isForced = true
+    } else if (type === 'link') {
+      const target = copyString(absoluteName(entry.link ?? ''))
+      const original = tree.get(target)
+      if (original === undefined || original.type === 'directory') escaping ??= target
+      else tree.set(copyString(path), {...original, dataBytes: 0, linkGroup: (original.linkGroup ??= target)})
+    } else {
+      tree.set(copyString(path), await wantedFor(entry, take))
+    }
+  }
+
+  async function* metadataIn(bytes: Chunks): Chunks {
+    for await (const {entry, take} of readEntries(bytes)) {
+      await add(entry, take)
+      if (entry.type !== 'file' || !entry.path.startsWith(`${METADATA_FOLDER}/`) || !isPlainPath(entry.path)) continue
+      const file = privateFile(rebase(entry.path, METADATA_FOLDER, '/'), entry.size)
+      yield* encodeEntry(entry.extents === undefined ? file : {...file, extents: entry.extents}, take)
+    }
+
+    yield ARCHIVE_END
+  }
+
+  function read(): Async<unknown> {
+    const {path, snapshot, stream} = source
+    if (snapshot !== undefined) {
+      return snapshot
+        .read(path, add)
+        .andThen(() =>
+          hasMetadata && metadataFolder !== undefined ? extractMetadata(snapshot, metadataFolder, host) : ok(),
+        )
+    }
+
+    if (metadataFolder === undefined) {
+      return stream.read(async (bytes) => {
+        for await (const {entry, take} of readEntries(bytes)) await add(entry, take)
+      })
+    }
+
+    return extractFrom(stream, metadataIn, metadataProgram(metadataFolder, host), host)
+  }
+
+  return read().andThen(() => (escaping === undefined ? ok(tree) : err(foreignFile(toText(escaping), service))))
+}
+
+/** Extracts a backup's metadata files into a private folder on this machine. */
+function extractMetadata(snapshot: NonNullable<Snapshot['files']>, folder: string, host: Host): Async<void> {
+  const extracted = quote(folder + METADATA_FOLDER)
+  // Use find instead of a glob. A crafted backup could replace the metadata folder with a symbolic link, which a glob
+  // would follow.
+  const move = `find ${extracted} -mindepth 1 -maxdepth 1 -exec mv -t ${quote(folder)} {} +`
+  return snapshot
+    .extract(folder, [METADATA_FOLDER])
+    .andThen(() => runScript(host, 'read the metadata of the backup', [move]))
+}
+
+/**
+ * Extracts a backup archive with tar, after passing it through the `convert` function. Fails if the stream ends early,
+ * because tar itself would accept a truncated archive.
+ */
+export function extractFrom(
+  stream: Stream,
+  convert: (bytes: Chunks) => Chunks,
+  program: Program,
+  host: Host,
+): Async<void> {
+  let isComplete = false
+  async function* converted(bytes: Chunks): Chunks {
+    for await (const chunk of convert(bytes)) {
+      isComplete = chunk === ARCHIVE_END
+      yield chunk
+    }
+  }
+
+  const read: Stream['read'] = (sink) => stream.read((bytes) => sink(converted(bytes)))
+  return pipeInto({read}, program, host.programs).andThen(() =>
+    isComplete ? ok() : err(sinkFailure(new Error('tar stopped reading before the end of the backup'))),
+  )
+}
+
+async function wantedFor(entry: SnapshotEntry, take: Take | undefined): Promise<DesiredFile> {
+  const {attributes, gid, inode, link, size, type, uid} = entry
+  const data = type === 'file' && take !== undefined ? await checksumEntry(entry, take) : undefined
+  const content = type === 'symlink' && link !== undefined ? copyString(link) : data?.content
+  return {
+    type,
+    mode: entry.mode & 0o7777,
+    uid,
+    gid,
+    mtime: copyString(normalTime(entry.mtime)),
+    size,
+    dataBytes: data?.dataBytes ?? size,
+    content,
+    extended: attributes && JSON.stringify(attributes),
+    linkGroup: inode && `${inode} ${content}`,
+    state: 'missing',
+  }
+}

@@ -1,0 +1,85 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {withCleanup, type Async} from '../../../core/drivers/payload.js'
+import type {ByteString} from '../../../core/programs/tar-format.js'
+import {hasAttributes, setAttributes, setExtendedAttributes} from './attributes.js'
+import {compare} from './compare.js'
+import type {BackupSource} from './contents.js'
+import {Listing, type Attempt} from './journal.js'
+import type {Placement} from './roots.js'
+import {checkSpace, discardStaged, stage} from './staging.js'
+import {displacementBase, type LiveFile, type RestoreSite} from './survey.js'
+import {createDisplacedFolders, displacedPath, swap} from './swap.js'
+import {copyString} from './tree.js'
+
+/** Safety margin for a possible difference between the clocks of this machine and the remote host. */
+const CLOCK_MARGIN_MS = 3_600_000
+
+export interface ExactRestore {
+  readonly site: RestoreSite
+  readonly source: BackupSource
+  readonly placement: Placement
+  readonly id: string
+  /** When the backup was made, in ms since 1970. */
+  readonly time: number
+  /**
+   * Called before the restore changes its first file. Not called if there is nothing to do: the files already match the
+   * backup, and no database is loaded.
+   */
+  onChange(planned: Pick<Attempt, 'displaced' | 'listing' | 'stores'>): Promise<void>
+}
+
+/** Checks for obstacles to a restore while the service is still running. Fails with `refused` or `no-capacity`. */
+export function checkRestore({placement: {tree}, site}: Pick<ExactRestore, 'placement' | 'site'>): Async<void> {
+  return compare(site, tree, {readsContents: false}).andThen((changes) =>
+    discardStaged(site, changes).andThen(() => checkSpace(site, tree, changes)),
+  )
+}
+
+/**
+ * Makes the restored paths match the backup exactly, and returns warnings. Changed files are extracted to a temporary
+ * folder and then moved into place, so that a killed restore leaves no incomplete file. Passes on the failures of
+ * `compare`, `stage` and `runCommand`.
+ */
+export function restoreExactly(restore: ExactRestore): Async<string[]> {
+  const {id, placement, site, source, time} = restore
+  const {tree} = placement
+  const listing = new Listing()
+  const withExtended: ByteString[] = []
+  let hasOtherAttributes = false
+
+  function onFile(file: LiveFile): void {
+    const {ctime, gid, mode, mtime, path, type, uid} = file
+    const wanted = tree.get(path)
+    const isAdjusted = wanted?.mode !== undefined && !hasAttributes(wanted, file)
+    hasOtherAttributes ||= isAdjusted
+    // Save a file's mode, owner and modification time for `--undo` only if the restore changes them. An undo must not
+    // reset them on other files, which the user may have edited in the meantime.
+    listing.add(isAdjusted || type === 'directory' ? {path, type, mode, uid, gid, mtime} : {path, type})
+    const mayHaveChanged = ctime * 1000 > time - CLOCK_MARGIN_MS
+    if (wanted?.extended !== undefined && mayHaveChanged && ['directory', 'file'].includes(type))
+      withExtended.push(copyString(path))
+  }
+
+  return safeTry(async function* () {
+    const changes = yield* compare(site, tree, {readsContents: true, onFile})
+    const {displaced, incoming} = changes
+    const replace = (): Async<void> =>
+      safeTry(async function* () {
+        yield* discardStaged(site, changes)
+        yield* checkSpace(site, tree, changes)
+        const staged = yield* stage(site, source, placement, changes)
+        const stores = yield* createDisplacedFolders(site, changes, {id, displaced})
+        const moves = displaced.map(
+          (path) => [path, displacedPath(path, displacementBase(path, site.roots, changes), id)] as const,
+        )
+        await restore.onChange({stores, displaced: moves, listing: listing.blocks()})
+        return swap(site, changes, {id, displaced, incoming: staged})
+      })
+    const hasChanges = displaced.length + incoming.length + site.dataDirectories.length > 0 || hasOtherAttributes
+    yield* withCleanup(hasChanges ? replace() : okAsync(), async () => discardStaged(site, changes))
+
+    yield* setAttributes(site, tree, changes.isSuperuser)
+    const kept = withExtended.filter((path) => tree.get(path)?.state === 'same')
+    return ok([...changes.warnings, ...(yield* setExtendedAttributes(site, tree, kept))])
+  })
+}

@@ -1,0 +1,89 @@
+import path from 'node:path'
+import type {Autopilot} from '../../../core/autopilot.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {patternsBelow} from '../../../core/programs/tar.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {backupFolders, excludedFolders, namesOf} from '../backup-folders.js'
+import {mirrorFolder} from '../temporary.js'
+import {journalFolder} from './journal.js'
+import type {Placement} from './roots.js'
+import {rebase, type Root} from './tree.js'
+
+/**
+ * The path suffix of the key with which each homelab installation signs its backups. These keys are never backed up.
+ */
+const KEYS = 'secrets/backup-key'
+
+/** Returns a function that checks whether a path on the host matches a service's `exclude` patterns. */
+export function excludedBy(patterns: readonly string[], roots: readonly Root[]): (path: ByteString) => boolean {
+  const names = roots.map(({name}) => toText(name))
+  const expressions = [KEYS, ...patternsBelow(names, patterns)].map((pattern) => expressionOf(pattern))
+  return (file) => {
+    const root = roots.find((candidate) => isWithin(file, candidate.path))
+    const name = toText(root === undefined ? file : rebase(file, root.path, root.name))
+    return expressions.some((expression) => expression.test(name))
+  }
+}
+
+/**
+ * Converts a tar or restic exclude pattern to a regular expression. If it matches a directory, it also matches
+ * everything inside.
+ */
+function expressionOf(pattern: string): RegExp {
+  const star = pattern.includes('**') ? '.*' : '[^/]*'
+  const literal = (text: string): string => text.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`)
+  const source = pattern.replaceAll(/\*\*\/|\*+|\[[!^]?.(?:\[:\w+:\]|[^\]])*\]|\\?./gsu, (token) => {
+    if (token === '**/') return '(?:.*/)?'
+    if (token.startsWith('*')) return star
+    if (token === '?') return '[^/]'
+    if (token.startsWith('[') && token.length > 1) return classOf(token)
+    return literal(token.replace(/^\\(?=.)/s, ''))
+  })
+  return new RegExp(`${pattern.startsWith('/') ? '^' : '/'}${source}(?:/|$)`, 'su')
+}
+
+/**
+ * Converts a character class in an exclude pattern, such as `[a-z]`, to a regular expression. An unsupported class
+ * matches any character. Excluding too much is the safer mistake, because a restore leaves excluded files alone.
+ */
+function classOf(token: string): string {
+  const source = token.replace(/^\[!/, '[^')
+  try {
+    return new RegExp(source, 'u').source
+  } catch {
+    return '[^/]'
+  }
+}
+
+/** Returns the host paths of the autopilot's own files and folders. A restore must not move or overwrite them. */
+export async function ownPaths(
+  service: ServiceSettings,
+  {roots, tree}: Placement,
+  {installation, settings}: Autopilot,
+): Promise<ByteString[]> {
+  const {cacheFolder, keyFile, stateFolder} = installation
+  const names = roots.map(({name}) => toText(name))
+  // Resolve symbolic links only for a service on this machine. A remote host's links cannot be read from here, so its
+  // paths are compared as they are written.
+  const searched = service.host === undefined ? names : []
+  const locate = (file: string | undefined): ByteString[] =>
+    file === undefined ? [] : namesOf(path.resolve(file), searched).flatMap((name) => pathsBelow(toBytes(name), roots))
+
+  const folders = service.host === undefined ? await backupFolders(settings) : []
+  const backups = folders.flatMap((folder) => excludedFolders(service, names, [folder]).unwrapOr([]))
+  const state = locate(stateFolder).filter((folder) => !tree.has(folder))
+  const others = [...backups, keyFile, mirrorFolder(cacheFolder), journalFolder(stateFolder)]
+  return [...state, ...others.flatMap((file) => locate(file))]
+}
+
+/**
+ * Resolves a path from the config file to its real paths on the host. Returns an empty list if the path is outside the
+ * folders being restored.
+ */
+export function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
+  return roots.flatMap((root) => {
+    if (isWithin(name, root.name)) return rebase(name, root.name, root.path)
+    return isWithin(name, root.path) ? name : []
+  })
+}

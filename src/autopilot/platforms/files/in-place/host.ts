@@ -1,0 +1,98 @@
+import {pipeline} from 'node:stream/promises'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import {failureOfProgram, type Programs, type RemoteHost} from '../../../core/programs/program.js'
+import {splitRecords, type Chunks} from '../../../core/programs/streams.js'
+import type {ByteString} from '../../../core/programs/tar-format.js'
+
+const BATCH_BYTES = 2 ** 16
+
+/** The machine on which files are restored. */
+export interface Host {
+  readonly host: RemoteHost | undefined
+  readonly programs: Programs
+}
+
+interface Command {
+  /** The action to name in a failure message, after the word "cannot". */
+  readonly action: string
+  readonly words: readonly string[]
+  readonly input: Iterable<ByteString>
+  /** The separator that ends each record of the output. Default: NUL. */
+  readonly separator?: string
+  /** Exit codes that count as success. */
+  readonly accepted?: readonly number[]
+}
+
+/**
+ * Quotes a file name for a shell script. File names are passed in scripts because they might not be valid UTF-8, and
+ * Node can pass only UTF-8 as program arguments.
+ */
+export function quote(name: ByteString): string {
+  return `'${name.replaceAll("'", String.raw`'\''`)}'`
+}
+
+/** Runs a program with input and output of any size. Fails with `task-failed`, `not-supported` or `unreachable`. */
+export function runCommand(
+  {host, programs}: Host,
+  command: Command,
+  onRecord: (record: ByteString) => void,
+): Async<void> {
+  const {accepted, action, input, separator = '\0', words} = command
+  async function run(): Promise<Result<void, Failure>> {
+    const program = {command: 'env', args: ['LC_ALL=C', ...words], host}
+    const running = programs.start(program)
+    const {stdin, stdout} = running.process
+    // Ignore a broken pipe. If the program stops reading, its exit code gives the reason.
+    const written = pipeline(batches(input), stdin).catch(() => {})
+    const read = await ResultAsync.fromThrowable(async () => {
+      for await (const record of splitRecords(stdout as Chunks, separator)) onRecord(record)
+    })()
+    if (read.isErr()) running.stop()
+    const [ended] = await Promise.all([running.ended, written])
+    const failed = failureOfProgram({...program, command: words[0]!}, ended, accepted)
+    if (failed?.kind === 'task-failed')
+      return err({...failed, message: `cannot ${action}: ${failed.message.replace(/^.*? exit code \d+: /, '')}`})
+    if (failed !== undefined) return err(failed)
+    return read.isOk() ? ok() : fail('task-failed', `cannot ${action}: ${(read.error as Error).message}`)
+  }
+
+  return new ResultAsync(run())
+}
+
+/**
+ * Runs shell commands on a host, and stops at the first failure. Their output must consist of NUL-terminated records.
+ */
+export function runScript(
+  host: Host,
+  action: string,
+  commands: Iterable<ByteString>,
+  onRecord: (record: ByteString) => void = () => {},
+): Async<void> {
+  // Wrap each command in braces, so that the shell does not run a truncated command if this process is killed while
+  // sending it.
+  function* input(): Generator<ByteString> {
+    for (const command of commands) yield `{ ${command}\n}\n`
+  }
+
+  return runCommand(host, {action, words: ['sh', '-e'], input: input()}, onRecord)
+}
+
+/** Runs shell commands and returns their output records. Fails like `runCommand`. */
+export function queryScript(host: Host, action: string, commands: Iterable<ByteString>): Async<ByteString[]> {
+  const records: ByteString[] = []
+  return runScript(host, action, commands, (record) => records.push(record)).map(() => records)
+}
+
+function* batches(texts: Iterable<ByteString>): Generator<Buffer> {
+  let batch = ''
+  for (const text of texts) {
+    batch += text
+    if (batch.length < BATCH_BYTES) continue
+    yield Buffer.from(batch, 'latin1')
+    batch = ''
+  }
+
+  yield Buffer.from(batch, 'latin1')
+}

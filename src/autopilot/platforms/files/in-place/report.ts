@@ -1,0 +1,81 @@
+import {okAsync} from 'neverthrow'
+import {defined} from '../../../../domain/defined.js'
+import {counted} from '../../../../domain/text/lines.js'
+import {shellLine} from '../../../../domain/text/shell-words.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {RemoteHost} from '../../../core/programs/program.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {queryScript, quote, type Host} from './host.js'
+
+/** A folder on the service's host into which a restore has moved the files that it replaced. */
+export interface Displaced {
+  readonly folder: string
+  /** The number of files that the restore moved aside, not counting directories. */
+  readonly files: number
+}
+
+/** Describes the side effects of an in-place restore or its undo, such as files moved aside and databases loaded. */
+export interface Outcome {
+  readonly displaced: readonly Displaced[]
+  readonly canUndo: boolean
+  /** The databases that were loaded from dumps. */
+  readonly databases: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+/**
+ * Counts the files that a restore has moved aside, per folder. Missing and empty folders are omitted. Passes on the
+ * failures of `runCommand`.
+ */
+export function countDisplaced(host: Host, stores: readonly ByteString[]): Async<Displaced[]> {
+  if (stores.length === 0) return okAsync([])
+  const count = String.raw`count() {
+  [ -z "$(ls -A "$1" 2>/dev/null)" ] || find "$1" '!' -type d -printf . 2>/dev/null | wc -c
+  printf '\0'
+}`
+  const commands = stores.map((store) => `count ${quote(store)}`)
+  return queryScript(host, 'count the files that the restore moved aside', [count, ...commands]).map((counts) =>
+    stores.flatMap((store, index) => (counts[index] ? {folder: toText(store), files: Number(counts[index])} : [])),
+  )
+}
+
+/** The JSON output for the side effects of an in-place restore. Empty fields are omitted. */
+export interface Report {
+  readonly displaced?: readonly Displaced[]
+  readonly undoCommand?: string
+  /** The command that permanently deletes the old files that the restore moved aside. */
+  readonly deleteCommand?: string
+  readonly databases?: readonly string[]
+  readonly warnings?: readonly string[]
+}
+
+/** Returns the JSON fields of a restore's outcome, and the `lines` to print. */
+export function reportOf(outcome: Outcome, {host, name}: ServiceSettings): Report & {readonly lines?: string[]} {
+  const {canUndo, databases, displaced, warnings} = outcome
+  const undo = canUndo ? undoCommand(name) : undefined
+  const remove = displaced.length === 0 ? undefined : deleteCommand(displaced, host)
+  const where = host === undefined ? '' : ` on ${host.destination}`
+  const lines = databases.map((database) => `loaded ${database}`)
+  for (const {files, folder} of displaced)
+    lines.push(`moved ${files === 0 ? 'empty folders' : counted(files, 'file')} aside to ${folder}${where}`)
+  if (undo !== undefined) lines.push(`to undo the restore: ${undo}`)
+  if (remove !== undefined) lines.push(`to delete the files that were moved aside: ${remove}`)
+  return {
+    ...(displaced.length > 0 && {displaced}),
+    ...defined({undoCommand: undo, deleteCommand: remove}),
+    ...(databases.length > 0 && {databases}),
+    ...(warnings.length > 0 && {warnings}),
+    lines,
+  }
+}
+
+export function undoCommand(service: string): string {
+  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--undo'])
+}
+
+function deleteCommand(displaced: readonly Displaced[], host: RemoteHost | undefined): string {
+  const remove = shellLine(['rm', '-rf', ...displaced.map(({folder}) => folder)])
+  if (host === undefined) return remove
+  return shellLine(['ssh', ...(host.port === undefined ? [] : ['-p', String(host.port)]), host.destination, remove])
+}

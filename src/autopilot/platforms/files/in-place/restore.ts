@@ -1,0 +1,123 @@
+import {errAsync, ok, okAsync, safeTry} from 'neverthrow'
+import type {Async, Payload} from '../../../core/drivers/payload.js'
+import type {RestoreFailure} from '../../../core/drivers/restorer.js'
+import {prepareDatabases, type LoadedDatabases} from '../../databases/restore.js'
+import {inPhase} from '../../../core/programs/progress.js'
+import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
+import {newRunId} from '../../../core/settings/run.js'
+import {tarOfPart, withLocalCopy} from '../restore-part.js'
+import {readContents, withHostFolder, type BackupSource} from './contents.js'
+import {checkRestore, restoreExactly} from './exact.js'
+import {Journal} from './journal.js'
+import {countDisplaced, undoCommand, type Outcome} from './report.js'
+import {claimDataDirectory, isIncluded, removeKept, serverDirectories, siteOf, type Request} from './scope.js'
+import {checkDatabasesClosed, stepsOf, whileStopped, type Context} from './steps.js'
+
+const NO_DATABASES: LoadedDatabases = {passed: [], warnings: []}
+
+/**
+ * Restores all or some files of a service in place, so that they match a backup exactly. Nothing is stopped or changed
+ * until all data of the backup has been read and verified. Fails with a `RestoreFailure`.
+ */
+export function restoreFiles(context: Context, payload: Payload, request: Request): Async<Outcome> {
+  const {autopilot, service} = context
+  const {backup, part} = request
+  const host = {host: service.host, programs: autopilot.programs}
+  // Let restic extract the files directly only if the service is on this machine, because restic cannot write to a
+  // remote host.
+  const snapshot = service.host === undefined ? payload.snapshot?.files : undefined
+  return tarOfPart(payload, backup.id, part).asyncAndThen((stream) => {
+    const source = {path: part?.path ?? '/', stream, snapshot}
+    if (part === undefined)
+      return withHostFolder(host, service.name, (folder) => restore(context, source, request, folder))
+    if (snapshot !== undefined) return restore(context, source, request)
+    return withLocalCopy(stream, part, autopilot, (copy) => restore(context, {...source, stream: copy}, request))
+  })
+}
+
+/**
+ * Restores a service's files in place, at their original paths.
+ * @param metadataFolder omit this to restore a single file or folder; the service then keeps running, and no databases
+ * are loaded
+ */
+function restore(context: Context, source: BackupSource, request: Request, metadataFolder?: string): Async<Outcome> {
+  const {autopilot, service} = context
+  const {programs, timing} = autopilot
+  const {host, name} = service
+  const {backup, part} = request
+  return safeTry(async function* () {
+    const contents = yield* readContents(source, name, {host, programs}, metadataFolder)
+    const metadata = metadataFolder === undefined ? undefined : {folder: metadataFolder, host}
+    const storedPaths = (backup.components ?? [])
+      .filter((component) => isIncluded(component))
+      .map(({name: path}) => path)
+    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths})
+    const allowed = new Map([...steps.roots].map(([stored, present]) => [toBytes(stored), toBytes(present)]))
+    removeKept(contents, steps)
+
+    const dataDirectories: ByteString[] = []
+    const pathOf = (stored: string): string | undefined =>
+      claimDataDirectory(toBytes(stored), contents, allowed, dataDirectories)
+    const load = metadata && (yield* prepareDatabases(metadata, {pathOf, imageOf: steps.imageOf}, programs))
+    const {placement, site, skipped} = yield* siteOf(context, request, {
+      allowed,
+      contents,
+      dataDirectories,
+      metadataFolder,
+      kept: steps.kept ?? [],
+    })
+
+    const journal = new Journal(autopilot, service)
+    const attempt = {id: newRunId(timing.now(), Math.random), backup, part, paths: [...steps.roots.values()]}
+    const description = metadata && (await describeService(context))
+    const stores = (await journal.interrupted().unwrapOr([])).flatMap((earlier) => earlier.stores)
+    const warnings = [...skipped]
+    let canUndo = stores.length > 0
+    let hasChanged = false
+    const replace = (): Async<LoadedDatabases> =>
+      safeTry(async function* () {
+        yield* checkDatabasesClosed(site, [...site.dataDirectories, ...serverDirectories(request, placement, 'files')])
+        const exact = restoreExactly({
+          site,
+          source,
+          placement,
+          id: attempt.id,
+          time: backup.time,
+          async onChange(planned) {
+            const {exclude, protectedPaths, roots} = site
+            const scope = {dataDirectories: site.dataDirectories, exclude, protectedPaths, roots}
+            const recorded = await journal.add({...attempt, ...planned, scope, description})
+            if (recorded.isErr()) warnings.push(`this restore cannot be undone with --undo: ${recorded.error.message}`)
+            stores.push(...planned.stores)
+            canUndo = recorded.isOk()
+            hasChanged = true
+          },
+        })
+        warnings.push(...(yield* exact))
+        return load === undefined ? ok(NO_DATABASES) : inPhase('loading databases', load)
+      })
+
+    if (steps.stopsService) yield* checkRestore({placement, site})
+    const restored = await whileStopped(name, steps, replace, () => hasChanged)
+    if (restored.isErr()) return errWithUndo(restored.error, canUndo && hasChanged, name)
+    await journal.complete()
+    const {value: loaded, warnings: started} = restored.value
+    const displaced = yield* countDisplaced(site, stores)
+    return ok({displaced, canUndo, databases: loaded.passed, warnings: [...warnings, ...loaded.warnings, ...started]})
+  })
+}
+
+function errWithUndo(failed: RestoreFailure, canUndo: boolean, service: string): Async<never> {
+  const undo = `To put the previous files back: ${undoCommand(service)}`
+  const hint = failed.hint === undefined ? undo : `${failed.hint}\n${undo}`
+  return errAsync(canUndo ? {...failed, hint} : failed)
+}
+
+/**
+ * Returns the service's metadata from before the restore. Undoing the restore needs this metadata to start the service
+ * again. Returns undefined if the service does not exist.
+ */
+function describeService({autopilot, files, service}: Context): Promise<[string, string][] | undefined> {
+  const described = files.describe?.(service, autopilot.programs) ?? okAsync(new Map<string, string>())
+  return described.map((description) => [...description]).unwrapOr(undefined)
+}

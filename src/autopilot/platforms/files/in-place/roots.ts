@@ -1,0 +1,194 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {queryScript, quote, type Host} from './host.js'
+import {innermost, JOURNAL_SUFFIXES, parentOf, rebase, upwardsFrom, type Root, type Tree} from './tree.js'
+
+/**
+ * Shell functions for a restore:
+ * - `resolve` prints a directory's real path. It then prints `yes` if the restore can save replaced files there, or
+ * else `no`.
+ * - `kind` prints a file's type.
+ */
+const FUNCTIONS = String.raw`resolve() {
+  readlink -mz -- "$1"
+  store=$1/${DISPLACED_FOLDER}
+  if [ -L "$store" ]; then printf 'no\0'
+  elif [ -e "$store" ]; then [ -d "$store" ] && [ -O "$store" ] && printf 'yes\0' || printf 'no\0'
+  elif [ -w "$1" ] || [ ! -e "$1" ]; then printf 'yes\0'
+  else printf 'no\0'; fi
+}
+kind() {
+  if [ -L "$1" ]; then printf 'symbolic link\0'
+  elif [ -d "$1" ]; then printf 'directory\0'
+  elif [ -e "$1" ]; then printf 'file\0'
+  else printf 'missing\0'; fi
+}`
+
+export interface Limits {
+  /** The folders of the service, as a map from the path in the backup to the current path on the host. */
+  readonly allowed: ReadonlyMap<ByteString, ByteString>
+  /**
+   * The paths that were backed up. Their parent directories may appear in the backup too, but without their other
+   * contents.
+   */
+  readonly backedUp: readonly ByteString[]
+  /** Returns the error for a backed-up file that lies outside the folders that a restore may write to. */
+  foreign(path: string): Failure
+}
+
+export interface Placement {
+  /** The paths to restore. None of them is inside another. */
+  readonly roots: readonly Root[]
+  /**
+   * The files to restore, by their paths on the host. Except for the top-level paths, each file's parent directory is
+   * listed too.
+   */
+  readonly tree: Tree
+  /** Returns the path on the host for a path in the backup. */
+  pathOf(stored: ByteString): ByteString | undefined
+}
+
+/**
+ * Decides which paths on the host a restore replaces. Fails with `refused` if it would have to write through a symbolic
+ * link. Links above the service's folders are allowed, such as /srv for /srv/photos.
+ * @param contents the files by their paths in the backup. This map is emptied to save memory.
+ */
+export function planPlacement(contents: Tree, limits: Limits, host: Host): Async<Placement> {
+  return safeTry(async function* () {
+    const above = directoriesAbove(contents, limits)
+    const starts = yield* anchorPaths(contents, limits)
+    const located = yield* locate(starts, limits, host)
+    const byStored = new Map(located.map((root) => [root.stored, root]))
+    function pathOf(stored: ByteString): ByteString | undefined {
+      const root = byStored.get(innermost(stored, byStored) ?? '')
+      return root && rebase(stored, root.stored, root.path)
+    }
+
+    const tree: Tree = new Map()
+    for (const [stored, wanted] of contents) {
+      const path = pathOf(stored)!
+      if (!tree.has(path)) tree.set(path, wanted)
+      contents.delete(stored)
+    }
+
+    const journals = located.filter(({path}) => tree.get(path)?.type === 'file').flatMap((root) => journalsOf(root))
+    const byPath = new Map([...journals, ...located].map((root) => [root.path, root]))
+    const isOutermost = ({path}: Root): boolean => path === '/' || innermost(parentOf(path), byPath) === undefined
+    const roots = [...byPath.values()].filter((root) => isOutermost(root))
+    for (const [stored, wanted] of above) {
+      const path = pathOf(stored)
+      if (path !== undefined && !tree.has(path)) tree.set(path, wanted)
+    }
+
+    yield* addMissingParents(tree, new Set(roots.map(({path}) => path)))
+    return ok({roots, tree, pathOf})
+  })
+}
+
+/**
+ * Removes the directories above the backed-up paths from the list of files to restore, and returns them. For example,
+ * /srv is removed from a backup of /srv/photos.
+ */
+function directoriesAbove(contents: Tree, {allowed, backedUp}: Limits): Tree {
+  const complete = new Set(backedUp)
+  const parents = new Set(backedUp.flatMap((path) => [...upwardsFrom(parentOf(path))]))
+  const above: Tree = new Map()
+  for (const [path, wanted] of contents) {
+    if (wanted.type !== 'directory') continue
+    const isPassed = parents.has(path) && innermost(path, complete) === undefined
+    if (!isPassed && innermost(path, allowed) !== undefined) continue
+    above.set(path, wanted)
+    contents.delete(path)
+  }
+
+  return above
+}
+
+/**
+ * Returns the paths in a backup that need their own restore location: the top-level paths, and folders that have moved
+ * since the backup. Everything else is restored inside its parent folder.
+ */
+function anchorPaths(contents: Tree, {allowed, foreign}: Limits): Result<ByteString[], Failure> {
+  const nameOf = (path: ByteString): ByteString | undefined => {
+    const folder = innermost(path, allowed)
+    return folder && rebase(path, folder, allowed.get(folder)!)
+  }
+
+  const starts: ByteString[] = []
+  for (const path of contents.keys()) {
+    const parent = parentOf(path)
+    const hasParent = path !== '/' && contents.get(parent)?.type === 'directory'
+    if (hasParent && (!allowed.has(path) || nameOf(path) === rebase(path, parent, nameOf(parent) ?? ''))) continue
+    if (nameOf(path) === undefined) return err(foreign(toText(path)))
+    starts.push(path)
+  }
+
+  return ok(starts)
+}
+
+function locate(starts: readonly ByteString[], {allowed}: Limits, host: Host): Async<Root[]> {
+  const routes = starts.map((stored) => {
+    const folder = innermost(stored, allowed)!
+    const between = [...upwardsFrom(stored)].filter((path) => path !== stored && isWithin(path, folder)).reverse()
+    return {stored, folder, between, top: allowed.get(folder)!}
+  })
+  const commands = routes.flatMap(({between, folder, top}) => [
+    `resolve ${quote(parentOf(top))}`,
+    ...between.map((path) => `kind ${quote(rebase(path, folder, top))}`),
+  ])
+  return safeTry(async function* () {
+    const records = yield* queryScript(host, 'inspect the folders of the service', [FUNCTIONS, ...commands])
+    const roots: Root[] = []
+    for (const {between, folder, stored, top: topName} of routes) {
+      const [parent = '', isUsable, ...kinds] = records.splice(0, 2 + between.length)
+      if (!parent.startsWith('/')) return fail('task-failed', `cannot resolve the path ${toText(topName)}`)
+      const top = rebase(topName, parentOf(topName), parent)
+      const gap = kinds.findIndex((kind) => kind !== 'directory')
+      // If a parent directory of the path no longer exists on the host, restore that directory too.
+      const start = between[gap] ?? stored
+      const name = rebase(start, folder, topName)
+      const fileType = kinds[gap]
+      if (gap >= 0 && fileType !== 'missing')
+        return err(obstacle(stored, `${toText(name)} is now a ${fileType} instead of a folder`))
+      roots.push({stored: start, name, path: rebase(start, folder, top), top, hasUsableParent: isUsable === 'yes'})
+    }
+
+    return ok(roots)
+  })
+}
+
+/** Returns the journal files next to an SQLite database that is restored as a single file. */
+function journalsOf(root: Root): Root[] {
+  const {name, path, stored, top} = root
+  return JOURNAL_SUFFIXES.map((suffix) => ({
+    ...root,
+    stored: stored + suffix,
+    name: name + suffix,
+    path: path + suffix,
+    top: top === path ? path + suffix : top,
+  }))
+}
+
+/** Adds any missing parent directories to the list of files to restore. Fails if a file lies below a symbolic link. */
+function addMissingParents(tree: Tree, roots: ReadonlySet<ByteString>): Result<void, Failure> {
+  for (const path of tree.keys()) {
+    if (roots.has(path)) continue
+    const parent = parentOf(path)
+    const type = tree.get(parent)?.type
+    // This loop also visits the entries that it adds, so missing grandparent directories are added too.
+    if (type === undefined) tree.set(parent, {type: 'directory', state: 'missing'})
+    else if (type !== 'directory') return err(obstacle(path, `${toText(parent)} is not a folder in the backup`))
+  }
+
+  return ok()
+}
+
+function obstacle(path: ByteString, reason: string): Failure {
+  return failure('refused', `cannot restore ${toText(path)} in place: ${reason}`, {
+    hint: 'Restore to another folder with --to DIR',
+  })
+}

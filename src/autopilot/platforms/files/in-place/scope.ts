@@ -1,0 +1,143 @@
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../../../domain/failure.js'
+import {DISPLACED_FOLDER, METADATA_FOLDER} from '../../../core/drivers/metadata.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {RestoreRequest} from '../../../core/drivers/restorer.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import type {Component} from '../../../core/settings/component.js'
+import type {RestoreSteps} from '../kind.js'
+import {foreignFile} from '../unpack.js'
+import {ownPaths} from './exclusions.js'
+import {planPlacement, type Placement} from './roots.js'
+import type {Context} from './steps.js'
+import type {RestoreSite} from './survey.js'
+import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
+
+export type Request = Pick<RestoreRequest, 'backup' | 'part'>
+
+export function isIncluded({leftOut}: Component): boolean {
+  return leftOut === undefined
+}
+
+/**
+ * Removes the paths that the restore should skip, such as a read-only media library, from the list of files to restore.
+ */
+export function removeKept(contents: Tree, {kept = [], roots}: RestoreSteps): void {
+  const folders = new Set([...kept, ...roots.keys()].map((path) => toBytes(path)))
+  const skipped = new Set(kept.map((path) => toBytes(path)))
+  if (skipped.size === 0) return
+  for (const path of contents.keys()) if (skipped.has(innermost(path, folders) ?? '')) contents.delete(path)
+}
+
+/**
+ * Adds an empty data directory for a database to the files to restore, so that its dump can be loaded there. Returns
+ * the directory's path, or undefined if it is outside the service's folders.
+ */
+export function claimDataDirectory(
+  stored: ByteString,
+  contents: Tree,
+  allowed: ReadonlyMap<ByteString, ByteString>,
+  claimed: ByteString[],
+): string | undefined {
+  const root = isPlainPath(stored) && !isDisplaced(stored) ? innermost(stored, allowed) : undefined
+  if (root === undefined) return undefined
+  const route = [...upwardsFrom(stored)].filter((path) => isWithin(path, root))
+  if (route.some((path) => (contents.get(path)?.type ?? 'directory') !== 'directory')) return undefined
+  for (const path of [stored, ...[...allowed.keys()].filter((other) => isWithin(other, stored))])
+    if (!contents.has(path)) contents.set(path, {type: 'directory', state: 'missing'})
+  claimed.push(stored)
+  return toText(rebase(stored, root, allowed.get(root)!))
+}
+
+interface Read {
+  readonly contents: Tree
+  readonly allowed: ReadonlyMap<ByteString, ByteString>
+  /** The data directories of database servers, by their paths in the backup. */
+  readonly dataDirectories: readonly ByteString[]
+  readonly metadataFolder: string | undefined
+  /** Paths in the backup that the restore skips on purpose. */
+  readonly kept: readonly string[]
+}
+
+/**
+ * Decides which paths a restore replaces and which it skips, with a warning for each skipped path. Fails with
+ * `not-found` if the backup lacks the requested path, and with `refused` if it cannot be restored to the service's
+ * folders.
+ */
+export function siteOf(
+  {autopilot, files, service}: Context,
+  request: Request,
+  {allowed, contents, dataDirectories, kept, metadataFolder}: Read,
+): Async<{placement: Placement; site: RestoreSite; skipped: string[]}> {
+  const {exclude, host, name} = service
+  const {programs} = autopilot
+  const {backup, part} = request
+  return safeTry(async function* () {
+    const chosen = toBytes(part?.path ?? '/')
+    for (const [path, {type}] of contents) if (!isWithin(path, chosen) && type !== 'directory') contents.delete(path)
+    if (part !== undefined && !contents.has(chosen) && ![...contents.keys()].some((path) => isWithin(path, chosen)))
+      return fail('not-found', `the backup does not contain ${part.path}`)
+    const recorded = pathsOf((backup.components ?? []).filter((component) => isIncluded(component)))
+    const complete = recorded.length > 0 ? recorded : [...allowed.keys()].filter((path) => contents.has(path))
+    const backedUp = [...complete, ...dataDirectories].flatMap((path) => {
+      if (isWithin(chosen, path)) return chosen
+      return isWithin(path, chosen) ? path : []
+    })
+    const foreign = (path: string) => foreignFile(path, name, files.foreignHint?.(service))
+    const placement = yield* planPlacement(contents, {allowed, backedUp, foreign}, {host, programs})
+    const {pathOf, roots, tree} = placement
+    if (roots.length === 0)
+      return fail('not-found', `the backup contains none of the current folders of ${name}`, {
+        hint: 'To inspect the backup, restore it with --to DIR',
+      })
+
+    const loaded = dataDirectories.flatMap((path) => pathOf(path) ?? [])
+    const unloaded = serverDirectories(request, placement, 'dump').filter((path) => !loaded.includes(path))
+    const leftOut = pathsOf((backup.components ?? []).filter((component) => !isIncluded(component)))
+    const spared = [...leftOut, ...kept.map((path) => toBytes(path))]
+    const absent = [...unloaded, ...spared.flatMap((path) => pathOf(path) ?? [])].filter((path) => !tree.has(path))
+    const own = await ownPaths(service, placement, autopilot)
+    const protectedPaths = new Set([...own, ...absent, ...(metadataFolder === undefined ? [] : [metadataFolder])])
+    for (const path of tree.keys())
+      if (isDisplaced(path) || innermost(path, protectedPaths) !== undefined) tree.delete(path)
+
+    const site = {
+      host,
+      programs,
+      service: name,
+      roots,
+      exclude,
+      protectedPaths: [...protectedPaths],
+      dataDirectories: loaded,
+    }
+    const skipped =
+      part === undefined
+        ? []
+        : unloaded.map(
+            (path) => `the database in ${toText(path)} was not restored; to load its dump, restore without --path`,
+          )
+    return ok({placement, site, skipped})
+  })
+}
+
+function pathsOf(components: readonly Component[]): ByteString[] {
+  const paths = components.flatMap(({name, paths: own = []}) => [name, ...own])
+  return paths.filter((path) => path.startsWith('/') && !isWithin(path, METADATA_FOLDER)).map((path) => toBytes(path))
+}
+
+/**
+ * Returns the host's data directories for all database servers in the backup, whether they were dumped or copied as
+ * files.
+ */
+export function serverDirectories({backup}: Request, {pathOf}: Placement, form: 'dump' | 'files'): ByteString[] {
+  const servers = (backup.components ?? []).filter(
+    ({database}) =>
+      database !== undefined && database.engine !== 'sqlite' && (database.method === 'dump') === (form === 'dump'),
+  )
+  return pathsOf(servers).flatMap((path) => pathOf(path) ?? [])
+}
+
+function isDisplaced(path: ByteString): boolean {
+  return `${path}/`.includes(`/${DISPLACED_FOLDER}/`)
+}

@@ -1,0 +1,105 @@
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import type {Failure} from '../../../../domain/failure.js'
+import type {Autopilot} from '../../../core/autopilot.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import type {RestoreFailure} from '../../../core/drivers/restorer.js'
+import {checkNotInUse} from '../../databases/in-use.js'
+import {inPhase} from '../../../core/programs/progress.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import type {RestoreSteps, ServiceFiles} from '../kind.js'
+import type {RestoreSite} from './survey.js'
+
+export interface Context {
+  readonly service: ServiceSettings
+  readonly files: ServiceFiles
+  readonly autopilot: Autopilot
+}
+
+type StoredBackup = Parameters<NonNullable<ServiceFiles['prepareRestore']>>[1]
+
+export interface Steps extends RestoreSteps {
+  readonly stopsService: boolean
+}
+
+/**
+ * Returns the default list of paths that an in-place restore may write to. A service type can override it with
+ * `prepareRestore`. Returns the failures of `ServiceFiles.restorable` and `ServiceFiles.paths`.
+ */
+export function restorableOf({autopilot: {programs}, files, service}: Context): Async<readonly string[]> {
+  return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
+}
+
+/**
+ * Returns the steps that stop a service before a restore and start it afterwards. Passes on the failures of
+ * `ServiceFiles.prepareRestore` and `restorableOf`.
+ * @param backup pass undefined to keep the service running, as when restoring a single file or folder
+ */
+export function stepsOf(context: Context, backup: StoredBackup | undefined): Async<Steps> {
+  const {autopilot, files, service} = context
+  const {programs} = autopilot
+  if (backup !== undefined && files.prepareRestore !== undefined)
+    return files.prepareRestore(service, backup, programs).map((steps) => ({...steps, stopsService: true}))
+
+  const stopsService = backup !== undefined && files.stop !== undefined
+  let start: RestoreSteps['start'] = () =>
+    files.afterRestore === undefined
+      ? okAsync([])
+      : new ResultAsync(files.afterRestore(service, programs)).map(() => [])
+  const stop = (): Async<void> =>
+    safeTry(async function* () {
+      // Check again that the restore is possible. Reading the backup takes a while, and someone may have started the VM
+      // in the meantime.
+      if (files.beforeRestore !== undefined) yield* await files.beforeRestore(service, programs)
+      if (stopsService) start = yield* await files.stop!(service, programs)
+      return ok()
+    })
+  return restorableOf(context).map((paths) => ({
+    roots: new Map(paths.map((path) => [path, path])),
+    stopsService,
+    stop,
+    start: () => start(),
+  }))
+}
+
+/**
+ * Stops a service, runs the restore (`work`), and starts the service again. If the restore fails, returns a
+ * `RestoreFailure` and leaves the service stopped. Starting it could run the wrong application version on the data.
+ */
+export function whileStopped<T>(
+  service: string,
+  steps: Steps,
+  work: () => Async<T>,
+  hasChanged: () => boolean,
+): Async<{readonly value: T; readonly warnings: readonly string[]}> {
+  function explain(failed: Failure): RestoreFailure {
+    if (hasChanged()) return {...failed, isPartial: true}
+    if (!steps.stopsService) return failed
+    const stopped = `No file was changed, but ${service} is stopped. To start it: homelab autopilot start ${service}`
+    return {...failed, hint: failed.hint === undefined ? stopped : `${failed.hint}\n${stopped}`}
+  }
+
+  return safeTry(async function* () {
+    yield* inPhase('stopping', () => steps.stop())
+    const value = yield* work().mapErr(explain)
+    const started = await inPhase('starting', () => steps.start())
+    return started.isOk() ? ok({value, warnings: started.value}) : err({...started.error, isPartial: true})
+  })
+}
+
+/**
+ * Fails with `refused` if a running program is using a database in the paths to be restored.
+ * @param directories known database directories, which are checked even if their contents no longer look like a
+ * database
+ */
+export function checkDatabasesClosed(site: RestoreSite, directories: readonly ByteString[]): Async<void> {
+  const {exclude, host, programs, protectedPaths, roots} = site
+  const search = {
+    host,
+    paths: roots.map(({path}) => toText(path)),
+    exclude,
+    excludedPaths: protectedPaths.map((path) => toText(path)),
+    declared: directories.map((directory) => ({engine: 'other' as const, path: toText(directory)})),
+  }
+  return checkNotInUse(search, programs)
+}

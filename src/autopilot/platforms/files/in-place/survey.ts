@@ -1,0 +1,239 @@
+import {ok, safeTry, type Result} from 'neverthrow'
+import {dictionary} from '../../../../domain/dictionary.js'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {literalPattern} from '../../../core/programs/tar.js'
+import {excludedBy} from './exclusions.js'
+import {queryScript, quote, runScript, type Host} from './host.js'
+import {
+  databaseOf,
+  copyString,
+  innermost,
+  normalTime,
+  parentOf,
+  upwardsFrom,
+  type Attributes,
+  type Root,
+  type Scope,
+  type Tree,
+  type DesiredFile,
+} from './tree.js'
+
+const FIELDS = String.raw`%m %U %G %T@ %C@ %s %D %i %n %p\0%l\0`
+const RECORD = /^(\S) ([0-7]+) (\d+) (\d+) ([\d.-]+) ([\d.-]+) (\d+) (\d+) (\d+) (\d+) (\/.*)$/s
+
+/**
+ * Maps the type letters that `find` prints to file types. `listHost` adds two letters of its own: `P` for a path that
+ * the restore must not touch, and `U` for an unreadable directory.
+ */
+const TYPES = dictionary<string>({f: 'file', d: 'directory', l: 'symlink', p: 'fifo', s: 'socket', P: 'protected'})
+
+const DESCRIBE_HOST = String.raw`find / -maxdepth 0 -printf '' 2>/dev/null || { echo 'GNU find is missing' >&2; exit 1; }
+printf '%s\0' "$(id -u)" "$(cat /proc/self/mounts 2>/dev/null)"`
+
+export interface RestoreSite extends Host, Scope {
+  readonly service: string
+}
+
+/** The current metadata of a file on the host that is being restored. */
+export interface LiveFile extends Attributes {
+  readonly path: ByteString
+  readonly type: string
+  /** When the file's contents or metadata last changed, in seconds since 1970. */
+  readonly ctime: number
+  readonly size: number
+  readonly device: string
+  readonly inode: string
+  readonly links: number
+  readonly target: ByteString
+}
+
+export interface Survey {
+  /** True if the user on the host has permission to change file ownership. */
+  readonly isSuperuser: boolean
+  /**
+   * The files and folders that are on the host but not in the backup. The restore moves them aside. A whole folder is
+   * one entry, unless it contains excluded files, which must stay in place.
+   */
+  readonly extras: readonly ByteString[]
+  /** Mount points and Btrfs subvolumes. A rename cannot move a file into or out of them. */
+  readonly boundaries: ReadonlySet<ByteString>
+  /** Paths that cannot be moved, because they are or contain a mount point, a subvolume or a protected path. */
+  readonly pinned: ReadonlySet<ByteString>
+}
+
+/**
+ * Lists the files that currently exist on the host under the paths to restore. Each directory comes before its
+ * contents, and symbolic links are not followed. Returns the failures of `runCommand`.
+ */
+export function listHost(
+  site: RestoreSite,
+  onFile: (file: LiveFile) => void,
+  parents: readonly ByteString[] = [],
+): Async<void> {
+  const protectedPaths = site.protectedPaths.map((path) => `-o -path ${quote(literalPattern(path))}`).join(' ')
+  const functions = String.raw`list() {
+  if [ -e "$1" ] || [ -L "$1" ]; then
+    find "$@" -ignore_readdir_race '(' -name ${DISPLACED_FOLDER} ${protectedPaths} ')' -printf 'P ${FIELDS}' -prune \
+      -o -type d '!' '(' -readable -executable ')' -printf 'U ${FIELDS}' -prune -o -printf '%y ${FIELDS}'
+  fi
+}`
+  const commands = [
+    functions,
+    ...parents.map((path) => `list ${quote(path)} -maxdepth 0`),
+    ...site.roots.map(({path}) => `list ${quote(path)}`),
+  ]
+  let pending: string | undefined
+  return runScript(site, `list the files of ${site.service}`, commands, (record) => {
+    if (pending !== undefined) onFile(parseFile(pending, record))
+    pending = pending === undefined ? record : undefined
+  })
+}
+
+function parseFile(record: string, target: ByteString): LiveFile {
+  const [, letter = '', mode = '', uid, gid, mtime = '', ctime, size, device = '', inode, links, path] =
+    RECORD.exec(record) ?? []
+  if (path === undefined) throw new Error('the output of the find command is malformed')
+  return {
+    path,
+    type: TYPES[letter] ?? 'other',
+    mode: Number.parseInt(mode, 8),
+    uid: Number(uid),
+    gid: Number(gid),
+    mtime: normalTime(mtime),
+    ctime: Number(ctime),
+    size: Number(size),
+    device,
+    inode: `${device}:${inode}`,
+    links: Number(links),
+    target,
+  }
+}
+
+/**
+ * Compares the files on the host with those to restore, and sets the `state` of each path in `tree`. Changes nothing on
+ * the host. Returns the failures of `runCommand`.
+ * @param matches tells whether a file on the host equals the one to restore. It is not called for directories, or if
+ * the file types differ.
+ * @param onFile called for everything within the restored paths
+ */
+export function survey(
+  site: RestoreSite,
+  tree: Tree,
+  matches: (wanted: DesiredFile, file: LiveFile) => boolean,
+  onFile: (file: LiveFile) => void = () => {},
+): Async<Survey> {
+  return safeTry(async function* () {
+    const [user, mounts = ''] = yield* queryScript(site, `list the files of ${site.service}`, [DESCRIBE_HOST])
+    const boundaries = new Set(mountPointsIn(mounts))
+    const roots = new Set(site.roots.map(({path}) => path))
+    const dataDirectories = new Set(site.dataDirectories)
+    const isExcluded = excludedBy(site.exclude, site.roots)
+    const devices = new Map<ByteString, string>()
+    const unwanted: ByteString[] = []
+    const pinned = new Set<ByteString>()
+    const staying = new Set<ByteString>()
+    let replacedDirectory: ByteString | undefined
+
+    function stays({path, type}: LiveFile): boolean {
+      const isJournal = tree.get(databaseOf(path) ?? '')?.type === 'file'
+      if (isJournal || innermost(path, dataDirectories) !== undefined) return false
+      return type === 'socket' || isExcluded(path)
+    }
+
+    function visit(file: LiveFile): void {
+      const {device, path, type} = file
+      if (type === 'directory') {
+        if ((devices.get(parentOf(path)) ?? device) !== device) boundaries.add(copyString(path))
+        devices.set(copyString(path), copyString(device))
+      }
+
+      if (innermost(path, roots) === undefined) return
+      onFile(file)
+      if (type === 'protected' || boundaries.has(path)) addWithParents(path, pinned)
+      if (type === 'protected' || (replacedDirectory !== undefined && isWithin(path, replacedDirectory))) return
+      const wanted = tree.get(path)
+      if (wanted === undefined) {
+        if (stays(file)) addWithParents(path, staying)
+        else unwanted.push(copyString(path))
+        return
+      }
+
+      const isSame = wanted.type === type && !wanted.isForced && (type === 'directory' || matches(wanted, file))
+      wanted.state = isSame ? 'same' : 'different'
+      if (!isSame && type === 'directory') replacedDirectory = path
+    }
+
+    for (const wanted of tree.values()) wanted.state = 'missing'
+    yield* listHost(site, visit, parentsToInspect(site.roots))
+    const extras = topmost(unwanted.filter((path) => !pinned.has(path) && !staying.has(path)))
+    return ok({isSuperuser: user === '0', extras, boundaries, pinned})
+  })
+}
+
+/**
+ * Checks that the paths that a restore replaces can be moved aside. Fails with `refused` if one cannot, such as a mount
+ * point.
+ */
+export function checkMovable(paths: readonly ByteString[], {pinned}: Survey): Result<void, Failure> {
+  const stuck = paths.find((path) => pinned.has(path))
+  if (stuck === undefined) return ok()
+  return fail(
+    'refused',
+    `cannot replace ${toText(stuck)}: that would also move a mount point, backups, or files kept from an earlier restore`,
+    {
+      hint: 'Unmount the disk or move those files elsewhere, and run the same command again',
+    },
+  )
+}
+
+/**
+ * Chooses the directory in which a restore keeps a file that it has replaced. The directory must be on the file's
+ * filesystem, so that the move is a simple rename. The parent of the service's folder is preferred.
+ */
+export function displacementBase(path: ByteString, roots: readonly Root[], {boundaries}: Survey): ByteString {
+  const {hasUsableParent, top} = roots.find((root) => isWithin(path, root.path))!
+  const boundary = innermost(parentOf(path), boundaries)
+  if (boundary !== undefined && isWithin(boundary, top)) return boundary
+  return hasUsableParent || path === top ? parentOf(top) : top
+}
+
+/**
+ * Returns the parent directories to inspect before a restore. A directory whose device number differs from its parent's
+ * is a filesystem boundary, such as a Btrfs subvolume. Files cannot be renamed across such a boundary.
+ */
+function parentsToInspect(roots: readonly Root[]): ByteString[] {
+  const parents = roots.flatMap(({path, top}) =>
+    [...upwardsFrom(path)].filter((folder) => folder !== path && isWithin(folder, parentOf(top))).reverse(),
+  )
+  return [...new Set(parents)]
+}
+
+function addWithParents(path: ByteString, paths: Set<ByteString>): void {
+  for (const folder of upwardsFrom(path)) {
+    if (paths.has(folder)) return
+    paths.add(copyString(folder))
+  }
+}
+
+/**
+ * Drops the paths that lie inside another listed path.
+ * @param paths must be in depth-first order, such as `/a`, `/a/b`, `/c`
+ */
+function topmost(paths: readonly ByteString[]): ByteString[] {
+  const found: ByteString[] = []
+  for (const path of paths) if (found.length === 0 || !isWithin(path, found.at(-1)!)) found.push(path)
+  return found
+}
+
+/**
+ * Returns the mount points in a mount table. The table is needed to find bind mounts, which a comparison of device
+ * numbers can miss.
+ */
+function mountPointsIn(table: string): ByteString[] {
+  const unescape = (_match: string, octal: string): string => String.fromCodePoint(Number.parseInt(octal, 8))
+  return table.split('\n').flatMap((line) => line.split(' ')[1]?.replaceAll(/\\([0-7]{3})/g, unescape) ?? [])
+}

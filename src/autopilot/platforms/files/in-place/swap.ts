@@ -1,0 +1,142 @@
+import {okAsync} from 'neverthrow'
+import {groupBy} from '../../../../domain/group-by.js'
+import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
+import type {Async} from '../../../core/drivers/payload.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import type {ByteString} from '../../../core/programs/tar-format.js'
+import {quote, runScript} from './host.js'
+import {displacementBase, type RestoreSite, type Survey} from './survey.js'
+import {parentOf, rebase} from './tree.js'
+
+/** Maximum number of file names in one shell command. */
+const MAX_NAMES = 200
+
+/**
+ * Shell function that changes into a directory, and fails if its path contains a symbolic link. Working from inside the
+ * directory is safe even if an attacker later replaces it with a link.
+ */
+export const ENTER = `enter() {
+  cd -P -- "$1"
+  [ "$PWD" = "$1" ] || { printf '%s is behind a symbolic link\\n' "$1" >&2; exit 1; }
+}`
+
+/**
+ * Shell functions that move files. Only root can move a read-only directory, so they make such directories writable
+ * during the move, and restore the permissions afterwards.
+ */
+const MOVE = `unlock() {
+  [ ! -d "$1" ] || [ -L "$1" ] || [ -w "$1" ] || chmod u+w "$1"
+}
+move() {
+  target=$1; shift
+  for name; do unlock "$name"; done
+  mv -t "$target" -- "$@"
+}
+displace() {
+  target=$1; shift
+  for name; do
+    shift
+    if [ -e "$name" ] || [ -L "$name" ]; then set -- "$@" "$name"; fi
+  done
+  [ $# != 0 ] || return 0
+  [ -d "$target" ] || mkdir -p -- "$target"
+  move "$target" "$@"
+}`
+
+/**
+ * Shell function that creates and enters the folder where a restore keeps the files that it replaces. It makes the
+ * folder private each time, because a container may have run `chown -R` on it. That step is allowed to fail, since some
+ * filesystems have no owners.
+ */
+export const OPEN_STORE = `open_store() {
+  [ -d "$1" ] || mkdir -p -- "$1"
+  enter "$1"
+  [ -e ${DISPLACED_FOLDER} ] || [ -L ${DISPLACED_FOLDER} ] || mkdir -m 700 ${DISPLACED_FOLDER}
+  enter "\${1%/}/${DISPLACED_FOLDER}"
+  { chown "$(id -u)" . && chmod 00700 . && setfacl -b .; } 2>/dev/null || :
+}`
+
+export interface Moves {
+  /** The name of the folders into which this restore moves the replaced files. */
+  readonly id: string
+  readonly displaced: readonly ByteString[]
+  /**
+   * Maps each destination path of a restore to the temporary file that will be moved there. The temporary file has the
+   * same name and is on the same filesystem.
+   */
+  readonly incoming: ReadonlyMap<ByteString, ByteString>
+}
+
+/** Returns the path of the folder below `base` in which one restore keeps the files that it replaced. */
+export function displacedFolderIn(base: ByteString, name: string): ByteString {
+  return rebase(`/${DISPLACED_FOLDER}/${name}`, '/', base)
+}
+
+/** Returns the location of a file after a restore has moved it aside. */
+export function displacedPath(path: ByteString, base: ByteString, id: string): ByteString {
+  return rebase(path, base, displacedFolderIn(base, id))
+}
+
+/**
+ * Creates the folders in which a restore keeps replaced files, and returns them. Fails if one already exists, so that
+ * nothing in it can be overwritten.
+ */
+export function createDisplacedFolders(
+  site: RestoreSite,
+  found: Survey,
+  {displaced, id}: Omit<Moves, 'incoming'>,
+): Async<ByteString[]> {
+  const bases = [...new Set(displaced.map((path) => displacementBase(path, site.roots, found)))]
+  if (bases.length === 0) return okAsync([])
+  const commands = bases.map((base) => `open_store ${quote(base)}; mkdir ${quote(id)}`)
+  const created = runScript(site, 'create a folder for the files that the restore moves aside', [
+    ENTER,
+    OPEN_STORE,
+    ...commands,
+  ])
+  return created.map(() => bases.map((base) => displacedFolderIn(base, id)))
+}
+
+/**
+ * Renames the old files out of the way and the restored ones into place. Both steps run in one script, because SSH
+ * logins might not work in between, for example while `~/.ssh` is gone. Ctrl-C does not stop the script. Returns the
+ * failures of `runCommand`.
+ */
+export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}: Moves): Async<void> {
+  // New files may have appeared since the restore began. To avoid overwriting them, check every target path again and
+  // move any existing file aside.
+  const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
+  const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
+  function commandFor(directory: ByteString, paths: readonly ByteString[]): string {
+    const lines = [`[ -d ${quote(directory)} ] || mkdir -p ${quote(directory)}`, `enter ${quote(directory)}`]
+    if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock .')
+    const asideOf = (path: ByteString): ByteString =>
+      parentOf(displacedPath(path, displacementBase(path, site.roots, found), id))
+    for (const [target, group] of groupBy(paths, asideOf))
+      lines.push(`displace ${quote(target)} ${group.map((path) => nameOf(path)).join(' ')}`)
+    const arriving = paths.filter((path) => incoming.has(path))
+    for (const [source, group] of groupBy(arriving, (path) => parentOf(incoming.get(path)!))) {
+      const names = group.map((path) => nameOf(path)).join(' ')
+      lines.push(`enter ${quote(source)}`, 'unlock .', `move ${quote(directory)} ${names}`)
+    }
+
+    return lines.join('\n')
+  }
+
+  function* commands(): Generator<ByteString> {
+    yield* [ENTER, MOVE, "trap '' HUP INT TERM"]
+    // Process parent directories first. If a file is in the way of a restored directory, it is then moved aside before
+    // the directory is needed.
+    for (const directory of [...byDirectory.keys()].sort()) {
+      const paths = byDirectory.get(directory)!
+      for (let start = 0; start < paths.length; start += MAX_NAMES)
+        yield commandFor(directory, paths.slice(start, start + MAX_NAMES))
+    }
+  }
+
+  return runScript(
+    {...site, programs: site.programs.uninterruptible()},
+    `replace the files of ${site.service}`,
+    commands(),
+  )
+}

@@ -1,0 +1,103 @@
+import type {Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {ImageOf, Metadata} from '../databases/restore.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+
+type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
+
+/** The steps that run before and after a restore in place writes the files. Each step is safe to repeat. */
+export interface RestoreSteps {
+  /** The paths that the restore replaces, as a map from the path in the backup to the current path on the host. */
+  readonly roots: ReadonlyMap<string, string>
+  /**
+   * Paths in the backup that the restore skips with a warning. Subpaths that are listed in `roots` are still restored.
+   */
+  readonly kept?: readonly string[]
+  readonly imageOf?: ImageOf
+  /** Stops everything that uses the paths to restore. */
+  stop(): Async<void>
+  /** Starts the restored service with the configuration from its backup. Returns warnings. */
+  start(): Async<readonly string[]>
+}
+
+/** What a restore in place would do, as far as that is known without reading the backup. */
+export interface RestorePreview {
+  /** The names of the containers that the restore would stop. */
+  readonly stopped: readonly string[]
+  readonly replaced: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+/** Describes how one kind of service is backed up and restored as files. */
+export interface ServiceFiles {
+  /** Returns the absolute paths to back up. Fails with `not-found` if one of them does not exist. */
+  paths(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
+  /**
+   * Returns the folders and files that an in-place restore may write to. They come from the config file and the host,
+   * never from the backup. By default, these are the paths that are backed up.
+   */
+  restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
+  /** Default backup paths that may be empty or disappear without causing a warning. */
+  readonly optionalPaths?: readonly string[]
+  /** Returns warnings about data of the service that its file backup may miss. */
+  warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
+  /**
+   * True if restic may read the service's auto-detected paths directly from disk, instead of through tar. Paths listed
+   * in `backup_paths` do not need this flag.
+   */
+  readonly allowsDirectRead?: boolean
+  /**
+   * True if the service's files are disk images. They are backed up as one stream instead of file by file, because disk
+   * images change daily, so there would be no unchanged files to skip.
+   */
+  readonly hasDiskImages?: boolean
+  /** Path of an SQLite database that the service always has. A backup without it is reported as a problem. */
+  readonly database?: string
+  /** Returns the error hint for a backup that contains files outside the folders that a restore may write to. */
+  foreignHint?(service: ServiceSettings): string
+  /**
+   * Returns the working directory for the `pre` and `post` backup hooks, or the path of a file in that directory.
+   * Default: the user's home folder.
+   */
+  hookFolder?(service: ServiceSettings): string | undefined
+  /** Pauses writes to the service's files during the backup. `thaw` always runs afterwards, even if `freeze` failed. */
+  readonly freeze?: Step
+  readonly thaw?: Step
+  /**
+   * Exports the service's data into an empty folder, which is then backed up. Used for services whose files cannot be
+   * read directly. Returns warnings.
+   */
+  write?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<readonly string[], Failure>>
+  /** Restores the service from a folder with its exported files. This is the counterpart of the `write` method. */
+  putBack?(service: ServiceSettings, folder: string, programs: Programs): Promise<Result<void, Failure>>
+  /**
+   * Returns metadata files that describe the service, by file name. They are stored in the backup's `METADATA_FOLDER`.
+   */
+  describe?(service: ServiceSettings, programs: Programs): Async<ReadonlyMap<string, string>>
+  /**
+   * Prepares an in-place restore from the backup's metadata, without stopping or overwriting anything. Takes precedence
+   * over the `restorable` method.
+   * @param storedPaths the backed-up paths
+   */
+  prepareRestore?(
+    service: ServiceSettings,
+    backup: {readonly metadata: Metadata; readonly storedPaths: readonly string[]},
+    programs: Programs,
+  ): Async<RestoreSteps>
+  /** Returns a preview of an in-place restore, such as the containers that it would stop. Changes nothing. */
+  previewRestore?(service: ServiceSettings, storedPaths: readonly string[], programs: Programs): Async<RestorePreview>
+  /**
+   * Stops the service before an in-place restore, and returns a function that starts it again. Used only if the service
+   * type has no `prepareRestore` method.
+   */
+  stop?(service: ServiceSettings, programs: Programs): Promise<Result<RestoreSteps['start'], Failure>>
+  /** A warning to show before the user confirms a restore in place. */
+  readonly inPlaceWarning?: string
+  /** Fails if an in-place restore is not possible on this host. */
+  readonly checkInPlace?: Step
+  /** Steps that run before and after a restore in place. */
+  readonly beforeRestore?: Step
+  readonly afterRestore?: Step
+}

@@ -1,0 +1,98 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {isSystemPath} from '../docker/compose/types.js'
+import {isWithin, outermost, query} from '../../core/programs/paths.js'
+import type {Component} from '../../core/settings/component.js'
+import {canonicalPath} from '../../core/settings/platform.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {filesBesideBackups} from './backup-folders.js'
+import type {Selection} from './selection.js'
+
+/** The next backup looks for this text in the stored components, to keep reporting the path. */
+const NO_LONGER_USED = 'this path was in an earlier backup, but the service no longer uses it'
+
+/** Shell script that prints each given path that exists and is not empty. */
+const WITH_DATA = 'for path; do find "$path" -maxdepth 0 ! -empty -print0 2>/dev/null; done; true'
+/** System folders with programs. Symbolic links into them do not point to a service's data, and are not reported. */
+const PROGRAM_FOLDERS = '/bin /etc/alternatives /etc/ssl /gnu /lib /lib64 /nix /sbin /snap /usr'.split(' ')
+/** If more paths than this are missing from a backup, the warning names their parent folders instead. */
+const MAX_PATHS = 5
+const DEPTHS = [99, 9, 8, 7, 6, 5, 4, 3, 2]
+
+interface Known {
+  /** The backed-up paths, with symbolic links resolved. */
+  readonly realPaths: readonly string[]
+  /** The components (disks, paths and databases) of the service's previous backup. */
+  readonly previous: readonly Component[]
+}
+
+/**
+ * Returns the data that belongs to a service but is not in its backup, each with the reason. Fails like `Programs.run`.
+ */
+export function leftOutComponents(
+  service: ServiceSettings,
+  selection: Selection,
+  {previous, realPaths}: Known,
+  {programs, settings}: Autopilot,
+): Async<Component[]> {
+  return safeTry(async function* () {
+    const covered = [
+      ...selection.paths,
+      ...realPaths,
+      ...pathsOfNeighbours(service, settings.services),
+      ...PROGRAM_FOLDERS,
+    ].map((root) => canonicalPath(service, root))
+    const excluded = service.exclude.filter((pattern) => pattern.startsWith('/'))
+    const isOutside = (file: string): boolean =>
+      file.startsWith('/') &&
+      !isSystemPath(file) &&
+      !covered.some((root) => isWithin(canonicalPath(service, file), root)) &&
+      !excluded.some((root) => isWithin(file, root))
+    const hasListedPaths = service.paths.length > 0
+
+    // Recreating a Compose project can give it new, empty volumes. Find the previously backed-up volumes that were left
+    // behind with data in them.
+    const former = previous
+      .filter(({leftOut, sizeBytes = 0}) => !hasListedPaths && (sizeBytes > 0 || leftOut === NO_LONGER_USED))
+      .map(({name}) => name)
+      .filter((name) => isOutside(name))
+    const abandoned = former.length === 0 ? [] : yield* query(WITH_DATA, ['sh', ...former], service.host, programs)
+    // Report symbolic links that point outside the backup, but only for paths that the user configured. Links in
+    // auto-detected Docker volumes may refer to paths inside a container.
+    const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
+    const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
+    const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))
+
+    return ok([
+      ...explain(selection.keys, {leftOut: 'this file is the key that signs backups', isIntended: true}),
+      ...explain(summarize(beside), {
+        leftOut: 'this path is inside a backup folder',
+        remedy: 'move the files elsewhere, or choose another backup folder',
+      }),
+      ...explain(abandoned, {leftOut: NO_LONGER_USED}),
+      ...explain(summarize(linked), {
+        leftOut: 'the backed-up folders contain only a symbolic link to this path',
+        remedy: 'add it to backup_paths',
+      }),
+      ...explain(mounts, {leftOut: 'the exclude_mounts setting lists this mount', isIntended: true}),
+    ])
+  })
+}
+
+function explain(names: readonly string[], reason: Omit<Component, 'name'>): Component[] {
+  return names.map((name) => ({name, ...reason}))
+}
+
+/** Returns the configured paths of the other services that are backed up on the same host. */
+function pathsOfNeighbours({host, name}: ServiceSettings, services: readonly ServiceSettings[]): string[] {
+  return services
+    .filter((other) => other.name !== name && other.backup && other.host?.destination === host?.destination)
+    .flatMap(({compose, paths}) => (compose === undefined ? paths : [...paths, compose]))
+}
+
+/** Shortens a list of paths to a few parent folders that contain them all. */
+function summarize(files: readonly string[]): string[] {
+  const upTo = (depth: number): string[] => [...new Set(files.map((file) => file.split('/', depth + 1).join('/')))]
+  return outermost(upTo(DEPTHS.find((depth) => upTo(depth).length <= MAX_PATHS) ?? 1))
+}

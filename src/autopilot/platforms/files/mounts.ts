@@ -1,0 +1,38 @@
+import {ok} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {isWithin, query} from '../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
+
+const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
+
+export interface Disks {
+  /** The mount points of all disks and network shares of the host. */
+  readonly mounted: readonly string[]
+  /** The /etc/fstab mount points that are not mounted and that overlap with a backed-up path. */
+  readonly missing: readonly string[]
+}
+
+/** Reads the mount tables of a host. Fails with `unreachable` if the host is offline. */
+export function disksOf(host: RemoteHost | undefined, paths: readonly string[], programs: Programs): Async<Disks> {
+  const isRelated = (disk: string): boolean => paths.some((path) => isWithin(disk, path) || isWithin(path, disk))
+  return query(TABLES, [], host, programs).map(([mounts = '', fstab = '']) => ({
+    mounted: mountedDisks(mounts),
+    missing: missingDisks(fstab, mounts).filter((disk) => isRelated(disk)),
+  }))
+}
+
+/**
+ * Fails with `refused` if a disk that the paths need is not mounted. Writing to them would then fill the filesystem
+ * underneath the mount point.
+ */
+export function checkDisks(host: RemoteHost | undefined, paths: readonly string[], programs: Programs): Async<void> {
+  return disksOf(host, paths, programs).andThen(({missing: [unmounted]}) => {
+    if (unmounted === undefined) return ok()
+    return fail('refused', `no disk is mounted on ${unmounted}, although /etc/fstab lists one`, {
+      hint: `To mount it: mount ${shellWord(unmounted)}. If the disk no longer exists, remove it from /etc/fstab`,
+    })
+  })
+}

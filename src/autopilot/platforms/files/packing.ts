@@ -1,0 +1,67 @@
+import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import type {Payload} from '../../core/drivers/payload.js'
+import {isWithin} from '../../core/programs/paths.js'
+import type {Programs} from '../../core/programs/program.js'
+import {packingProgram} from '../../core/programs/tar.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {fileSet} from './file-set/file-set.js'
+import type {ServiceFiles} from './kind.js'
+import type {Selection} from './selection.js'
+import {tarStream} from './tar-stream.js'
+
+/**
+ * Temporary files, such as database dumps, that were created on the service's host for this backup. The file at `folder
+ * + path` appears in the backup as `path`.
+ */
+export interface Overlay {
+  readonly folder: string
+  /**
+   * The paths at which the temporary files appear in the backup, replacing any real files there. Exclude patterns do
+   * not apply to them. The paths must not be nested.
+   */
+  readonly paths: readonly string[]
+  /**
+   * Files and directories to omit from the backup. Each must be one of the service's backed-up paths, or lie inside
+   * one.
+   */
+  readonly omitted: readonly string[]
+}
+
+/**
+ * True if a destination such as restic may read the files directly from disk, instead of receiving them as a tar
+ * archive.
+ */
+export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceFiles): boolean {
+  return host === undefined && (paths.length > 0 || files.allowsDirectRead === true)
+}
+
+/**
+ * Returns a `Payload` that reads a service's files on demand, for a backup. In the payload, dumps or copies take the
+ * place of live database files.
+ */
+export function payloadOf(
+  service: ServiceSettings,
+  files: ServiceFiles,
+  selection: Selection,
+  overlay: Overlay,
+  programs: Programs,
+): Payload {
+  const replaced = [...overlay.paths, ...overlay.omitted]
+  const staged = overlay.paths.length === 0 ? undefined : {folder: overlay.folder, paths: overlay.paths}
+  const paths = selection.paths.filter((root) => !replaced.some((path) => isWithin(root, path)))
+  const hidden = staged === undefined ? replaced : [...replaced, staged.folder]
+  const skipped = hidden.filter((path) => paths.some((root) => isWithin(path, root)))
+  const originals = {paths, exclude: selection.exclude, excludedPaths: [...selection.excludedPaths, ...skipped]}
+
+  const packed = {...originals, host: service.host, staged}
+  const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs)
+  // When restic reads files directly from disk, it cannot substitute a temporary copy for a live file, such as a
+  // database. So allow direct reading only if the backup has no temporary files other than its metadata.
+  const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
+  const tree = staged === undefined ? originals : {...originals, stagingFolder: staged.folder}
+  return {
+    stream,
+    ...(isDirect && {tree}),
+    ...(files.hasDiskImages !== true && {fileSet: fileSet(packed, programs)}),
+  }
+}

@@ -1,0 +1,56 @@
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {query, tagged} from '../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+
+const LOCATE = `for file; do
+if [ ! -e "$file" ]; then printf 'missing %s\\0' "$file"
+elif [ -L "$file" ]; then printf 'target %s\\0' "$(readlink -f -- "$file")"; fi
+done`
+
+/**
+ * Checks paths on a host. Returns the missing paths and the targets of any symbolic links. Passes on the failures of
+ * `Programs.run`.
+ */
+export function locate(
+  paths: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<{readonly missing: readonly string[]; readonly targets: readonly string[]}> {
+  return query(LOCATE, ['sh', ...paths], host, programs).map((records) => ({
+    missing: tagged(records, 'missing'),
+    targets: tagged(records, 'target'),
+  }))
+}
+
+/**
+ * Returns the given paths, plus the target of each one that is a symbolic link. Fails with `not-found` if a path is
+ * missing.
+ */
+export function checkPaths(
+  {host, name}: ServiceSettings,
+  paths: readonly string[],
+  programs: Programs,
+): Async<readonly string[]> {
+  return safeTry(async function* () {
+    const {missing, targets} = yield* locate(paths, host, programs)
+    if (missing.length === 0) return ok([...new Set([...paths, ...targets])])
+    return fail('not-found', `cannot back up ${name}: ${missing.join(', ')} not found`, {
+      hint: 'Check whether its disk is mounted, or remove it from backup_paths',
+    })
+  })
+}
+
+/** Returns the given paths, plus the target of each one that is a symbolic link. Missing paths are not an error. */
+export async function withLinkTargets(
+  paths: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Promise<readonly string[]> {
+  const targets = await locate(paths, host, programs)
+    .map((located) => located.targets)
+    .unwrapOr([])
+  return [...paths, ...targets]
+}

@@ -1,0 +1,278 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {counted} from '../../../domain/text/lines.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {formatSize} from '../../../domain/text/size.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
+import {withCleanup, type Async, type Payload} from '../../core/drivers/payload.js'
+import type {RestoreResult, RestoreFailure, RestorePlan, Restorer, RestoreRequest} from '../../core/drivers/restorer.js'
+import {shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
+import {DUMPS} from '../databases/manifest.js'
+import {isWithin} from '../../core/programs/paths.js'
+import type {Programs} from '../../core/programs/program.js'
+import {unpackingProgram} from '../../core/programs/tar.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {withPreview} from './in-place/preview.js'
+import {reportOf, type Outcome, type Report} from './in-place/report.js'
+import {restoreFiles} from './in-place/restore.js'
+import {restorableOf, type Context} from './in-place/steps.js'
+import {lastRestore, undoRestore} from './in-place/undo.js'
+import {checkDisks} from './mounts.js'
+import type {ServiceFiles} from './kind.js'
+import {tarOfPart} from './restore-part.js'
+import {discardFolder, emptyFolder, unlockFiles} from './temporary.js'
+import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
+
+/** The JSON output of a file restore. */
+export interface RestoredFiles extends Report {
+  readonly service: string
+  readonly backup: string
+  readonly time: string
+  /** The backup's origin, if it belongs to another service or machine. For example: `another computer (attic)`. */
+  readonly from?: string
+  /**
+   * Where the files were restored to. For an in-place restore, this is the path of the restored file or folder, or `/`
+   * if everything was restored.
+   */
+  readonly target: string
+  /**
+   * The path of the restored file or folder, if the restore was limited to one. `files` and `sizeBytes` then count only
+   * that path.
+   */
+  readonly path?: string
+  readonly files?: number
+  readonly sizeBytes?: number
+  /**
+   * The folder that holds the restored database dumps. Set only if the files were restored to a separate folder instead
+   * of in place.
+   */
+  readonly dumps?: string
+  /** ID of the restore that was undone. */
+  readonly undone?: string
+}
+
+type Wanted = Pick<RestoreRequest, 'backup' | 'part'>
+
+/** Restores a service that is backed up as files, from any destination. */
+export function fileRestorer(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Restorer {
+  const context = {service, files, autopilot}
+  // Plugin services and VMs can be restored in place only as a whole, not file by file.
+  const isIndivisible = files.putBack !== undefined || files.afterRestore !== undefined
+  return {
+    capabilities: {
+      toFolder: true,
+      asNewGuest: false,
+      hasFiles: true,
+      ...(!isIndivisible && {partInPlace: true}),
+      ...(files.prepareRestore !== undefined && {startsService: true}),
+    },
+    planRestore: (request) =>
+      checkRequest(context, request).andThen(() => withPreview(planOf(context, request), context, request)),
+    ...(files.putBack === undefined && {lastRestore: () => lastRestore(context)}),
+    restore: (request) =>
+      restore(context, request).mapErr((failed) =>
+        autopilot.signal.aborted ? interruption(service, request, failed) : failed,
+      ),
+  }
+}
+
+/**
+ * Deletes the contents of a folder. The folder itself stays, because a disk may be mounted there. Fails like
+ * `tryFiles`.
+ */
+export function clearFolder(folder: string, programs: Programs): Async<void> {
+  return tryFiles(`clear ${folder}`, async () => {
+    await unlockFiles(folder, programs)
+    const names = fs.existsSync(folder) ? fs.readdirSync(folder) : []
+    for (const name of names) fs.rmSync(path.join(folder, name), {force: true, recursive: true})
+  })
+}
+
+/** True if nothing exists at a path, or only an empty folder. */
+export function isEmptyOrNew(folder: string): boolean {
+  try {
+    return fs.readdirSync(folder).length === 0
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'ENOENT'
+  }
+}
+
+function planOf({files, service}: Context, request: RestoreRequest): RestorePlan {
+  const {backup, part, target, undo} = request
+  const preview = resultOf(service, request)
+  const id = shortBackupId(backup.id)
+  if (target !== undefined) return {preview, text: `would restore ${id} to ${target}`, warnings: []}
+  const originals = `${part?.path ?? `the files of ${service.name}`} on ${service.host?.destination ?? 'this machine'}`
+  const isStopped =
+    part === undefined && (files.prepareRestore ?? files.stop ?? files.beforeRestore ?? files.putBack) !== undefined
+  const warnings = isStopped ? [] : [`the restore does not stop ${service.name}; stop it first if it uses these files`]
+  if (undo !== undefined) {
+    const text = `would undo the restore ${undo}: move ${originals} aside, and put the previous files back`
+    return {preview, text, warnings, confirmation: {question: `Undo the restore of ${id}?`}}
+  }
+
+  const origin = backup.from === undefined ? '' : ` from ${backup.from}`
+  const amount = part === undefined ? '' : `${counted(part.files, 'file')} (${formatSize(part.sizeBytes)}) from `
+  return {
+    preview,
+    text: `would restore ${amount}${id} over ${originals}${files.putBack === undefined ? ', and move newer files aside' : ''}`,
+    warnings: part === undefined && files.inPlaceWarning !== undefined ? [files.inPlaceWarning] : warnings,
+    confirmation: {question: `Overwrite ${originals} with the backup ${id}${origin}?`},
+  }
+}
+
+function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFiles {
+  const {
+    backup: {from, id, time},
+    part,
+    target,
+    undo,
+  } = request
+  return {
+    service: name,
+    backup: id,
+    time: new Date(time).toISOString(),
+    ...defined({from, path: part?.path}),
+    target: target ?? part?.path ?? '/',
+    ...defined({files: part?.files, sizeBytes: part?.sizeBytes, undone: undo}),
+  }
+}
+
+function checkRequest(context: Context, request: RestoreRequest): Async<void> {
+  const {inPlace, isResumed, target} = request
+  return safeTry(async function* () {
+    if (target === undefined && !inPlace)
+      return fail('usage', 'missing target for the restore', {
+        hint: 'Use --to DIR to restore to a folder, or --in-place to overwrite the originals',
+      })
+    if (target === undefined) yield* checkInPlace(context, request)
+    else if (!isResumed && !isEmptyOrNew(target))
+      return fail('already-exists', `${target} is not an empty folder`, {hint: 'Choose a new folder'})
+    return ok()
+  })
+}
+
+function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest): Async<void> {
+  const {autopilot, files, service} = context
+  const {programs} = autopilot
+  return safeTry(async function* () {
+    if (files.checkInPlace !== undefined) yield* await files.checkInPlace(service, programs)
+    const roots = await restorableOf(context).unwrapOr([])
+    yield* checkDisks(service.host, roots, programs)
+    if (part !== undefined) yield* checkPart(context, part.path, yield* restorableOf(context))
+    const {from, id, isUnauthenticated} = backup
+    if (isNamed || (from === undefined && !isUnauthenticated)) return ok()
+    return fail(
+      'refused',
+      from === undefined
+        ? `${id} ${UNSIGNED}`
+        : `the only backups of ${service.name} came from ${from}, so they may belong to a different service`,
+      {
+        hint: `To overwrite the files with the newest of those backups: --in-place --backup ${shellWord(id)}`,
+      },
+    )
+  })
+}
+
+/**
+ * Checks the path requested for a partial restore. Fails with `refused` unless the path is inside one of the service's
+ * folders, or contains one.
+ */
+function checkPart({service}: Context, chosen: string, roots: readonly string[]): Result<void, Failure> {
+  const hint = 'Restore it to another folder with --to DIR'
+  if (isWithin(chosen, METADATA_FOLDER))
+    return fail(
+      'refused',
+      `cannot restore ${chosen} in place: it exists only in the backup, and has no original location`,
+      {hint},
+    )
+  const isRelated = roots.some((root) => isWithin(chosen, root) || isWithin(root, chosen))
+  return isRelated ? ok() : err(foreignFile(chosen, service.name, hint))
+}
+
+function restore(context: Context, request: RestoreRequest): Async<RestoreResult & RestoredFiles> {
+  const {autopilot, service} = context
+  const {backup, part, target, undo} = request
+  const result = resultOf(service, request)
+  const id = shortBackupId(backup.id)
+  const backupLabel = part === undefined ? id : `${part.path} from ${id}`
+  const done =
+    undo === undefined
+      ? `${service.name}: restored ${backupLabel}`
+      : `${service.name}: undid the restore of ${backupLabel}`
+  return safeTry(async function* () {
+    // Validate the restore request again, because a queued or resumed restore may run long after it was planned.
+    yield* checkRequest(context, request)
+    if (target === undefined) {
+      const outcome = yield* restoreInPlace(context, request)
+      const {lines = [], ...details} = outcome === undefined ? {} : reportOf(outcome, service)
+      return ok({...result, ...details, summary: [done, ...lines].join('\n')})
+    }
+
+    const payload = yield* request.open()
+    yield* extract(payload, {backup}, target, autopilot.programs).mapErr((failed) => withSalvageHint(failed, target))
+    const summary = `${done} to ${path.join(target, service.paths.length === 1 ? service.paths[0]! : '')}`
+    const dumps = path.join(target, METADATA_FOLDER, DUMPS)
+    if (!fs.existsSync(dumps) || isEmptyOrNew(dumps)) return ok({...result, summary})
+    return ok({...result, dumps, summary: `${summary}\nthe database dumps are in ${dumps}`})
+  })
+}
+
+/** Restores files with their full paths below a folder on this machine. Fails with `check-failed` if they are damaged. */
+export function extract(payload: Payload, {backup, part}: Wanted, folder: string, programs: Programs): Async<void> {
+  return safeTry(async function* () {
+    const wasEmpty = isEmptyOrNew(folder)
+    yield* tryFiles(`create ${folder}`, () => fs.mkdirSync(folder, {recursive: true, mode: 0o700}))
+    if (payload.snapshot?.files !== undefined) return payload.snapshot.files.extract(folder, part && [part.path])
+
+    const stream = yield* tarOfPart(payload, backup.id, part)
+    const unpacked = await pipeInto(stream, unpackingProgram(folder, undefined), programs)
+    // restic verifies data before it outputs it, but other backup formats may be verified only at the end. If that
+    // verification fails, the files extracted so far cannot be trusted.
+    const isUntrusted = unpacked.isErr() && isReplicaAtFault(unpacked.error) && payload.snapshot === undefined
+    if (isUntrusted && wasEmpty) await clearFolder(folder, programs)
+    return unpacked
+  })
+}
+
+function withSalvageHint(failed: Failure, folder: string): Failure {
+  if (failed.kind !== 'check-failed' || isEmptyOrNew(folder)) return failed
+  return {...failed, hint: `The readable data was restored to ${folder}, but some files are incomplete`}
+}
+
+function restoreInPlace(context: Context, request: RestoreRequest): Async<Outcome | undefined> {
+  const {backup, undo} = request
+  const {autopilot, files, service} = context
+  const {programs} = autopilot
+  if (undo !== undefined) return undoRestore(context, undo)
+  return safeTry(async function* () {
+    const payload = yield* request.open()
+    if (files.beforeRestore !== undefined) yield* await files.beforeRestore(service, programs)
+    if (files.putBack === undefined) return restoreFiles(context, payload, request)
+
+    const folder = yield* emptyFolder(`restore-${path.basename(backup.run)}`, service.name, programs)
+    const restored = extract(payload, {backup}, folder, programs).andThen(() =>
+      new ResultAsync(files.putBack!(service, folder, programs)).mapErr(asPartial),
+    )
+    yield* withCleanup(restored, () => discardFolder(folder, programs))
+    return ok(undefined)
+  })
+}
+
+function asPartial(failed: Failure): RestoreFailure {
+  return {...failed, isPartial: true}
+}
+
+function interruption({name}: ServiceSettings, {target}: RestoreRequest, {isPartial}: RestoreFailure): RestoreFailure {
+  const interrupted = failure('interrupted', `interrupted; ${name} may be only partly restored`, {
+    hint:
+      target === undefined
+        ? 'To complete the restore, run the same command again'
+        : `To complete the restore, delete ${target} and run the same command again`,
+  })
+  return {...interrupted, ...defined({isPartial})}
+}

@@ -1,0 +1,84 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../../core/autopilot.js'
+import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
+import type {Async, FileTree} from '../../core/drivers/payload.js'
+import {isWithin, query, tagged} from '../../core/programs/paths.js'
+import {literalPattern} from '../../core/programs/tar.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {backupFolders, excludedFolders, namesOf} from './backup-folders.js'
+import type {ServiceFiles} from './kind.js'
+import {mirrorFolder} from './temporary.js'
+
+/**
+ * Shell script that scans the files to back up. It prints the target of each symbolic link, and `key PATH` for each
+ * backup signing key.
+ * $0: path pattern that matches signing keys
+ * $1: path of our own key on this host, if any, to detect hard links and bind mounts to it
+ * Other arguments are passed to `find`.
+ */
+const SCAN = `key=$1; shift
+if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
+find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
+
+/**
+ * Path patterns that find backup signing keys, which must stay out of backups. The pattern for SSH hosts is broader,
+ * because the name of their config folder is unknown.
+ */
+const LOCAL_KEYS = '*/homelab/secrets/backup-key'
+const REMOTE_KEYS = '*/secrets/backup-key'
+
+/** The files of a service that go into a backup. */
+export interface Selection extends FileTree {
+  /** The backup destinations that are folders on the service's own host. */
+  readonly backupFolders: readonly string[]
+  /**
+   * The backup signing keys found in the paths to back up. They are excluded, because anyone who read a key from a
+   * backup could forge backups.
+   */
+  readonly keys: readonly string[]
+  /** The targets of all symbolic links among the files to back up. */
+  readonly linkTargets: readonly string[]
+}
+
+/**
+ * Finds the paths of a service, and the files below them that must never be backed up. Fails with `not-found` for a
+ * missing path, and with `config-invalid` if the backups would be stored among the files. Also returns the failures of
+ * `Programs.run`.
+ */
+export function selectFiles(service: ServiceSettings, files: ServiceFiles, autopilot: Autopilot): Async<Selection> {
+  return safeTry(async function* () {
+    const {installation, programs, settings} = autopilot
+    const {host} = service
+    const exclude = [...service.exclude, DISPLACED_FOLDER]
+    const isLocal = host === undefined
+    const paths = yield* await files.paths(service, programs)
+    const folders = isLocal ? await backupFolders(settings) : []
+    const excluded = yield* excludedFolders(service, paths, folders)
+    const keyFile = isLocal ? installation.keyFile : undefined
+
+    // Let `find` skip excluded paths, but only those without wildcards, because it matches wildcards differently than
+    // tar.
+    const skipped = [...excluded, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
+    const tests = [['-name', DISPLACED_FOLDER], ...skipped.map((file) => ['-path', literalPattern(file)])]
+    const pruning = tests.flatMap((test) => [...test, '-prune', '-o'])
+    const args = [isLocal ? LOCAL_KEYS : REMOTE_KEYS, keyFile ?? '', ...paths, ...pruning]
+    const records = paths.length === 0 ? [] : yield* query(SCAN, args, host, programs)
+    const keys = tagged(records, 'key')
+    // Always exclude the path of the backup signing key, even if no key exists there yet. Another service's backup may
+    // create the key while this one runs.
+    const keyNames = keyFile === undefined ? [] : namesOf(keyFile, paths)
+    // Exclude the autopilot's own cache of remote files, which holds no real data. Do this on SSH hosts too, in case
+    // the SSH host is this machine.
+    const mirrors = mirrorFolder(installation.cacheFolder)
+    const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
+    const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))
+    return ok({
+      paths,
+      exclude,
+      excludedPaths: [...new Set([...excluded, ...keys, ...keyNames, ...cached])],
+      backupFolders: folders,
+      keys,
+      linkTargets: records.filter((record) => record.startsWith('/')),
+    })
+  })
+}

@@ -1,0 +1,88 @@
+import {ok} from 'neverthrow'
+import * as z from 'zod/mini'
+import {fail} from '../../../domain/failure.js'
+import {described, optional} from '../../../domain/described.js'
+import {CONSISTENCIES, ENGINE_NAMES} from '../../core/settings/database.js'
+import {hostName, path, port, secretKeys, sshAddress, text} from '../../core/settings/fields.js'
+import type {ServiceFiles} from './kind.js'
+import {checkPaths, withLinkTargets} from './paths.js'
+import type {Fields, Missing} from '../service-kind.js'
+
+const database = z.strictObject({
+  engine: described(
+    z.enum(ENGINE_NAMES),
+    'The database engine. `mysql` includes MariaDB. The engines `mongodb` and `other` cannot be dumped, so they require the `consistency` setting.',
+  ),
+  path: optional(
+    path,
+    'Data directory or file of the database on the host of the service. Set either `path` or `server`.',
+  ),
+  server: optional(hostName, 'Host name of a PostgreSQL, MariaDB or MySQL server that is dumped through the network.'),
+  port: optional(port, 'Port of the `server`. Default: the standard port of the engine.'),
+  user: optional(
+    text,
+    'Database user that creates the dump. Default: the user that is configured in the database container.',
+  ),
+  ...secretKeys('password', 'Password of the database user.'),
+  database: optional(text, 'Name of a single database to dump from the `server`. Default: all databases.'),
+  image: optional(
+    z.string().check(z.regex(/^\w[\w./:@-]*$/)),
+    'Docker image with the client programs that dump the database `server` and test the dump, such as `postgres:17`. Default: the programs installed on the host.',
+  ),
+})
+export type RawDatabase = z.infer<typeof database>
+
+/** The config keys for services whose backups consist of files on a host. */
+export const fileSettings = {
+  host: optional(
+    sshAddress,
+    'Host on which the service runs, such as `root@pve1`. The autopilot must be able to log in to the host over SSH without a password. Default: this machine.',
+  ),
+  pre: optional(
+    text,
+    'Shell command to run before the backup, for example to export data. If the `pre` command fails, no backup is stored.',
+  ),
+  post: optional(text, 'Shell command to run after the backup, even if the backup failed.'),
+  backup_paths: optional(
+    z.array(path),
+    'Folders and files to back up. The service types `generic` and `systemd` require `backup_paths` unless `backup` is `false`.',
+  ),
+  sqlite: optional(
+    z.string().check(z.regex(/^[\w.-]+$/)),
+    'File name of an SQLite database that must be among the backed-up files, such as `db.sqlite3`. If the file is missing, the backup fails. SQLite databases are detected and copied safely even if you do not set this key.',
+  ),
+  databases: optional(
+    z.array(database),
+    'Databases to back up that are not detected automatically, such as a server on another host. Also use this list to give a login to a detected database.',
+  ),
+  consistency: optional(
+    z.enum(CONSISTENCIES),
+    'How to get a consistent copy of a database that cannot be dumped: `pause` or `stop` its containers or systemd unit while its files are copied. A service without a known database is paused or stopped while all of its files are read.',
+  ),
+  exclude: optional(
+    z.array(text),
+    'Files to exclude from the backup, as name patterns such as `*.tmp` or as absolute paths.',
+  ),
+  volatile: optional(
+    z.array(text),
+    'Folders whose contents routinely come and go, as name patterns such as `inbox` or as absolute paths. The autopilot backs up these folders, but does not report files that disappear from them.',
+  ),
+}
+
+/** Reports the `backup_paths` setting as missing if a service has backups enabled but lists no paths or databases. */
+export function missingPaths({backup, backup_paths: paths, databases}: Fields): readonly Missing[] {
+  const isListed = [paths, databases].some((list) => Array.isArray(list) && list.length > 0)
+  return backup === false || isListed ? [] : [{path: ['backup_paths'], remedy: 'list the folders to back up'}]
+}
+
+/** Determines the files to back up for service types that simply use the `backup_paths` setting. */
+export const listedFiles: ServiceFiles = {
+  paths: async (service, programs) =>
+    service.paths.length === 0 && service.databases === undefined
+      ? fail('config-invalid', `${service.name} has no backup_paths`, {
+          hint: 'List the folders to back up under backup_paths',
+        })
+      : checkPaths(service, service.paths, programs),
+  // A restore does not require the paths to exist, because it recreates deleted folders.
+  restorable: async ({host, paths}, programs) => ok(await withLinkTargets(paths, host, programs)),
+}

@@ -1,0 +1,30 @@
+import {ok, safeTry} from 'neverthrow'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {packingProgram, TAR_ACCEPTED} from '../../core/programs/tar.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {ServiceFiles} from './kind.js'
+import {selectFiles} from './selection.js'
+
+/** Matches the size in a line of `tar --verbose`: `-rw-r--r-- 0/0 42 2026-01-31 03:30 ./etc/hosts` */
+const FILE_SIZE = /^-\S+\s+\S+\s+(\d+) /
+const LISTING = ['--verbose', '--verbose', '--quoting-style=escape']
+
+/**
+ * Returns the bytes of the files that a backup would contain. This runs tar with /dev/null as its output, which makes
+ * tar skip reading the file contents. Returns the failures of `selectFiles`.
+ */
+export function surveyFiles(service: ServiceSettings, layout: ServiceFiles, autopilot: Autopilot): Async<number> {
+  const {programs} = autopilot
+  const {host} = service
+  return safeTry(async function* () {
+    const {exclude, excludedPaths, paths} = yield* selectFiles(service, layout, autopilot)
+    const packing = packingProgram({exclude, host, paths}, excludedPaths)
+    const args = packing.args
+      .map((arg) => (arg === '--file=-' ? '--file=/dev/null' : arg))
+      .filter((arg) => arg !== '--sparse')
+    const text = yield* await programs.run({...packing, args: [...LISTING, ...args]}, {accepted: TAR_ACCEPTED})
+    const sizes = text.split('\n').map((line) => Number(FILE_SIZE.exec(line)?.[1] ?? 0))
+    return ok(sizes.reduce((sum, size) => sum + size, 0))
+  })
+}

@@ -1,0 +1,40 @@
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {unitCheck} from '../../monitoring/checks/systemd.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {RestoreSteps} from './kind.js'
+import {fromFiles, type ServiceKind} from '../service-kind.js'
+import {fileSettings, listedFiles, missingPaths} from './settings.js'
+
+interface UnitService extends ServiceSettings {
+  readonly unit: string
+}
+
+/** The service type for a systemd unit and its files. */
+export const systemd: ServiceKind = {
+  type: 'systemd',
+  description: 'A systemd unit and its files. The built-in health check tests that the unit is active.',
+  settings: fileSettings,
+  missing: missingPaths,
+  read: ({name, unit = name}) => ({unit: String(unit)}),
+  checks: ({unit}: UnitService) => [unitCheck(unit)],
+  ...fromFiles({...listedFiles, stop: stopUnit}),
+  power: (change, {host, unit}: UnitService, {programs}) =>
+    programs.run({command: 'systemctl', args: [change, '--', unit], host}),
+}
+
+/**
+ * Stops a systemd unit for a restore, and returns a function that starts it again. If the unit is not installed, as on
+ * a new host, the restore continues.
+ */
+async function stopUnit(
+  {host, unit}: UnitService,
+  programs: Programs,
+): Promise<Result<RestoreSteps['start'], Failure>> {
+  const systemctl = (action: string) => programs.run({command: 'systemctl', args: [action, '--', unit], host})
+  const stopped = await systemctl('stop')
+  if (stopped.isOk()) return ok(() => new ResultAsync(systemctl('start')).map(() => []))
+  if (stopped.error.kind === 'unreachable' || (await systemctl('is-active')).isOk()) return err(stopped.error)
+  return ok(() => okAsync([`${unit} was not started: ${stopped.error.message}`]))
+}

@@ -1,0 +1,30 @@
+import {ok, safeTry} from 'neverthrow'
+import {trimmedLines} from '../../domain/text/lines.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {Programs, RemoteHost} from '../core/programs/program.js'
+import type {Found, ServiceKind} from './service-kind.js'
+
+export type TypedFound = Found & {readonly type: string}
+
+/**
+ * Discovers services of the given types on a host. The discovery scripts run as one shell script, in the given order.
+ */
+export function findServices(
+  kinds: readonly ServiceKind[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<TypedFound[]> {
+  return safeTry(async function* () {
+    const script = kinds.flatMap(({finder}) => finder?.script ?? []).join('\n')
+    const printed = yield* await programs.run({command: 'sh', args: ['-c', script], host})
+    const services: TypedFound[] = []
+    for (const line of trimmedLines(printed)) {
+      const [, type = '', identifier = ''] = /^(\w+) +(.*)$/.exec(line) ?? []
+      const finder = kinds.find((kind) => kind.type === type)?.finder
+      const found = finder === undefined ? [] : yield* finder.read(identifier, host, programs)
+      services.push(...found.map((service) => ({type, ...service})))
+    }
+
+    return ok(services)
+  })
+}

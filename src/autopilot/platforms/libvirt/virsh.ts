@@ -1,0 +1,115 @@
+import type {Element} from '@xmldom/xmldom'
+import {ok, ResultAsync} from 'neverthrow'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {parseDomain} from './xml.js'
+
+/**
+ * The start of every libvirt script. It sets the C locale, because virsh translates states and errors, and a private
+ * umask, because the files contain a guest's secrets.
+ */
+const PRELUDE = `export LC_ALL=C; umask 077
+virsh() { command virsh --connect qemu:///system --quiet "$@"; }
+`
+/** Limits the output of a script, because an untrusted guest agent can print any amount. */
+const MAX_OUTPUT_BYTES = 2 ** 24
+
+export const SHUT_OFF = 'shut off'
+
+/**
+ * A host that runs libvirt: either this machine, or a remote one reached over SSH. Commands on it can fail with
+ * `task-failed` or `unreachable`.
+ */
+export class LibvirtHost {
+  constructor(
+    readonly host: RemoteHost | undefined,
+    readonly programs: Programs,
+  ) {}
+
+  /** Returns a copy of this host object whose commands still run after Ctrl-C. Use it for cleanup. */
+  uninterruptible(): LibvirtHost {
+    return new LibvirtHost(this.host, this.programs.uninterruptible())
+  }
+
+  /**
+   * Runs a shell script on the host, with `virsh` set up to connect to libvirt. The script must be a constant: pass all
+   * variable data in `args` or `input`.
+   */
+  shell(script: string, args: readonly string[] = [], input = ''): Async<string> {
+    const program = {command: 'sh', args: ['-c', PRELUDE + script, 'sh', ...args], host: this.host}
+    const done = new ResultAsync(this.programs.run(program, {input, mostBytes: MAX_OUTPUT_BYTES}))
+    return done.mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'libvirt ')}))
+  }
+
+  /** Returns the first of these paths that exists. */
+  firstExisting(paths: readonly string[]): Async<string | undefined> {
+    const script = 'for path; do [ ! -e "$path" ] || { printf %s "$path"; break; }; done'
+    return this.shell(script, paths).map((path) => path || undefined)
+  }
+
+  domainNames(): Async<string[]> {
+    return this.shell('virsh list --all --name').map((text) => trimmedLines(text))
+  }
+
+  /** Creates or replaces a domain. The definition may contain passwords, so it is passed on stdin. */
+  define(definition: Element): Async<unknown> {
+    return this.shell('cat | virsh define /dev/stdin', [], definition.toString())
+  }
+
+  domain(name: string): Domain {
+    return new Domain(this, name)
+  }
+}
+
+/** A virtual machine, which libvirt calls a domain. It may not exist. */
+export class Domain {
+  constructor(
+    readonly host: LibvirtHost,
+    readonly name: string,
+  ) {}
+
+  virsh(command: string, ...args: readonly string[]): Async<string> {
+    return this.host.shell('virsh "$@"', [command, '--domain', this.name, ...args])
+  }
+
+  exists(): Async<boolean> {
+    return this.host.domainNames().map((names) => names.includes(this.name))
+  }
+
+  /** Returns the VM's state, such as `running`, `paused` or `shut off`. */
+  state(): Async<string> {
+    return this.virsh('domstate').map((text) => text.trim())
+  }
+
+  /** Returns the VM's live XML definition, with the devices and images that it currently uses. */
+  current(): Async<Element> {
+    return this.virsh('dumpxml').andThen(parseDomain)
+  }
+
+  /** Returns the XML definition that the VM will use at its next start, including passwords. */
+  persistent(): Async<Element> {
+    return this.virsh('dumpxml', '--inactive', '--security-info').andThen(parseDomain)
+  }
+
+  /** Returns the XML definition for the VM's next start, or undefined if the VM was deleted. */
+  persistentIfExists(): Async<Element | undefined> {
+    return this.exists().andThen((exists) => (exists ? this.persistent() : ok(undefined)))
+  }
+
+  /** Powers the VM off immediately, without shutting down its operating system. */
+  destroy(): Async<unknown> {
+    return this.state().andThen((state) => (state === SHUT_OFF ? ok('') : this.virsh('destroy')))
+  }
+}
+
+/** Returns the libvirt domain (virtual machine) of a service. */
+export function domainOf({domain = '', host}: ServiceSettings, programs: Programs): Domain {
+  return new LibvirtHost(host, programs).domain(domain)
+}
+
+/** Extracts the run ID from the name of a restore test's VM. Returns undefined for any other VM. */
+export function runOfTestGuest(name: string): string | undefined {
+  return /^test-.*-(\d{8}-\d{6}-[0-9a-z]{4})$/.exec(name)?.[1]
+}

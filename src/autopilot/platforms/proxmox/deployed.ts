@@ -1,0 +1,49 @@
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {deployAllows, type DeployOption, type ServiceSettings} from '../../core/settings/settings.js'
+
+/**
+ * The Proxmox VE user for autopilots that run in their own container on the cluster. Each one has its own API token.
+ */
+export const DEPLOYED_USER = 'homelab-autopilot@pve'
+/**
+ * The Proxmox tag that helps users recognize the autopilot's container. Anyone can set a tag, so never rely on it when
+ * deciding where to send secrets.
+ */
+export const DEPLOYED_TAG = 'homelab-autopilot'
+/**
+ * The resource pools in which the autopilot's API token may create guests. Permissions on individual VMIDs would not
+ * last, because Proxmox VE removes them when the guest is deleted (`remove_vm_access` in pve-access-control).
+ */
+export const TEST_POOL = 'homelab-autopilot-tests'
+export const RESTORE_POOL = 'homelab-autopilot-restores'
+export const DEPLOY_AGAIN = 'Run this again on the machine that deployed the autopilot: homelab autopilot deploy'
+
+/** The name of the API token that `autopilot deploy` creates. */
+export const tokenOf = (container: string): string => `${DEPLOYED_USER}!${container}`
+
+export const isDeployedLogin = (login: string): boolean => login.startsWith(tokenOf(''))
+
+export async function isDeployed({installation}: Autopilot): Promise<boolean> {
+  return isDeployedLogin(await installation.login())
+}
+
+/**
+ * Checks that the config file's `deploy` section allows an operation, and fails with `permission` if not. This applies
+ * only if the autopilot runs in its own container on the cluster.
+ * @param action the verb for the error message, e.g. `stop`
+ */
+export async function checkEnabled(
+  autopilot: Autopilot,
+  option: DeployOption,
+  service: ServiceSettings,
+  action: string,
+): Promise<Result<void, Failure>> {
+  if (deployAllows(autopilot.settings, option, service) || !(await isDeployed(autopilot))) return ok()
+  const message = `the deployed autopilot is not allowed to ${action} ${service.name}: deploy.${option} is off`
+  return fail('permission', message, {
+    hint: `To do it once with your own login, add --local. To allow it, set deploy.${option} to true in the config file, then run: homelab autopilot deploy`,
+    details: {reason: 'not-enabled', setting: `deploy.${option}`},
+  })
+}

@@ -1,0 +1,219 @@
+import type {ResultAsync} from 'neverthrow'
+import {dictionary} from '../../../domain/dictionary.js'
+import {defined} from '../../../domain/defined.js'
+import type {ClusterResources} from '../../../domain/cluster/resources.js'
+import {groupBy} from '../../../domain/group-by.js'
+import {failAsync, type Failure} from '../../../domain/failure.js'
+import {byVmid, type Guest} from '../../../domain/guest.js'
+import type {NodeStorage} from '../../../domain/storage/storage.js'
+import {fanOut} from '../../../services/operation/fan-out.js'
+import {Service} from '../../../services/service.js'
+import type {OwningJob} from '../../core/drivers/destination.js'
+import {withoutTestGuests} from './test-guests.js'
+import {isListedAs, isNameUnknown, newServiceName, type ListedService} from '../../core/settings/known-guest.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import type {PackageManager} from '../../core/settings/update.js'
+import {readJobCoverage, type JobCoverage} from './job-coverage.js'
+
+interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'> {
+  readonly vmid: number
+  /** The Proxmox job that already backs up the guest. */
+  readonly job?: OwningJob
+  /** Set if a Proxmox job leaves the guest out on purpose. */
+  readonly isExcluded?: true
+  /** Set if the guest's backups are stored on a disk of the same node that runs the guest. */
+  readonly sameNode?: true
+  /** Set if the guest is stopped during setup. It is probably meant to be off, so it is not monitored. */
+  readonly stopped?: true
+  /** The package manager inside the container. Absent until `withPackages` has detected it. */
+  readonly packages?: PackageManager
+  /**
+   * Set if a container has the tag that the Proxmox community scripts add when they install it. This is only a hint,
+   * because users can set the same tag.
+   */
+  readonly hasHelperScript?: true
+}
+
+export interface AutopilotDraft {
+  /** The most suitable storage for backups; absent if there is none. */
+  readonly storage?: string
+  readonly services: readonly DraftService[]
+  /** Absent if the cluster has no backup jobs. */
+  readonly coverage?: JobCoverage
+}
+
+interface DraftFacts extends Pick<ClusterResources, 'guests' | 'storages'> {
+  readonly coverage?: JobCoverage | undefined
+}
+
+/** True if no Proxmox job backs up or excludes the guest. */
+export function needsOwnBackup({isExcluded, job}: DraftService): boolean {
+  return job === undefined && !isExcluded
+}
+
+/** Removes all storages from a draft. The autopilot then follows the Proxmox jobs, and backs up no guest itself. */
+export function withJobsOnly({storage: _default, ...draft}: AutopilotDraft): AutopilotDraft {
+  const services = draft.services.map(({sameNode, storage: _own, ...service}) => ({
+    ...service,
+    ...(service.job && defined({sameNode})),
+  }))
+  return {...draft, services}
+}
+
+/** The guests that were created or deleted since the config file was written. */
+export interface GuestChanges {
+  readonly added: readonly DraftService[]
+  /** Names of services whose guests were deleted. */
+  readonly gone: readonly string[]
+}
+
+const READS = 8
+const HELPER_SCRIPT_TAG = 'community-script'
+/** The package managers of containers by their `ostype`. */
+const PACKAGES_OF = dictionary<PackageManager>({
+  debian: 'apt',
+  devuan: 'apt',
+  ubuntu: 'apt',
+  centos: 'dnf',
+  fedora: 'dnf',
+  alpine: 'apk',
+})
+
+/** Collects the guests and storages for a config file. */
+export class AutopilotInventory extends Service {
+  /**
+   * Proposes a storage and one service per guest. Fails with `not-found` if `wanted` is not a backup storage, and with
+   * the failure of the cluster request.
+   * @param wanted storage for the backups; by default the best one
+   */
+  draft(wanted?: string, isLeftOut: (guest: Guest) => boolean = () => false): ResultAsync<AutopilotDraft, Failure> {
+    return this.cluster.resources().andThen((resources) => {
+      const names = new Set(
+        resources.storages.flatMap((candidate) => (candidate.content.includes('backup') ? candidate.storage : [])),
+      )
+      const guests = resources.guests.filter((guest) => !isLeftOut(guest))
+      return wanted === undefined || names.has(wanted)
+        ? this.withCoverage({...resources, guests}).map((facts) => draftOf(facts, wanted, []))
+        : failAsync('not-found', `no backup storage is named "${wanted}"`, {hint: `Storages: ${[...names].join(', ')}`})
+    })
+  }
+
+  /**
+   * Detects each container's package manager, which is needed for updates, and adds it to the draft of the config file.
+   */
+  async withPackages(draft: AutopilotDraft): Promise<AutopilotDraft> {
+    const found = await fanOut(
+      (await this.cluster.resources('vm').unwrapOr({guests: []})).guests.filter(({type}) => type === 'lxc'),
+      ({vmid}) => String(vmid),
+      (guest) => this.guests.config(guest).map(({ostype}) => PACKAGES_OF[String(ostype)]),
+      {parallel: READS},
+    )
+    const packagesOf = (vmid: number): PackageManager | undefined => {
+      const result = found.find(({target}) => target === String(vmid))
+      return result?.ok === true ? result.value : undefined
+    }
+    return {
+      ...draft,
+      services: draft.services.map((service) => ({...service, ...defined({packages: packagesOf(service.vmid)})})),
+    }
+  }
+
+  /** Compares a config file with the cluster. Fails with the failure of the cluster request. */
+  changes({
+    backup,
+    guests: all,
+    restoreTests,
+    services,
+    skipped,
+  }: Pick<AutopilotSettings, 'backup' | 'guests' | 'restoreTests' | 'services' | 'skipped'>): ResultAsync<
+    GuestChanges,
+    Failure
+  > {
+    const listed: readonly ListedService[] = [...services, ...skipped]
+    const facts = this.cluster.current({}).andThen((resources) => this.withCoverage(resources))
+    return facts.map(async (resources) => {
+      const {guests, storages} = resources
+      const real = await withoutTestGuests(this.pve, guests, restoreTests.vmids)
+      const added = draftOf(resources, backup.storage, listed).services.filter(({storage, vmid}) => {
+        const guest = real.find((candidate) => candidate.vmid === vmid)
+        if (guest === undefined || listed.some((service) => isListedAs(service, guest))) return false
+        if (all === undefined) return true
+        // The setting `guests: all` already covers every guest. Add an entry only if the guest cannot use the default
+        // storage, so that a guest never moves away from its existing backups.
+        const lacksDefault = !storages.some(
+          (found) => found.available && found.node === guest.node && found.storage === backup.storage,
+        )
+        return backup.storage !== undefined && lacksDefault && storage !== undefined && !all.isLeftOut(guest)
+      })
+      const missing = listed.filter((service) => !guests.some((guest) => isListedAs(service, guest)))
+      const gone = await Promise.all(
+        missing.map(async (service) => ((await this.isGone(service, guests)) ? service.name : [])),
+      )
+      return {added, gone: gone.flat()}
+    })
+  }
+
+  private withCoverage({guests, storages}: ClusterResources): ResultAsync<DraftFacts, Failure> {
+    return readJobCoverage(this.pve, guests).map((coverage) => ({guests, storages, coverage}))
+  }
+
+  /** True if a guest was certainly deleted. False if the Proxmox user may just lack permission to see it. */
+  private async isGone({type, vmid}: ListedService, guests: readonly Guest[]): Promise<boolean> {
+    if (type !== 'vm' && type !== 'lxc') return false
+    if (vmid === undefined) return guests.length > 0 && !guests.some((guest) => isNameUnknown(guest))
+    return !guests.some((guest) => guest.vmid === vmid) && (await this.cluster.isFree(vmid)).unwrapOr(false)
+  }
+}
+
+/**
+ * Proposes a service for each guest, and a storage for its backups. A guest in a Proxmox job gets that job's storage,
+ * so that it is not backed up twice.
+ * @param wanted the preferred storage, by default the one that the jobs use most, or else the best one. If a guest's
+ * node lacks it, that node's best storage is used.
+ */
+export function draftOf(
+  {coverage, guests, storages}: DraftFacts,
+  wanted: string | undefined,
+  listed: readonly ListedService[],
+): AutopilotDraft {
+  const rank = ({shared, type}: NodeStorage): number => (type === 'pbs' ? 2 : shared ? 1 : 0)
+  const free = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
+  const ranked = storages
+    .filter(({available, content}) => available && content.includes('backup'))
+    .sort((a, b) => rank(b) - rank(a) || free(b) - free(a))
+  const best = wanted ?? mainJobStorage(coverage) ?? ranked[0]?.storage
+  const names = new Set(listed.map(({name}) => name))
+  const services = guests
+    .filter((guest) => !guest.template && (listed.length === 0 || !isNameUnknown(guest)))
+    .sort(byVmid)
+    .map((guest) => {
+      const {node, status, type, vmid} = guest
+      const unique = newServiceName(guest, names)
+      names.add(unique)
+      const here = ranked.filter((candidate) => candidate.node === node)
+      const jobs = coverage?.jobs.get(vmid) ?? []
+      const job = jobs.find(({storage}) => storage === wanted) ?? jobs[0]
+      const isExcluded = coverage?.excluded.has(vmid) === true
+      const usable = here.find(({storage}) => storage === best) ?? here[0]
+      const chosen = isExcluded ? undefined : (job ?? usable)?.storage
+      const used = here.find(({storage}) => storage === chosen)
+      const other = chosen === best ? undefined : chosen
+      const isSameNode = used !== undefined && rank(used) === 0
+      const service = {name: unique, type: type === 'qemu' ? ('vm' as const) : ('lxc' as const), vmid}
+      return {
+        ...service,
+        ...defined({storage: other, job}),
+        ...(isExcluded && {isExcluded}),
+        ...(isSameNode && {sameNode: true as const}),
+        ...(status === 'stopped' && {stopped: true as const}),
+        ...(type === 'lxc' && guest.tags.includes(HELPER_SCRIPT_TAG) && {hasHelperScript: true as const}),
+      }
+    })
+  return {...defined({storage: best, coverage}), services}
+}
+
+function mainJobStorage(coverage: JobCoverage | undefined): string | undefined {
+  const jobs = [...(coverage?.jobs.values() ?? [])].flatMap(([mostFrequent]) => mostFrequent ?? [])
+  const byStorage = [...groupBy(jobs, ({storage}) => storage).values()]
+  return byStorage.sort((a, b) => b.length - a.length)[0]?.[0]?.storage
+}

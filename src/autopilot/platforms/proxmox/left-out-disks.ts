@@ -1,0 +1,82 @@
+import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {excludedDisks, nodeFolders, withBackup, type ExcludedDisk} from '../../../domain/backup/coverage.js'
+import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
+import {readDisk, type DiskKind} from '../../../domain/device/disks.js'
+import {isDiskKey} from '../../../domain/guest-config/keys.js'
+import {topicOf, type Guest} from '../../../domain/guest.js'
+import {identityOf} from '../../../domain/guest/identity.js'
+import {naturalOrder} from '../../../domain/text/natural-order.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {passedThroughControllers} from '../../../services/device/controllers.js'
+import {followingMigration} from '../../../services/lookup/follow-guest.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Component} from '../../core/settings/component.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+const REASONS: Readonly<Record<ExcludedDisk['reason'], string>> = {
+  'backup=0': 'the backup option is off for this disk',
+  'bind mount': 'this mount is a folder on the node; back it up as a service of type generic',
+  'not asked for': 'mount points are backed up only if their backup option is on',
+}
+const PASSED_THROUGH =
+  'Proxmox VE cannot see the disks on this passed-through controller; back them up from inside the VM'
+const WITHOUT_DATA: ReadonlySet<DiskKind> = new Set(['cdrom', 'cloudinit'])
+
+/**
+ * Returns the disks, mount points and shared folders of a guest. `leftOut` is set on those that vzdump does not back
+ * up. Fails if the guest's configuration cannot be read, with the failure of that request.
+ */
+export function componentsOf(pve: Pve, guest: Guest): Async<Component[]> {
+  const guests = pve.repository(GuestRepository)
+  return safeTry(async function* () {
+    // Look the guest up again, because it might have migrated since its backup began. Read its configuration without
+    // pending changes, because vzdump ignores those.
+    const [current, pending] = yield* await followingMigration(pve.repository(Inventory), guest, (located) =>
+      ResultAsync.combine([guests.config(located, {current: true}), guests.config(located)] as const),
+    )
+    const controllers = await passedThroughControllers(pve, guest, current)
+    const settings = rootSettings(guest.type, asSavedValues(current))
+    const disks = diskComponents(guest, current, pending).map((disk, index) =>
+      index === 0 && settings.length > 0 ? {...disk, rootSettings: settings} : disk,
+    )
+    return ok([
+      ...disks,
+      ...controllers.map((name) => ({name, leftOut: PASSED_THROUGH})),
+      ...nodeFolders(current).map((name) => ({name, leftOut: REASONS['bind mount']})),
+    ])
+  })
+}
+
+function diskComponents({type, vmid}: Guest, current: Config, pending: Config): Component[] {
+  const command = `homelab proxmox ${topicOf(type)}`
+  const identity = identityOf(type, current).toLowerCase()
+  const reasons = new Map(excludedDisks(type, current).map(({key, reason}) => [key, reason]))
+  const excludedAfterRestart = new Set(excludedDisks(type, pending).map(({key}) => key))
+  return Object.keys(current)
+    .filter((key) => isDiskKey(type, key))
+    .sort(naturalOrder)
+    .map((key) => readDisk(type, key, String(current[key])))
+    .filter(({kind}) => !WITHOUT_DATA.has(kind))
+    .map(({key: name, kind}): Component => {
+      if (kind === 'unused') {
+        const remedy = `${command} disk attach ${vmid} ${name}${type === 'lxc' ? ' --mount /PATH' : ''}`
+        return {name, leftOut: 'the disk is detached from the guest', remedy}
+      }
+
+      const reason = reasons.get(name)
+      if (reason === undefined) return {name, ...(identity !== '' && {identity})}
+      if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
+      if (name in pending && !excludedAfterRestart.has(name))
+        return {
+          name,
+          leftOut: "the disk's backup option takes effect only after the guest restarts",
+          remedy: `${command} reboot ${vmid}`,
+        }
+      const option = `${name}=${withBackup(String(pending[name] ?? current[name]))}`
+      return {name, leftOut: REASONS[reason], remedy: `${command} config set ${vmid} ${shellWord(option)}`}
+    })
+}

@@ -1,0 +1,95 @@
+import {err, ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import {isDiskKey} from '../../../domain/guest-config/keys.js'
+import {guestLabel, type Guest, type GuestType} from '../../../domain/guest.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import {TaskRepository} from '../../../repositories/node/tasks.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {BackupRepository} from '../../../repositories/storage/backups.js'
+import {BackupInventoryService} from '../../../services/backup/find.js'
+import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
+import {DeleteService} from '../../../services/guest/delete.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import {TaskService} from '../../../services/task/tasks.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Recovery, RestoreFailure} from '../../core/drivers/restorer.js'
+import type {Attempt} from './restore-guest.js'
+
+/** Fails with `vmid-conflict` if a guest has the VMID. */
+export function checkVmidFree(pve: Pve, vmid: number): Async<void> {
+  return pve
+    .repository(Inventory)
+    .current({})
+    .andThen(({guests}) => {
+      const holder = guests.find((guest) => guest.vmid === vmid)
+      return holder === undefined ? ok() : fail('vmid-conflict', `VMID ${vmid} is used by ${guestLabel(holder)}`)
+    })
+}
+
+/**
+ * Restores a guest on a rebuilt cluster, and leaves it stopped. If an interrupted attempt has already started a Proxmox
+ * restore task, waits for that task and continues from there. Fails with a `RestoreFailure`.
+ */
+export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<RestoredGuest> {
+  const {context, options, pve, service, ssh, volume} = attempt
+  const {node, vmid} = recovery
+  const type: GuestType = service.type === 'lxc' ? 'lxc' : 'qemu'
+  const {before} = context.progress
+  let hasBegun = before !== undefined
+  return safeTry(async function* () {
+    const tasks = yield* pve
+      .repository(TaskRepository)
+      .list(node, {vmid, type: type === 'qemu' ? 'qmrestore' : 'vzrestore'})
+    const own = before && tasks.find(({upid}) => !before.tasks.includes(upid))
+    const ended = own && (yield* pve.service(TaskService).wait(own.upid, 'the interrupted restore', options))
+    const guest: Guest = {vmid, type, node, status: 'stopped', template: false, tags: []}
+    if (ended?.outcome === 'failed') yield* deleteRemains(attempt, guest)
+    const isRestored = ended !== undefined && ended.outcome !== 'failed'
+
+    const archive = yield* pve.service(BackupInventoryService).find(volume)
+    const savedConfig = yield* pve.repository(BackupRepository).config(archive.node, volume)
+    const {bridges, storages, without} = yield* context.placeGuest?.(savedConfig) ?? ok(recovery)
+    const plan = yield* pve.service(BackupRestoreService).plan({
+      backup: volume,
+      places: {},
+      vmid,
+      node,
+      inPlace: false,
+      stop: false,
+      safetyCopy: false,
+      live: false,
+      start: false,
+      allowDuplicate: true,
+      settings: {
+        storage: {from: new Map(Object.entries(storages))},
+        bridges: new Map(Object.entries(bridges)),
+        options: {},
+      },
+      recovery: {without},
+      ssh,
+      ...(isRestored && {done: {task: ended, guest}}),
+    })
+    if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
+    hasBegun = true
+    return plan.apply(options)
+    // If the restore failed after it began, set `isPartial`. The uploaded archive then stays on the node, so that a
+    // retry need not upload it again.
+  }).mapErr((failed): RestoreFailure => (hasBegun ? {...failed, isPartial: true} : failed))
+}
+
+/** Deletes the empty VM that a failed restore leaves behind. As a safeguard, a VM that has disks is never deleted. */
+function deleteRemains({options, pve}: Attempt, guest: Guest): Async<unknown> {
+  return safeTry(async function* () {
+    const config = await pve.repository(GuestRepository).config(guest)
+    if (config.isErr()) return config.error.kind === 'not-found' ? ok() : err(config.error)
+    if (Object.keys(config.value).some((key) => isDiskKey(guest.type, key))) return ok()
+    const plan = yield* pve
+      .service(DeleteService)
+      .plan(
+        guest,
+        {unreferencedDisks: false, stopFirst: false, purge: false},
+        {backups: undefined, replications: undefined},
+      )
+    return plan.apply(options)
+  })
+}

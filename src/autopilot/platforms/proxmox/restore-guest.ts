@@ -1,0 +1,207 @@
+import {err, ok, safeTry} from 'neverthrow'
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure} from '../../../domain/failure.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import type {TaskSummary} from '../../../domain/task/task.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import {TaskRepository} from '../../../repositories/node/tasks.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
+import type {NodeShell} from '../../../services/backup/restore-route.js'
+import {PowerService} from '../../../services/guest/power.js'
+import {GuestService} from '../../../services/lookup/guests.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {TaskService} from '../../../services/task/tasks.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from '../../core/drivers/restorer.js'
+import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
+
+interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
+  /** Back up the guest before it is overwritten. Default: true. */
+  readonly safetyCopy?: boolean
+  /** Whether to start the guest after the restore. By default, it is started only if it was running before. */
+  readonly start?: boolean
+  readonly ssh?: NodeShell
+  /** The Proxmox resource pool to which a new guest is added. */
+  readonly pool?: string | undefined
+}
+
+/** One attempt to restore a guest from a volume on a Proxmox storage. */
+export interface Attempt {
+  readonly ssh: NodeShell
+  readonly pve: Pve
+  readonly service: ServiceSettings
+  readonly volume: string
+  readonly pool?: string | undefined
+  readonly request: RestoreRequest
+  readonly context: RestoreContext
+  readonly options: WaitOptions
+}
+
+/** Plans to restore a guest in place or under a new name. A deleted guest gets its former VMID back. */
+export function planGuestRestore(
+  pve: Pve,
+  service: ServiceSettings,
+  volume: string,
+  choice: GuestChoice,
+): ReturnType<BackupRestoreService['plan']> {
+  const {as, pool, safetyCopy = true, ssh, start} = choice
+  const vmid = parseBackupVolume(volume)?.vmid
+  return safeTry(async function* () {
+    const found = await pve.service(GuestService).find(...guestSelector(service))
+    const isGone = as === undefined && found.isErr() && found.error.kind === 'not-found'
+    const inPlace = choice.inPlace && !isGone
+    if (inPlace) yield* guestToOverwrite(pve, service, vmid)
+    return pve.service(BackupRestoreService).plan({
+      backup: volume,
+      places: {},
+      inPlace,
+      stop: inPlace,
+      safetyCopy: inPlace && safetyCopy,
+      live: false,
+      settings: {storage: {from: new Map()}, options: {}},
+      ...defined({ssh, start}),
+      ...(!inPlace && defined({pool})),
+      ...(isGone && defined({vmid})),
+      ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
+    })
+  })
+}
+
+/**
+ * Returns the guest that an in-place restore would overwrite, or undefined if it was deleted. Fails with `refused` if
+ * that guest's VMID differs from the backup's, because the backup might then be of a different guest.
+ */
+export function guestToOverwrite(
+  pve: Pve,
+  service: ServiceSettings,
+  vmid: number | undefined,
+): Async<Guest | undefined> {
+  return pve
+    .service(GuestService)
+    .find(...guestSelector(service))
+    .orElse((failed) => (failed.kind === 'not-found' ? ok(undefined) : err(failed)))
+    .andThen((guest) => {
+      if (guest === undefined || vmid === undefined || guest.vmid === vmid) return ok(guest)
+      return fail('refused', `cannot overwrite ${guestLabel(guest)} with a backup of VMID ${vmid}`, {
+        hint: 'Restore it as a new guest with --as NAME',
+      })
+    })
+}
+
+/** Restores a guest, or completes an interrupted restore. Fails with a `RestoreFailure`. */
+export function restoreGuest(attempt: Attempt): Async<RestoredGuest> {
+  const {context, options, pool, pve, request, service, ssh, volume} = attempt
+  const {before, task} = context.progress
+  const {as, inPlace} = request
+  const guests = pve.service(GuestService)
+  return safeTry(async function* () {
+    const original = inPlace ? await guests.find(...guestSelector(service)) : undefined
+    if (original?.isOk() === true) return overwrite(attempt, original.value)
+
+    // The Proxmox restore task of an interrupted attempt may still be running on the node.
+    if (!inPlace && task !== undefined) {
+      const ended = await pve.service(TaskService).waitOk(task, 'the interrupted restore', options)
+      if (ended.isOk()) {
+        const type = task.includes(':qmrestore:') ? 'qemu' : 'lxc'
+        const created = yield* guests.find(type, `vmid=${Number(task.split(':')[6])}`)
+        return complete(attempt, created, task, before?.wasRunning === true)
+      }
+    }
+
+    const start = before?.wasRunning || undefined
+    const plan = yield* planGuestRestore(pve, service, volume, {inPlace, pool, ssh, ...defined({as, start})})
+    return plan.apply(options)
+  })
+}
+
+function overwrite(attempt: Attempt, guest: Guest): Async<RestoredGuest> {
+  const {context, options, pve, service, ssh, volume} = attempt
+  const recorded = context.progress.before
+  return safeTry(async function* () {
+    if (recorded !== undefined) yield* waitForTasks(attempt, guest)
+    const tasks = yield* restoreTasks(pve, guest)
+    const before = recorded ?? {wasRunning: guest.status === 'running', tasks: tasks.map(({upid}) => upid)}
+    const isNew = ({upid}: TaskSummary): boolean => !before.tasks.includes(upid)
+    const earlier = tasks.find((task) => isNew(task))
+    const hasSucceeded = earlier?.state === 'ok' || earlier?.state === 'warnings'
+    // A successful task after a failed one may have restored the safety copy instead of the requested backup.
+    const mayBeRolledBack = hasSucceeded && tasks.some((task) => isNew(task) && task.state === 'failed')
+    if (before.isPartial !== true && hasSucceeded && !mayBeRolledBack) {
+      return complete(attempt, guest, earlier.upid, before.wasRunning)
+    }
+
+    const hasBegun = earlier !== undefined || before.isPartial === true
+    if (!hasBegun && recorded !== undefined && context.isScheduled) return err(await undo(attempt, guest, before))
+
+    context.onProgress({before})
+    const choice = {
+      inPlace: true,
+      ssh,
+      safetyCopy: !hasBegun || mayBeRolledBack,
+      ...(before.wasRunning && {start: true}),
+    }
+    const restored = await planGuestRestore(pve, service, volume, choice).andThen((plan) => plan.apply(options))
+    if (restored.isOk()) return restored
+    if (restored.error.kind === 'rolled-back') return err<never, RestoreFailure>({...restored.error, isPartial: false})
+    const isPartial = hasBegun || (await restoreTasks(pve, guest).unwrapOr([])).some((task) => isNew(task))
+    const failed: RestoreFailure = {...restored.error, isPartial}
+    return err(failed)
+  })
+}
+
+/** Cancels an interrupted restore that had not yet overwritten the guest. */
+async function undo(attempt: Attempt, guest: Guest, before: OriginalState): Promise<RestoreFailure> {
+  const state = await startAgain(attempt, guest, before).match(
+    () => `${guestLabel(guest)} is unchanged`,
+    ({message}) => `${guestLabel(guest)} could not be started again: ${message}`,
+  )
+  return {...failure('refused', `the restore was interrupted before it wrote any data; ${state}`), isPartial: false}
+}
+
+function startAgain({options, pve}: Attempt, guest: Guest, {wasRunning}: OriginalState): Async<void> {
+  return safeTry(async function* () {
+    const status = yield* pve.repository(GuestRepository).status(guest)
+    if (wasRunning && status !== 'running') yield* pve.service(PowerService).power('start', guest, {}, options)
+    return ok()
+  })
+}
+
+/** Waits for the guest's running Proxmox tasks, which an interrupted restore may have left behind. */
+function waitForTasks({options, pve}: Attempt, guest: Guest): Async<void> {
+  return safeTry(async function* () {
+    const tasks = yield* pve.repository(TaskRepository).list(guest.node, {vmid: guest.vmid})
+    for (const {upid} of tasks.filter(({state}) => state === 'running'))
+      yield* pve.service(TaskService).wait(upid, `task of ${guestLabel(guest)}`, options)
+    return ok()
+  })
+}
+
+/** Lists the restore tasks of a guest, newest first. */
+function restoreTasks(pve: Pve, {node, type, vmid}: Guest): Async<TaskSummary[]> {
+  return pve.repository(TaskRepository).list(node, {vmid, type: type === 'qemu' ? 'qmrestore' : 'vzrestore'})
+}
+
+/** Completes an interrupted restore whose Proxmox task was already started. */
+function complete(attempt: Attempt, guest: Guest, upid: string, start: boolean): Async<RestoredGuest> {
+  const {options, pve, request, ssh, volume} = attempt
+  const {inPlace} = request
+  return safeTry(async function* () {
+    const task = yield* pve.service(TaskService).waitOk(upid, 'restore', options)
+    const plan = yield* pve.service(BackupRestoreService).plan({
+      backup: volume,
+      places: {},
+      inPlace,
+      stop: false,
+      safetyCopy: false,
+      live: false,
+      start,
+      ssh,
+      settings: {storage: {from: new Map()}, options: {}},
+      done: {task, guest},
+      ...(!inPlace && defined({vmid: guest.vmid, name: guest.name})),
+    })
+    return plan.apply(options)
+  })
+}

@@ -1,0 +1,218 @@
+import {err, ok, safeTry} from 'neverthrow'
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {settingNames} from '../../../domain/backup/root-settings.js'
+import {defined} from '../../../domain/defined.js'
+import {guestLabel, nameOf, type Guest} from '../../../domain/guest.js'
+import {BackupInventoryService} from '../../../services/backup/find.js'
+import {settingsNeedingRoot, type NodeShell} from '../../../services/backup/restore-route.js'
+import {restoredText, restoreSteps, rootSteps} from '../../../services/backup/restore-text.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {
+  RestoreContext,
+  RestoreResult,
+  RestoreFailure,
+  RestorePlan,
+  Restorer,
+  RestoreRequest,
+} from '../../core/drivers/restorer.js'
+import {shortBackupId} from '../../backup/catalog/selection.js'
+import {outcomeOf} from '../../core/settings/run.js'
+import {deployAllows, type ServiceSettings} from '../../core/settings/settings.js'
+import {checkEnabled, isDeployed, RESTORE_POOL} from './deployed.js'
+import {withOwnFlags} from './hints.js'
+import {checkVmidFree, recoverGuest} from './recover-guest.js'
+import {guestToOverwrite, planGuestRestore, restoreGuest} from './restore-guest.js'
+import {guestSandbox} from './sandbox.js'
+import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
+import {taskOptions} from './tasks.js'
+import {nodeShell} from './volume-files.js'
+
+const RESTORE_TASK = /:(?:qm|vz)restore:/
+
+/** Restores a VM or container from a Proxmox storage, or from a copy at any other destination. */
+export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): Restorer {
+  // When a restore needs root, the default error suggests setting up SSH. That would not help if
+  // `deploy.restore_as_root` is off, so point to that setting instead.
+  const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
+    const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
+    if (enabled.isOk()) return withOwnFlags(failed)
+    const settings = settingNames((failed.details?.['settings'] ?? []) as string[])
+    const whyRootIsDenied = enabled.error.message
+    const message = `only root can restore ${settings}, and ${whyRootIsDenied}`
+    return {...failed, ...enabled.error, message, details: {...failed.details, ...enabled.error.details}}
+  }
+
+  return {
+    capabilities: {toFolder: false, asNewGuest: true, hasFiles: service.type === 'lxc'},
+    planRestore: (request) => plan(autopilot, service, request).mapErr(explain),
+    restore: (request, context) => restore(autopilot, service, request, context).mapErr(explain),
+    sandbox: guestSandbox(service, autopilot),
+  }
+}
+
+function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRequest): Async<RestorePlan> {
+  const {as, backup, inPlace, recovery} = request
+  const choice = {inPlace, ...defined({as})}
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    if (recovery !== undefined) {
+      yield* checkVmidFree(pve, recovery.vmid)
+      return ok({preview: recovery, text: `restore VMID ${recovery.vmid} on ${recovery.node}`, warnings: []})
+    }
+
+    const pool = yield* poolFor(autopilot, service, request)
+    const volume = (yield* request.open()).native?.ref
+    if (volume !== undefined) {
+      const {prepared, preview, warnings} = yield* planGuestRestore(pve, service, volume, {
+        ...choice,
+        pool,
+        ssh: restoreShell(autopilot, service),
+      })
+      return ok({preview, text: restoreSteps(prepared), warnings, ...confirmationFor(prepared.target)})
+    }
+
+    yield* await checkUploadEnabled(autopilot, service)
+    // This restore plan is only approximate. The exact steps depend on the guest configuration inside the backup
+    // archive. That configuration can be read only after the archive is uploaded to a Proxmox storage.
+    const {vmid} = yield* archiveNameOf(service, backup)
+    const overwritten = inPlace ? yield* guestToOverwrite(pve, service, vmid) : undefined
+    const recorded = backup.components?.flatMap(({rootSettings = []}) => rootSettings) ?? []
+    const needs = yield* settingsNeedingRoot(pve, recorded)
+    const text = [
+      overwritten === undefined
+        ? `would upload ${backup.volume} to the cluster, and restore it`
+        : `would upload ${backup.volume} to the cluster, and restore it over ${guestLabel(overwritten)}`,
+      ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
+    ].join('\n')
+    return ok({preview: choice, text, warnings: [], ...confirmationFor(overwritten)})
+  })
+}
+
+/**
+ * Returns the resource pool to restore a guest into. Returns undefined unless the autopilot runs in its own container
+ * on the cluster. Fails with `permission` if the config file does not allow the restore.
+ */
+function poolFor(autopilot: Autopilot, service: ServiceSettings, {inPlace}: RestoreRequest): Async<string | undefined> {
+  const {settings} = autopilot
+  return safeTry(async function* () {
+    if (!(await isDeployed(autopilot))) return ok(undefined)
+    if (!inPlace || !deployAllows(settings, 'restore_in_place', service)) {
+      // A deleted guest is restored as a new guest, so nothing is overwritten.
+      const overwritten = inPlace
+        ? yield* guestToOverwrite(yield* await autopilot.cluster(), service, undefined)
+        : undefined
+      yield* await (overwritten === undefined
+        ? checkEnabled(autopilot, 'restore_as_new', service, 'create a guest from a backup of')
+        : checkEnabled(autopilot, 'restore_in_place', service, 'overwrite'))
+    }
+
+    return ok(deployAllows(settings, 'restore_as_new', service) ? RESTORE_POOL : undefined)
+  })
+}
+
+/**
+ * Returns a function that runs restore commands as root on a node. That function fails without contacting the node
+ * unless the `deploy.restore_as_root` setting allows root access.
+ */
+function restoreShell(autopilot: Autopilot, service: ServiceSettings): NodeShell {
+  return async (node, command) => {
+    const enabled = await checkRootEnabled(autopilot, service)
+    return enabled.isOk() ? nodeShell(autopilot)(node, command) : err(enabled.error)
+  }
+}
+
+function checkRootEnabled(autopilot: Autopilot, service: ServiceSettings): ReturnType<typeof checkEnabled> {
+  return checkEnabled(autopilot, 'restore_as_root', service, 'use root for')
+}
+
+function confirmationFor(guest: Guest | undefined): Pick<RestorePlan, 'confirmation'> {
+  return guest === undefined ? {} : {confirmation: {question: `Overwrite ${guestLabel(guest)}?`, name: nameOf(guest)}}
+}
+
+function restore(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  request: RestoreRequest,
+  context: RestoreContext,
+): Async<RestoreResult> {
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const {recovery} = request
+    const {progress} = context
+    if (progress.restored !== undefined) {
+      if (progress.staged !== undefined) await unstage(autopilot, progress.staged)
+      return ok(progress.restored)
+    }
+
+    if (recovery !== undefined && progress.before === undefined) yield* checkVmidFree(pve, recovery.vmid)
+    const pool = yield* poolFor(autopilot, service, request)
+    const {isStaged, volume} = yield* volumeFor(autopilot, service, request, context)
+    const options = taskOptions(autopilot, (task) => {
+      if (RESTORE_TASK.test(task)) context.onTask(task)
+    })
+    const attempt = {pve, service, volume, request, context, options, pool, ssh: restoreShell(autopilot, service)}
+    const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
+    const restored = await restoring.map((guest) => ({...guest, summary: restoredText(guest)}))
+    if (isStaged && restored.isOk()) context.onProgress({restored: restored.value})
+    // Keep the uploaded archive if the restore can still be resumed.
+    if (isStaged && (restored.isOk() || !isResumable(restored.error))) {
+      const removed = await unstage(autopilot, volume)
+      if (removed.isErr())
+        options.onWarning?.(`the temporary archive ${volume} is no longer needed, but could not be deleted`)
+    }
+
+    const guest = yield* restored
+    // Warnings normally appear in the restore's preview. If the archive had to be uploaded to Proxmox first, they were
+    // not known then, so print them now.
+    if (isStaged) for (const warning of guest.warnings ?? []) options.onWarning?.(warning)
+    return ok(guest)
+  })
+}
+
+function isResumable({isPartial, kind}: RestoreFailure): boolean {
+  return isPartial === true || outcomeOf(kind) === 'unknown'
+}
+
+/**
+ * Returns the Proxmox volume to restore from. A backup at another destination is first uploaded to the cluster, unless
+ * an earlier attempt already did that.
+ */
+function volumeFor(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  {backup, inPlace, isResumed, open, recovery}: RestoreRequest,
+  {onProgress, progress}: RestoreContext,
+): Async<{readonly volume: string; readonly isStaged: boolean}> {
+  return safeTry(async function* () {
+    // A resumed restore of a backup that is on a Proxmox storage continues with that volume.
+    if (isResumed && parseBackupVolume(backup.id) !== undefined) return ok({volume: backup.id, isStaged: false})
+    if (progress.staged !== undefined) {
+      const pve = yield* await autopilot.cluster()
+      const found = await pve.service(BackupInventoryService).find(progress.staged)
+      if (found.isOk()) return ok({volume: progress.staged, isStaged: true})
+      // If the storage does not respond, the archive that an earlier attempt uploaded may still be on it. Fail instead
+      // of uploading again, because the earlier archive would then never be cleaned up.
+      if (recovery !== undefined && found.error.kind !== 'not-found')
+        return err<never, RestoreFailure>({...found.error, isPartial: true})
+    }
+
+    const payload = yield* open()
+    const {ref, verify} = payload.native ?? {}
+    const options = taskOptions(autopilot)
+    // Verify the archive before restoring it. Anyone with write access to a shared storage could have swapped it for
+    // another file of the same size.
+    if ((inPlace || recovery !== undefined) && verify !== undefined) {
+      options.onStep?.({text: `verify ${shortBackupId(backup.id)}`})
+      for (const warning of yield* verify()) options.onWarning?.(warning)
+    }
+
+    if (ref !== undefined) return ok({volume: ref, isStaged: false})
+    options.onStep?.({text: `transfer ${shortBackupId(backup.id)} to the cluster`})
+    const staged = yield* stage(autopilot, service, backup, payload, {
+      node: recovery?.node,
+      onChosen: (volume) => onProgress({staged: volume}),
+    })
+    return ok({volume: staged, isStaged: true})
+  })
+}

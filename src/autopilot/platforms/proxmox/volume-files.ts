@@ -1,0 +1,119 @@
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {NodeShell} from '../../../services/backup/restore-route.js'
+import {NodeSshService} from '../../../services/node/ssh.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {sinkFailure, unreadable, type Async, type ReadFailure, type Sink} from '../../core/drivers/payload.js'
+import {asRoot} from '../../core/programs/guest-programs.js'
+import {failureOfProgram, type Program} from '../../core/programs/program.js'
+import {metered} from '../../core/programs/progress.js'
+
+// These functions use SSH, because the Proxmox VE API cannot read or write backup files.
+
+/** A backup file on a Proxmox storage, given by its volume ID and a node that can read it. */
+export interface VolumeFile {
+  readonly node: string
+  readonly volume: string
+}
+
+/**
+ * How a Proxmox node processes a backup file before sending the result: skip to an offset, hash the first bytes, or
+ * decompress.
+ */
+export type Filter =
+  | {readonly kind: 'from'; readonly start: number}
+  | {readonly kind: 'prefix-checksum'; readonly bytes: number}
+  | {readonly kind: 'decompress'; readonly program: 'gzip' | 'lzop' | 'zstd'}
+
+const CHECKSUM_LINE = /^([\da-f]{64}) {2}-$/m
+const MAX_OUTPUT_BYTES = 2 ** 16
+
+/**
+ * Builds the SSH invocation that runs a command as root on a node. Fails if the cluster cannot be reached, or if
+ * `NodeSshService.target` fails.
+ */
+export function onNode(autopilot: Autopilot, node: string, command: NodeCommand): Async<Program> {
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)
+    return ok(asRoot(target, command))
+  })
+}
+
+/**
+ * Runs a command as root on a node, and returns its output, which must be short. Fails like `onNode` and
+ * `Programs.run`.
+ */
+export function runOnNode(autopilot: Autopilot, node: string, command: NodeCommand): Async<string> {
+  return safeTry(async function* () {
+    const program = yield* onNode(autopilot, node, command)
+    return await autopilot.programs.run(program, {mostBytes: MAX_OUTPUT_BYTES})
+  })
+}
+
+/**
+ * Returns a function that runs a command as root on a node. It is used for restores that the API login is not allowed
+ * to perform.
+ */
+export function nodeShell(autopilot: Autopilot): NodeShell {
+  return (node, command) => runOnNode(autopilot, node, command)
+}
+
+/** Computes the SHA-256 (hex) of a volume on its node. Fails like `runOnNode` and `parseChecksum`. */
+export function checksumOfVolume(autopilot: Autopilot, {node, volume}: VolumeFile): Async<string> {
+  return runOnNode(autopilot, node, nodeCommand('checksumArchive', volume)).andThen(parseChecksum)
+}
+
+/**
+ * Returns the checksum in the output of `sha256sum` for its standard input. Fails with `task-failed` if there is none.
+ */
+export function parseChecksum(output: string): Result<string, Failure> {
+  const checksum = CHECKSUM_LINE.exec(output)?.[1]
+  return checksum === undefined ? fail('task-failed', 'sha256sum printed no checksum') : ok(checksum)
+}
+
+/**
+ * Streams a backup file from its node through a filter command to `sink`. Failures on the reading side have
+ * `isUnreadable` set.
+ * @param withChecksum also return the SHA-256 of the whole unfiltered file, computed in the same pass
+ */
+export function streamVolume(
+  autopilot: Autopilot,
+  {node, volume}: VolumeFile,
+  {filter, withChecksum}: {readonly filter: Filter; readonly withChecksum: boolean},
+  sink: Sink,
+): ResultAsync<string | undefined, ReadFailure> {
+  const command = nodeCommand(withChecksum ? 'readAndChecksumArchive' : 'readArchive', volume, ...wordsOf(filter))
+  return safeTry(async function* () {
+    const program = yield* onNode(autopilot, node, command).mapErr(unreadable)
+    const reader = autopilot.programs.start(program)
+    const {stdin, stdout} = reader.process
+    stdin.end()
+    const consumed = await ResultAsync.fromThrowable(sink, sinkFailure)(metered(stdout))
+    // If `sink` failed before its input ended, report that error now. A failure after the end may be due to truncated
+    // input, so the code below checks for a read error first.
+    if (consumed.isErr() && !stdout.readableEnded) {
+      stdout.destroy()
+      reader.stop()
+      return err(consumed.error)
+    }
+
+    stdout.resume()
+    const ended = await reader.ended
+    const failed = failureOfProgram(program, {...ended, stderr: ended.stderr.replace(CHECKSUM_LINE, '')})
+    if (failed !== undefined) return err(unreadable(failed))
+    yield* consumed
+    return withChecksum ? parseChecksum(ended.stderr).mapErr(unreadable) : ok(undefined)
+  })
+}
+
+function wordsOf(filter: Filter): [name: string, count: number] {
+  if (filter.kind === 'decompress') return [filter.program, 0]
+  return [filter.kind, filter.kind === 'from' ? filter.start + 1 : filter.bytes]
+}
+
+/** Returns the file name in a volume ID. */
+export function nameOf(volume: string): string {
+  return volume.slice(volume.indexOf('/') + 1)
+}

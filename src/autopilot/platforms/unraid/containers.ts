@@ -1,0 +1,225 @@
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import type {Container} from '../docker/compose/types.js'
+import {inspectContainers, runDocker} from '../docker/containers.js'
+import {query} from '../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import {readTemplates, templateDrift, templateOf, type Template} from './templates.js'
+
+type Async<T> = ResultAsync<T, Failure>
+
+const SCRIPTS = '/usr/local/emhttp/plugins/dynamix.docker.manager/scripts'
+
+/**
+ * Shell script that recreates a container with one of Unraid's own scripts, and survives a lost connection.
+ * $1: Unraid's script, $2: container, $3: image tag, $4: the image that the tag should point to
+ *
+ * Unraid's scripts need these workarounds:
+ * - They may print passwords, so discard their output.
+ * - `rebuild_container` kills the container, so stop it cleanly first.
+ * - `update_container` deletes the old image, which a rollback needs. To protect that image, move the tag off it first
+ * and create a temporary container from it.
+ */
+const RECREATE = `script=${SCRIPTS}/$1 name=$2 holder=homelab-holder-$2
+[ -x "$script" ] || { echo "$script not found" >&2; exit 1; }
+trap '' HUP PIPE
+case $3 in *@*) ;; *) docker tag "$4" "$3" || exit ;; esac
+if old=$(docker container inspect --format '{{.Image}}' "$name" 2>/dev/null); then
+  docker rm --volumes "$holder" >/dev/null 2>&1
+  if [ "$1" = update_container ]; then
+    docker create --name "$holder" --label homelab.scratch=holder --network none --entrypoint true "$old" >/dev/null || exit
+  else
+    docker stop "$name" >/dev/null || exit
+  fi
+fi
+"$script" "$name" >/dev/null 2>&1
+docker rm --volumes "$holder" >/dev/null 2>&1
+true`
+
+/** Shell script that prints the name and network mode of each Docker container. */
+const NETWORK_MODES = `ids=$(docker ps --all --quiet) || exit
+[ -z "$ids" ] || docker container inspect --format '{{.Name}} {{.HostConfig.NetworkMode}}' $ids || true`
+
+const WITH_FILES = `for path; do [ -z "$(find "$path" ! -type d -print -quit)" ] || printf '%s\\0' "$path"; done`
+
+/** True for a container that Unraid has created from a template. */
+export function isManaged(labels: unknown): boolean {
+  return (Object(labels) as Record<string, unknown>)['net.unraid.docker.managed'] === 'dockerman'
+}
+
+/** True for an anonymous Docker volume, which a container loses when Unraid recreates it from its template. */
+export function isAnonymousVolume({volume = ''}: {readonly volume?: string | undefined}): boolean {
+  return /^[\da-f]{64}$/.test(volume)
+}
+
+/** An Unraid server on which Docker commands are run. */
+export interface Server {
+  readonly host: RemoteHost | undefined
+  readonly programs: Programs
+}
+
+export function findContainer(server: Server, name: string): Async<Container | undefined> {
+  return containersOn(server, [`name=${name}`]).map((containers) =>
+    containers.find((container) => container.name === name),
+  )
+}
+
+/** Returns the Unraid template of a container. Fails with `conflict` if there is none, or several. */
+export function findTemplate(server: Server, name: string): Async<Template> {
+  return readTemplates(server.host, server.programs).andThen((templates) => {
+    const template = templateOf(name, templates)
+    return typeof template === 'string' ? err(cannotRecreate(name, template)) : ok(template)
+  })
+}
+
+/**
+ * Fails with `conflict` if Unraid could not recreate a container without losing data. Also checks the containers that
+ * share its network.
+ */
+export function checkRecreatable(server: Server, name: string): Async<void> {
+  return safeTry(async function* () {
+    const container = yield* findContainer(server, name)
+    if (container === undefined) return ok()
+    yield* matchingTemplate(server, container)
+    for (const user of yield* networkUsers(server, container)) yield* checkRecreatable(server, user.container.name)
+    return ok()
+  })
+}
+
+/**
+ * Recreates a container from its Unraid template, and returns it. Uses Unraid's own scripts, which also set up
+ * Tailscale. Fails with `task-failed` if the new container has the wrong image.
+ * @param script the script to run. `update_container` may pull a newer image than `imageId`.
+ */
+export function recreateContainer(
+  server: Server,
+  {image, name}: Template,
+  imageId: string,
+  script: 'rebuild_container' | 'update_container',
+): Async<Container> {
+  return safeTry(async function* () {
+    const before = yield* findContainer(server, name)
+    // Let Unraid's script finish recreating the container even after Ctrl-C. If it were stopped midway, the old
+    // container could be deleted without a new one.
+    const running = runDocker(RECREATE, [script, name, image, imageId], server.host, server.programs.uninterruptible())
+    yield* await server.programs.finish(running)
+    const after = yield* findContainer(server, name)
+    const isNewer = script === 'update_container' && after?.image !== before?.image
+    if (after !== undefined && after.id !== before?.id && (after.image === imageId || isNewer)) return ok(after)
+    // The container could not be recreated, so point the Docker tag back at the image that it still uses. Otherwise,
+    // editing the container in Unraid would switch it to the new image without a health check.
+    if (after !== undefined && !image.includes('@')) await docker(server, 'tag', after.image, image)
+    return fail('task-failed', `Unraid's ${script} did not create ${name} with the expected image`, {
+      hint: `To see why, open ${name} on the Docker page of Unraid, choose Edit, and apply the template`,
+    })
+  })
+}
+
+/**
+ * Starts a container if it is stopped. This is needed after a rebuild, because Unraid then stops containers that are
+ * not in its autostart list.
+ */
+export function startContainer(server: Server, name: string): Async<unknown> {
+  return docker(server, 'start', name)
+}
+
+/**
+ * After a container was restarted or replaced, reconnects the containers that share its network. They keep their
+ * images, and stopped ones stay stopped. Fails with `conflict` if one of them cannot be recreated.
+ */
+export function reconnectNetworkUsers(server: Server, name: string): Async<void> {
+  return safeTry(async function* () {
+    const owner = yield* findContainer(server, name)
+    if (owner?.status !== 'running') return ok()
+    for (const {container, isOrphan} of yield* networkUsers(server, owner)) {
+      // A container that has lost its network gets stuck in `restarting`. It is meant to be running, so count it as
+      // running.
+      const isRunning = ['restarting', 'running'].includes(container.status)
+      if (isOrphan) {
+        yield* recreateContainer(
+          server,
+          yield* matchingTemplate(server, container),
+          container.image,
+          'rebuild_container',
+        )
+        yield* docker(server, isRunning ? 'start' : 'stop', container.name)
+      } else if (isRunning && Date.parse(container.startedAt) < Date.parse(owner.startedAt)) {
+        yield* docker(server, 'restart', container.name)
+      }
+
+      yield* reconnectNetworkUsers(server, container.name)
+    }
+
+    return ok()
+  })
+}
+
+/**
+ * Returns a container's Unraid template. Fails with `conflict` if the template would not recreate an equivalent
+ * container.
+ */
+function matchingTemplate(server: Server, {imageName, labels, mounts, name}: Container): Async<Template> {
+  const {host, programs} = server
+  const found = isManaged(labels)
+    ? findTemplate(server, name)
+    : err(cannotRecreate(name, 'the container was not created by Unraid'))
+  return safeTry(async function* () {
+    const template = yield* found
+    const drift = templateDrift(template, imageName, mounts)
+    if (drift !== undefined) return err(cannotRecreate(name, drift))
+    const volumes = mounts.filter((mount) => isAnonymousVolume(mount))
+    const filled =
+      volumes.length === 0 ? [] : yield* query(WITH_FILES, ['sh', ...volumes.map(({source}) => source)], host, programs)
+    const lost = volumes.find(({source}) => filled.includes(source))
+    if (lost === undefined) return ok(template)
+    const hint = `Copy the files from ${lost.source} to the appdata folder of ${name}, and add a path for ${lost.destination} to its template`
+    const reason = `the container would lose its files in ${lost.destination}, which its template does not mount`
+    return err({...cannotRecreate(name, reason), hint})
+  })
+}
+
+/**
+ * Returns the containers that share the network of the container `owner`. If `owner` was recreated, they still refer to
+ * its old Docker ID. Such containers are found through their Unraid templates, which refer to `owner` by name.
+ */
+function networkUsers(
+  server: Server,
+  owner: Container,
+): Async<{readonly container: Container; readonly isOrphan: boolean}[]> {
+  return safeTry(async function* () {
+    const lines = trimmedLines(yield* await runDocker(NETWORK_MODES, [], server.host, server.programs))
+    const joined = new Map(
+      lines.flatMap((line) => {
+        const [, name, target] = /^\/(\S+) container:(\S+)$/.exec(line) ?? []
+        return name === undefined ? [] : [[name, target!] as const]
+      }),
+    )
+    if (joined.size === 0) return ok([])
+    const containers = yield* containersOn(server)
+    const templates = yield* readTemplates(server.host, server.programs)
+    const users = containers.flatMap((container) => {
+      const target = joined.get(container.name)
+      if (target === undefined || container.id === owner.id) return []
+      const present = containers.find(({id, name}) => id.startsWith(target) || name === target)
+      if (present !== undefined) return present.id === owner.id ? [{container, isOrphan: false}] : []
+      const isNamed = templates.some(({name, networkOwner}) => name === container.name && networkOwner === owner.name)
+      return isNamed ? [{container, isOrphan: true}] : []
+    })
+    return ok(users)
+  })
+}
+
+function containersOn(server: Server, filters: readonly string[] = []): Async<Container[]> {
+  return new ResultAsync(inspectContainers(filters, server.host, server.programs))
+}
+
+function docker(server: Server, ...args: readonly string[]): Async<string> {
+  return new ResultAsync(server.programs.run({command: 'docker', args, host: server.host}))
+}
+
+function cannotRecreate(name: string, reason: string): Failure {
+  return failure('conflict', `Unraid cannot create the container ${name} again: ${reason}`, {
+    hint: `Make sure that ${name} has exactly one template, and apply it once on the Docker page of Unraid`,
+  })
+}

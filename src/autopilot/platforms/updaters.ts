@@ -1,0 +1,33 @@
+import {err, ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {isImageUpdate, type Updater} from '../core/settings/update.js'
+import {ComposeUpdates} from './docker/updates/compose.js'
+import {hostUpdater} from '../updates/hosts.js'
+import {unraidUpdater} from './unraid/updates.js'
+import {kindOf} from './service-kinds.js'
+
+/** Chooses the updater for a service. */
+export class Updaters {
+  constructor(private readonly autopilot: Autopilot) {}
+
+  async of(service: ServiceSettings): Promise<Result<Updater, Failure>> {
+    const {name, update} = service
+    if (update === undefined) {
+      return fail('refused', `the autopilot does not know how to update ${name}`, {
+        hint: `Add an update strategy for the service to ${this.autopilot.settings.file}, e.g. update: {strategy: apt}`,
+      })
+    }
+
+    const checked = await kindOf(service).checkHost?.(service, this.autopilot)
+    if (checked?.isErr() === true) return err(checked.error)
+    const {programs, signal, timing} = this.autopilot
+    if (update.strategy === 'unraid') return ok(unraidUpdater(service, programs, timing))
+    if (isImageUpdate(update)) return ok(new ComposeUpdates(service, programs, timing))
+    return (
+      kindOf(service).updater?.(service, update, this.autopilot) ??
+      ok(hostUpdater(service, update, this.autopilot, signal))
+    )
+  }
+}

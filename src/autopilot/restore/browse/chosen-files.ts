@@ -1,0 +1,101 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {TaskResult} from '../../../services/operation/plan.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {withCleanup, type Async} from '../../core/drivers/payload.js'
+import {openBackup} from '../../backup/lookup.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {extract} from '../../platforms/files/restore-files.js'
+import {discardFolder} from '../../platforms/files/temporary.js'
+import {tryFiles} from '../../platforms/files/unpack.js'
+import {findPart, type WantedPath} from './listing.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+
+/** The JSON output of restoring one file or folder. */
+export interface ChosenFile extends TaskResult {
+  readonly service: string
+  readonly backup: string
+  /** Path in the backup. */
+  readonly path: string
+  /** Path of the restored file or folder. */
+  readonly target: string
+  readonly files: number
+  readonly sizeBytes: number
+}
+
+export interface PathChoice extends WantedPath {
+  /** Absolute path of the folder into which the chosen file or folder is restored. */
+  readonly folder: string
+}
+
+export interface PathPlan {
+  readonly preview: ChosenFile
+  apply(): Async<ChosenFile>
+}
+
+/** Plans to restore one file or folder to a folder on this machine. Fails with `not-found` or `already-exists`. */
+export function planPathRestore(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  choice: PathChoice,
+): Async<PathPlan> {
+  const {programs} = autopilot
+  const {folder} = choice
+  return findPart(autopilot, service, backup, choice).andThen((part) => {
+    const {files, path: chosen, sizeBytes} = part
+    const target = path.join(folder, path.basename(chosen))
+    if (exists(target))
+      return fail('already-exists', `${target} already exists`, {hint: 'Choose another folder: --to DIR'})
+
+    const preview = {service: service.name, backup: backup.id, path: chosen, target, files, sizeBytes}
+    const apply = (): Async<ChosenFile> =>
+      safeTry(async function* () {
+        const payload = yield* openBackup(autopilot, service, backup)
+        // Extract to a temporary folder first, so that the restored file appears under its final name only after its
+        // data has been verified.
+        const temporary = yield* tryFiles(`write to ${folder}`, () => {
+          fs.mkdirSync(folder, {recursive: true})
+          return fs.mkdtempSync(path.join(folder, '.homelab-'))
+        })
+        const restored = extract(payload, {backup, part}, temporary, programs).andThen(() =>
+          tryFiles(`write ${target}`, () => moveOut(temporary, chosen, target)),
+        )
+        return withCleanup(restored, () => discardFolder(temporary, programs)).map(() => preview)
+      })
+    return ok({preview, apply})
+  })
+}
+
+function moveOut(temporary: string, chosen: string, target: string): void {
+  const restored = path.join(fs.realpathSync(temporary), chosen)
+  const parent = path.dirname(restored)
+  // Refuse if a parent folder of the restored file is a symbolic link. A forged backup could use such a link to make
+  // the rename below move any file on this machine.
+  if (fs.realpathSync(parent) !== parent)
+    throw new Error(
+      `the path ${path.dirname(chosen)} in the backup contains a symbolic link, which is unsafe to follow`,
+    )
+  if (exists(target)) throw new Error('another program created the target path during the restore')
+
+  // Make the restored directory and its parent writable before the move. Without root, moving fails if either is
+  // read-only.
+  const stats = fs.lstatSync(restored)
+  const isReadOnly = stats.isDirectory() && (stats.mode & fs.constants.S_IWUSR) === 0
+  if (chosen !== '/') fs.chmodSync(parent, 0o700)
+  if (isReadOnly) fs.chmodSync(restored, stats.mode | fs.constants.S_IWUSR)
+  fs.renameSync(restored, target)
+  if (isReadOnly) fs.chmodSync(target, stats.mode)
+}
+
+/** Unlike `fs.existsSync`, this is also true for a dangling symbolic link. */
+function exists(file: string): boolean {
+  try {
+    fs.lstatSync(file)
+    return true
+  } catch {
+    return false
+  }
+}

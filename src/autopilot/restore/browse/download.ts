@@ -1,0 +1,106 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {Readable} from 'node:stream'
+import {ok, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {formatSize} from '../../../domain/text/size.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {failureOfProgram, type Programs} from '../../core/programs/program.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {discardFolder, processFolder, TEMPORARY, unlockFiles} from '../../platforms/files/temporary.js'
+import {tryFiles} from '../../platforms/files/unpack.js'
+import {freeBytes} from '../../core/backup-folder.js'
+import {planPathRestore} from './chosen-files.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+
+export interface Download {
+  /** The download's file name. For a folder, this is the name of the tar archive that contains it. */
+  readonly name: string
+  /** The size of the file. Absent if the download is an archive of a folder. */
+  readonly sizeBytes?: number
+  /**
+   * The data to download. If it is incomplete, the stream ends with an error, and the caller must abort its HTTP
+   * response.
+   */
+  readonly content: Readable
+}
+
+/**
+ * tar writes a valid end-of-archive marker even when it fails. So this many final bytes are sent only after tar has
+ * succeeded. A failed download then ends in the middle of a tar block, and is clearly incomplete.
+ */
+const WITHHELD_BYTES = 2 * 10_240 + 1
+
+/**
+ * Restores a file or folder to a temporary folder, and streams it from there. Nothing is sent before the backup has
+ * been read and checked. The folder is deleted when `content` closes.
+ * Fails with `no-capacity` if the temporary folder is too small. Also passes on the failures of `planPathRestore` and
+ * of reading the backup.
+ * @param wanted absolute path in the backup
+ */
+export function download(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  wanted: string,
+): Async<Download> {
+  const {programs, state} = autopilot
+  return tryFiles(`write to ${TEMPORARY}`, () => processFolder(state)).andThen((folder) => {
+    const remove = (): Promise<void> => discardFolder(folder, programs)
+    const prepared = safeTry(async function* () {
+      const plan = yield* planPathRestore(autopilot, service, backup, {folder, wanted, isExact: true})
+      const {path: chosen, sizeBytes, target} = plan.preview
+      if (sizeBytes > (freeBytes(TEMPORARY) ?? 0)) {
+        return fail(
+          'no-capacity',
+          `cannot download ${chosen}: it needs ${formatSize(sizeBytes)}, and ${TEMPORARY} has less free space`,
+          {
+            hint: `To restore it elsewhere: homelab autopilot backup restore ${service.name} --path ${shellWord(chosen)} --to DIR`,
+          },
+        )
+      }
+
+      yield* plan.apply()
+      await unlockFiles(folder, programs)
+      const opened = yield* tryFiles(`read ${chosen}`, () => openDownload(target, programs))
+      opened.content.once('close', () => void remove())
+      return ok(opened)
+    })
+    return prepared.orTee(remove)
+  })
+}
+
+function openDownload(file: string, programs: Programs): Download {
+  const name = path.basename(file)
+  const stats = fs.lstatSync(file)
+  if (stats.isFile()) return {name, sizeBytes: stats.size, content: fs.createReadStream(file)}
+  // Send anything but a regular file as a tar archive. Opening a restored symbolic link directly could expose any file
+  // on this machine.
+  return {name: `${name}.tar`, content: Readable.from(archiveOf(file, programs), {objectMode: false})}
+}
+
+/** Streams a file or folder as a tar archive. If tar fails, this throws before the end of the archive is sent. */
+export async function* archiveOf(file: string, programs: Programs): AsyncGenerator<Uint8Array> {
+  const args = ['--create', '--file=-', `--directory=${path.dirname(file)}`, '--', `./${path.basename(file)}`]
+  const program = {command: 'tar', args}
+  const tar = programs.start(program)
+  let withheld = Buffer.alloc(0)
+  let isRead = false
+  try {
+    for await (const piece of tar.process.stdout) {
+      const pending = Buffer.concat([withheld, piece as Buffer])
+      withheld = pending.subarray(-WITHHELD_BYTES)
+      if (pending.length > WITHHELD_BYTES) yield pending.subarray(0, -WITHHELD_BYTES)
+    }
+
+    isRead = true
+  } finally {
+    if (!isRead) tar.stop()
+  }
+
+  const failed = failureOfProgram(program, await tar.ended)
+  if (failed !== undefined) throw new Error(failed.message)
+  yield withheld
+}

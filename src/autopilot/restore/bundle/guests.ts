@@ -1,0 +1,67 @@
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import {resolveGuest} from '../../../services/lookup/guests.js'
+import {BackupRepository} from '../../../repositories/storage/backups.js'
+import {fanOut} from '../../../services/operation/fan-out.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {newestIntact} from '../../backup/lookup.js'
+import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
+import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import type {BundledGuest} from './bundle.js'
+import {StoredValue} from '../../core/state/stored-value.js'
+
+/** The last known description of a guest, by service name. */
+const BUNDLED_GUEST = new StoredValue<CachedGuest>('bundled-guest')
+
+const READS = 4
+
+/** The cached description of a guest. `volume` identifies the backup from which the guest's configuration was read. */
+type CachedGuest = BundledGuest & {readonly volume?: string}
+
+/**
+ * Describes the backed-up guests for the recovery bundle. A guest that is missing or on an offline node keeps its last
+ * known description, because it is likely to need recovery. Fails if the cluster is unreachable.
+ */
+export function bundledGuests(autopilot: Autopilot): Async<BundledGuest[]> {
+  const {settings, signal, state} = autopilot
+  const services = settings.services.filter((service) => service.backup && isInCluster(service))
+  if (services.length === 0) return okAsync([])
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const {guests} = yield* pve.repository(Inventory).current({})
+
+    async function describe(service: ServiceSettings): Promise<BundledGuest | undefined> {
+      const before = BUNDLED_GUEST.get(state, service.name)
+      const guest = resolveGuest(guests, ...guestSelector(service)).unwrapOr(undefined)
+      let known = before
+      if (guest !== undefined) {
+        const {node, status, type, vmid} = guest
+        const wasRunning = status === 'unknown' ? (before?.wasRunning ?? true) : status !== 'stopped'
+        known = {service: service.name, savedConfig: '', ...before, vmid, type, node, wasRunning}
+      }
+
+      if (known === undefined) return undefined
+      const newest = newestIntact(autopilot, primaryTarget(settings, service))?.id
+      if (newest !== undefined && newest !== known.volume) {
+        const text = await pve.repository(BackupRepository).config(known.node, newest)
+        // Mask the cloud-init password hash in the saved guest configuration, because it is a secret. A restore gets
+        // the hash from the backup instead.
+        if (text.isOk())
+          known = {...known, volume: newest, savedConfig: text.value.replaceAll(/^(cipassword:).*$/gm, '$1 **********')}
+      }
+
+      BUNDLED_GUEST.set(state, service.name, known)
+      const {volume: _, ...described} = known
+      return described
+    }
+
+    const results = await fanOut(
+      services,
+      ({name}) => name,
+      async (service) => ok({guest: await describe(service)}),
+      {parallel: READS, signal},
+    )
+    return ok(results.flatMap((result) => (result.ok ? (result.value.guest ?? []) : [])))
+  })
+}

@@ -1,0 +1,189 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {Result} from 'neverthrow'
+import {Document, isMap, isPair, isScalar, isSeq, parseAllDocuments, visit, type Pair} from 'yaml'
+import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {decodeText} from '../../../domain/text/decode.js'
+import {isSecret} from '../../notifications/channels/kind.js'
+import {CHANNELS} from '../../notifications/channels/list.js'
+import {replaceMachineSettings} from '../../config/hypervisor.js'
+import {secretOf, variablesOf, type ConfigContext} from '../../core/config-context.js'
+import {secretCommandEnvironment, withoutOtherStorages} from '../../core/programs/environment.js'
+import {secretsOf} from '../../core/programs/plugin.js'
+import {environmentFiles, portableVariables} from '../kit/access.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+
+/** The folder of recovered secrets, relative to the config file. */
+export const SECRETS = 'secrets/recovered'
+export const YAML_STYLE = {lineWidth: 0, flowCollectionPadding: false} as const
+const MAX_PLUGIN_BYTES = 2 ** 20
+const SOURCE = /^(\w+)_(?:command|env|file)$/
+const URL_LOGIN = /\/\/[^/\s"@:]*:[^/\s"]*@/g
+
+/** A config file, service file or plugin, with its path relative to the config folder. */
+export interface ConfigFile {
+  readonly path: string
+  readonly text: string
+  /** Set if the file's contents are encoded as base64, as they are for plugins. */
+  readonly binary?: 'data' | 'program' | undefined
+}
+
+export interface PortableConfig {
+  readonly files: ConfigFile[]
+  /** Descriptions of the secrets and files that are missing from this exported config. */
+  readonly lacks: string[]
+}
+
+/**
+ * Exports the config file, services and plugins for another machine. Never includes the cluster login.
+ * @param withSecrets true to export each secret as a file; false to strip inline secrets and comments
+ * @param main the path of the config file, or of a saved copy
+ * @throws file system errors if the config file cannot be read
+ */
+export async function portableConfig(
+  settings: AutopilotSettings,
+  environment: AppEnvironment,
+  {
+    main = settings.file,
+    signal,
+    withSecrets,
+  }: {readonly main?: string; readonly signal: AbortSignal; readonly withSecrets: boolean},
+): Promise<PortableConfig> {
+  const {file, timeZone} = settings
+  const {env, home, uid} = environment
+  const commandEnv = secretCommandEnvironment(env, settings.environment)
+  const reading = {file, env, home, uid, signal, timeZone, commandEnv}
+  const config: PortableConfig = {files: [], lacks: []}
+  for (const source of filesOf(main)) {
+    const name = source === main ? AUTOPILOT_FILE : path.relative(path.dirname(main), source)
+    if (name.startsWith('plugins.d')) addPlugin(config, source, name, withSecrets)
+    if (source !== main && !/^services\.d\/[^./][^/]*\.ya?ml$/.test(name)) continue
+    const parsed = parseAllDocuments(decodeText(fs.readFileSync(source), source).unwrapOr(''), {merge: true})
+    // When secrets must be left out, also strip YAML comments and anchors, because they can contain secrets too.
+    const documents: Document[] = withSecrets
+      ? [...parsed]
+      : parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
+    for (const [index, document] of documents.entries()) {
+      if (source === main) replaceMachineSettings(document, {type: 'proxmox'})
+      const prefix = source === main ? [] : [path.parse(name).name, ...(index === 0 ? [] : [String(index)])]
+      for (const field of fieldsOf(document, prefix)) {
+        if (withSecrets) await storeSecret(config, field, reading)
+        else removeSecret(config, field)
+      }
+    }
+
+    const texts = documents.map((document) => document.toString({...YAML_STYLE, directives: false}))
+    config.files.push({path: name, text: texts.join('---\n')})
+  }
+
+  return config
+}
+
+function addPlugin({files, lacks}: PortableConfig, source: string, name: string, withSecrets: boolean): void {
+  const {mode, size} = fs.statSync(source)
+  const binary = (mode & 0o100) === 0 ? 'data' : 'program'
+  const isPrivate = binary === 'data' && (mode & 0o044) === 0
+  const isWanted = size <= MAX_PLUGIN_BYTES && (withSecrets || !isPrivate)
+  const text = isWanted
+    ? Result.fromThrowable(() => fs.readFileSync(source, 'base64'))().unwrapOr(undefined)
+    : undefined
+  if (text === undefined) lacks.push(`the file ${name}`)
+  else files.push({path: name, text, binary})
+}
+
+interface Field {
+  readonly key: string
+  readonly value: unknown
+  /** The setting's dotted path, e.g. `notifications.0.token`. */
+  readonly title: string
+  /**
+   * For an `environment_file` setting, the address of the restic repository that uses the file. Empty for other
+   * settings.
+   */
+  readonly repository: string
+  /** True if the setting's key is chosen by the user, as it is in a plugin's `options` and a request's `headers`. */
+  readonly isFreeForm: boolean
+  /**
+   * True if the setting is a secret that is written directly in the config file, and could be read from a separate file
+   * instead.
+   */
+  readonly isInlineSecret: boolean
+  replace(key: string, value: unknown): void
+  remove(): void
+}
+
+/** Returns the settings of a YAML document whose values are scalars or lists of scalars. */
+function fieldsOf(document: Document, prefix: readonly string[]): Field[] {
+  const fields: Field[] = []
+  visit(document, {
+    Pair(_, pair, ancestors) {
+      const parent = ancestors.at(-1)
+      if (!isMap(parent) || isMap(pair.value)) return
+      if (isSeq(pair.value) && !pair.value.items.every((item) => isScalar(item))) return
+      const keys = [...ancestors, pair].flatMap((node, index, all) => {
+        if (isPair(node)) return keyOf(node)
+        return isSeq(node) ? String(node.items.indexOf(all[index + 1])) : []
+      })
+      const key = keyOf(pair)
+      const channel = keys.includes('notifications')
+        ? CHANNELS.find(({type}) => type === parent.get('type'))
+        : undefined
+      const setting = Object.entries(channel?.settings ?? {}).find(([name]) => name === key)?.[1]
+      const isFreeForm = keys.slice(0, -1).some((name) => name === 'options' || name === 'headers')
+      fields.push({
+        key,
+        value: (pair.value as {toJS?(document: Document): unknown} | null)?.toJS?.(document),
+        title: [...prefix, ...keys].join('.'),
+        repository: key === 'environment_file' ? repositoryIn(parent.toJS(document)) : '',
+        isFreeForm,
+        isInlineSecret: !isFreeForm && (key.endsWith('password') || (setting !== undefined && isSecret(setting))),
+        replace(name, value) {
+          if (isScalar(pair.key)) pair.key.value = name
+          pair.value = document.createNode(value)
+        },
+        remove: () => void parent.delete(pair.key),
+      })
+    },
+  })
+  return fields
+}
+
+const repositoryIn = ({repository = ''}: {readonly repository?: unknown}): string => String(repository)
+const keyOf = ({key}: Pair): string => String(isScalar(key) ? key.value : key)
+const fileFor = (title: string): string =>
+  `${SECRETS}/${title.replace(/_(?:command|env|file)$/, '').replaceAll(/[^\w.-]/g, '_')}`
+
+async function storeSecret({files, lacks}: PortableConfig, field: Field, reading: ConfigContext): Promise<void> {
+  const {isFreeForm, key, repository, title, value} = field
+  const base = SOURCE.exec(key)?.[1]
+  if (base === undefined || isFreeForm) return
+  const file = fileFor(title)
+  const read =
+    key === 'environment_file'
+      ? variablesOf(String(value), reading)().map((variables) =>
+          environmentFiles(file, portableVariables(repository, withoutOtherStorages(repository, variables))),
+        )
+      : await secretOf({[key]: value}, base, reading)?.().map((secret) => [{path: file, text: `${secret.reveal()}\n`}])
+  if (read?.isOk() !== true) return void lacks.push(`the secret for the setting ${title}, which could not be read`)
+  files.push(...read.value)
+  field.replace(`${base}_file`, file)
+}
+
+function removeSecret({lacks}: PortableConfig, field: Field): void {
+  const {isFreeForm, isInlineSecret, key, title, value} = field
+  const inline = Object.fromEntries(title.split('.').map((name) => [name, value]))
+  const isFreeSecret = isFreeForm && (title.includes('headers.') || secretsOf(inline).length > 0)
+  const withoutLogins = JSON.stringify(value ?? '').replaceAll(URL_LOGIN, '//')
+  const base = isInlineSecret ? key : /^(\w+)_command$/.exec(key)?.[1]
+  if (base !== undefined && !isFreeForm) {
+    field.replace(`${base}_file`, fileFor(title))
+    lacks.push(`the secret for the setting ${title} (save it as ${fileFor(title)} in the config folder)`)
+  } else if (isFreeSecret || key === 'heartbeat') {
+    field.remove()
+    lacks.push(`the setting ${title}`)
+  } else if (withoutLogins !== JSON.stringify(value ?? '')) {
+    field.replace(key, JSON.parse(withoutLogins))
+    lacks.push(`the user name and password in the URL of ${title}`)
+  } else if (SOURCE.test(key) && !isFreeForm) lacks.push(`the secret that the setting ${title} refers to`)
+}

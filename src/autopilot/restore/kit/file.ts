@@ -1,0 +1,106 @@
+import fs from 'node:fs'
+import {ok, Result} from 'neverthrow'
+import {LineCounter, parseDocument, stringify} from 'yaml'
+import * as z from 'zod/mini'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {decodeText} from '../../../domain/text/decode.js'
+import {didYouMean} from '../../../domain/text/suggest.js'
+import {configPath, signingKey, storageSchema} from '../bundle/bundle-index.js'
+
+const text = z.optional(z.string())
+const name = z.string().check(z.regex(/^[A-Za-z0-9][\w.-]*$/))
+const variables = z.optional(z.record(z.string().check(z.regex(/^\w+$/)), z.string()))
+
+const kitSchema = z.strictObject({
+  destination: z.optional(name),
+  folder: text,
+  repository: text,
+  password: text,
+  /** The generated repository password, which is also stored next to the repository. */
+  generated_password: text,
+  variables,
+  files: variables,
+  ssh: z.optional(z.strictObject({config: text, known_hosts: text, key: text})),
+  signing_key: z.optional(signingKey),
+  storages: z.optional(z.array(storageSchema)),
+  /**
+   * The contents of the config files. Included only if the recovery kit is for a local backup folder, which a disaster
+   * may destroy too. With the config, guests can still be restored from a Proxmox Backup Server.
+   */
+  config: z.optional(z.record(configPath, z.string())),
+})
+export type KitContent = z.infer<typeof kitSchema>
+
+/** Formats a recovery kit as YAML. Every value is read back as a string, so a password such as 007 needs no quotes. */
+export function kitYaml(content: KitContent): string {
+  return stringify(content, {schema: 'failsafe', lineWidth: 0, aliasDuplicateObjects: false})
+}
+
+/**
+ * Lists what someone who finds the recovery kit could do with it.
+ * @param hasEncryptedBundle true if the kit unlocks an encrypted destination, whose recovery bundle includes secrets
+ */
+export function kitRisks(content: KitContent, hasEncryptedBundle: boolean): string[] {
+  const {config, destination = 'its destination', repository, signing_key: key, ssh, storages = []} = content
+  const isRemote = repository !== undefined && !repository.startsWith('/')
+  const isLocal = !isRemote && (content.folder ?? repository) !== undefined
+  const servers = storages.filter(({encryptionKey, password}) => encryptionKey ?? password).map(({storage}) => storage)
+  const hasLogin = (content.variables ?? content.files) !== undefined
+  return [
+    isRemote && `read all backups at ${destination}, and delete them unless the storage refuses deletion`,
+    isLocal && `read all backups at ${destination} (this also needs access to the backup disk)`,
+    hasLogin && 'use your account at the storage provider, as far as the credentials in this kit allow',
+    ssh?.key !== undefined && 'log in wherever the SSH key in the kit is accepted',
+    (hasEncryptedBundle || config !== undefined) &&
+      'get every secret that your config file refers to, including the logins of your other destinations',
+    servers.length > 0 &&
+      `read the guest backups on ${servers.join(', ')}, and delete them if the credentials in this kit allow deletion`,
+    key !== undefined && 'sign forged backups, which a restore would accept',
+  ].filter((risk) => risk !== false)
+}
+
+/**
+ * Reads a recovery kit, which may have been retyped from paper. Fails with `not-found` or `config-invalid`. Errors
+ * never quote its values, because they may be secret.
+ */
+export function readKit(file: string): Result<KitContent, Failure> {
+  return Result.fromThrowable(
+    () => fs.readFileSync(file),
+    (error) =>
+      failure('not-found', `cannot read the recovery kit ${file} (${(error as NodeJS.ErrnoException).code})`, {
+        hint: 'Type the printed recovery kit into a file, and pass its path to --kit',
+      }),
+  )()
+    .andThen((bytes) => decodeText(bytes, file))
+    .andThen((content) => parseKit(content, file))
+}
+
+function parseKit(content: string, file: string): Result<KitContent, Failure> {
+  const invalid = (problem: string, hint = 'Compare the file with the printed recovery kit to find typing errors') =>
+    fail('config-invalid', `the recovery kit ${file} is not valid: ${problem}`, {hint})
+  const lineCounter = new LineCounter()
+  const document = parseDocument(content, {schema: 'failsafe', lineCounter, prettyErrors: false})
+  const [error] = document.errors
+  if (error !== undefined)
+    return invalid(`check the spaces and quotes in line ${lineCounter.linePos(error.pos[0]).line}`)
+  const parsed = kitSchema.safeParse(Result.fromThrowable((): unknown => document.toJS())().unwrapOr(undefined))
+  if (parsed.success) {
+    const {config, folder, repository} = parsed.data
+    return (config ?? folder ?? repository) === undefined
+      ? invalid('it has no "folder" or "repository" line that says where the backups are')
+      : ok(parsed.data)
+  }
+
+  const issue = parsed.error.issues[0]!
+  const field = issue.path.map(String).join('.')
+  if (issue.code === 'unrecognized_keys') {
+    const [key = ''] = issue.keys
+    return invalid(`unknown key ${key.slice(0, 20)}`, didYouMean(key, Object.keys(kitSchema.shape)) || undefined)
+  }
+
+  if (field === 'signing_key')
+    return invalid('signing_key must have 43 characters (letters, digits, dashes or underscores)')
+  return invalid(
+    field === '' ? 'each line must have the form "key: value"' : `the key ${field} is missing or has an invalid value`,
+  )
+}

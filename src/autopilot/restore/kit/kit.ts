@@ -1,0 +1,327 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import {ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {replaceFile} from '../../../config/replace-file.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {StorageRepository} from '../../../repositories/storage/storages.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {repositoryLogin} from '../../destinations/restic/login.js'
+import {accessTo} from './access.js'
+import {NO_CLUSTER} from '../survival/cluster-map.js'
+import {Locations} from '../survival/locations.js'
+import {printedKits, rememberKit, sectionDigest, unprintedKeys, unprintedPasswords, type PrintedKit} from './printed.js'
+import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
+import {THIS_MACHINE, repositoryAddress} from '../../core/settings/location.js'
+import type {DestinationSettings} from '../../core/settings/settings.js'
+import {bundleTargets, copyTargetNames, destinationsOf, isEncrypted, isInCluster} from '../../core/settings/target.js'
+import {readConfig, signingKeyText} from '../bundle/collect.js'
+import {BREAK_IN_NOTE} from '../../cli/cutoff.js'
+import {kitRisks, kitYaml, type KitContent} from './file.js'
+import {hostsInKit} from './hosts.js'
+import {sshInKit} from './ssh.js'
+import {tryWriting} from '../recover/working-config.js'
+
+const STDOUT = 1
+const COMMAND = 'homelab autopilot recover --kit kit.yaml'
+const PRINT = 'homelab autopilot recovery-kit'
+
+/** A recovery kit: everything a new machine needs to open one backup destination. */
+export interface Kit {
+  readonly computer: string
+  readonly at: string
+  readonly places: readonly {readonly name: string; readonly address: string; readonly services: readonly string[]}[]
+  /** The files that make up the recovery kit, with their names and content. */
+  readonly files: readonly {readonly name: string; readonly text: string}[]
+  /** The commands to run after a disaster, in order, each with its purpose. */
+  readonly steps: readonly {readonly why: string; readonly command: string}[]
+  /** Fingerprints of the encryption keys that the recovery kit gives access to, by storage. */
+  readonly keys: Readonly<Record<string, string>>
+  /**
+   * What someone who finds the recovery kit could do. Each item completes the sentence "Anyone who has this kit can …".
+   */
+  readonly risks: readonly string[]
+  /** Notes that help the user to rebuild a lost host, such as the disk assignments of a NAS. */
+  readonly hostNotes?: readonly string[]
+  /** Items that belong in the recovery kit but could not be read. */
+  readonly missing: readonly string[]
+}
+
+interface Draft extends Pick<Kit, 'hostNotes' | 'keys' | 'missing'> {
+  readonly content: KitContent
+  /**
+   * The recovery kit's content, split into sections that are collected independently. A section that could not be
+   * collected is absent.
+   */
+  readonly sections: Readonly<Record<string, unknown>>
+}
+
+/**
+ * Creates a recovery kit. After printing it, call `remember` so that it can later be reported as outdated. Fails with
+ * `not-found` for an unknown destination, or if a password cannot be read.
+ * @param name the destination; defaults to the one that is most likely to survive a disaster
+ */
+export function recoveryKit(
+  autopilot: Autopilot,
+  environment: AppEnvironment,
+  name?: string,
+): Async<{readonly kit: Kit; readonly remember: () => void}> {
+  return safeTry(async function* () {
+    const {settings, timing} = autopilot
+    const destination = yield* kitDestination(autopilot, name)
+    signingKeyText(autopilot, true)
+    const {
+      content,
+      hostNotes = [],
+      keys,
+      missing,
+      sections,
+    } = yield* draftKit(autopilot, environment, destination, true)
+    const generated = destination && (await generatedPassword(autopilot, destination))
+    const stored = settings.services.filter(({backup}) => backup).map((service) => service.name)
+    const address = (content.repository ?? content.folder ?? '').replace(/\/\/[^/]*@/, '//')
+    const login = {why: 'Install Proxmox VE, and log in', command: 'homelab auth login https://ADDRESS:8006'}
+    const kit: Kit = {
+      computer: os.hostname(),
+      at: new Date(timing.now()).toISOString(),
+      places:
+        destination === undefined ? [] : [{name: destination.name, address, services: destination.services ?? stored}],
+      files: [{name: 'kit.yaml', text: kitYaml({...content, ...defined({generated_password: generated})})}],
+      steps: [...(settings.monitoring.cluster ? [login] : []), {why: 'Restore the homelab', command: COMMAND}],
+      keys,
+      risks: kitRisks(content, destination !== undefined && isEncrypted(destination.backup)),
+      ...(hostNotes.length > 0 && {hostNotes}),
+      missing,
+    }
+    const digests = Object.fromEntries(Object.entries(sections).map(([key, value]) => [key, sectionDigest(value)]))
+    const printed = {
+      digests,
+      ...defined({destination: destination?.name}),
+      ...(content.config !== undefined && {targets: copyTargetNames(settings)}),
+      ...(name !== undefined && {isChosen: true as const}),
+    }
+    return ok({kit, remember: () => rememberKit(autopilot, printed, keys)})
+  })
+}
+
+/**
+ * Chooses the backup destination that the recovery kit gives access to. In order of importance, it should be off-site,
+ * hold all services, be immutable and be encrypted. Returns undefined if no destination holds a recovery bundle.
+ */
+function kitDestination(
+  autopilot: Autopilot,
+  name: string | undefined,
+): Result<DestinationSettings | undefined, Failure> {
+  const candidates = bundleTargets(autopilot.settings).map(({destination}) => destination)
+  if (name !== undefined) {
+    const named = candidates.find((destination) => destination.name === name)
+    const hint = `Destinations with a recovery bundle (config backup): ${candidates.map((other) => other.name).join(', ') || 'none'}`
+    return named === undefined
+      ? fail('not-found', `--destination: ${name} holds no recovery bundle (config backup)`, {hint})
+      : ok(named)
+  }
+
+  const locations = new Locations(autopilot, NO_CLUSTER)
+  const score = (destination: DestinationSettings): number => {
+    const {backup, isImmutable, isPrimary, services} = destination
+    const {repository} = backup
+    // Rank the backup destinations only by their settings, and ignore what is mounted. Otherwise, the recovery kit
+    // could name a different destination whenever a disk is plugged in.
+    const isRemote = repository !== undefined && !repository.startsWith('/')
+    const location = locations.ofCopy(
+      destination,
+      isRemote ? locations.ofFolder(backup) : {with: [THIS_MACHINE], isElsewhere: false},
+    )
+    const merits = [
+      location.isElsewhere,
+      services === undefined,
+      isImmutable === true,
+      isRemote,
+      isEncrypted(backup),
+      !isPrimary,
+    ]
+    return merits.reduce((sum, merit) => 2 * sum + Number(merit), 0)
+  }
+  return ok(candidates.toSorted((a, b) => score(b) - score(a))[0])
+}
+
+/** Returns a restic repository's password if homelab generated it, or undefined if the user supplied it. */
+async function generatedPassword(autopilot: Autopilot, destination: DestinationSettings): Promise<string | undefined> {
+  if (repositoryAddress(destination.backup) === undefined || isEncrypted(destination.backup)) return undefined
+  return (await repositoryLogin(autopilot, destination)).unwrapOr(undefined)?.['RESTIC_PASSWORD']
+}
+
+/**
+ * Collects the content of a recovery kit.
+ * @param withNodeSecrets also read storage secrets from the nodes over SSH
+ */
+function draftKit(
+  autopilot: Autopilot,
+  environment: AppEnvironment,
+  destination: DestinationSettings | undefined,
+  withNodeSecrets: boolean,
+): Async<Draft> {
+  return safeTry(async function* () {
+    const opener = yield* destination === undefined
+      ? configDraft(autopilot, environment)
+      : accessDraft(autopilot, destination)
+    const storages = await storageDraft(autopilot, destination, withNodeSecrets)
+    const hosts = await hostsInKit(autopilot)
+    const key = signingKeyText(autopilot, false)
+    // If the config is backed up to a local folder, it may be lost with this machine, while guest backups on a Proxmox
+    // Backup Server survive. In that case, also print the config files in the recovery kit.
+    const address = opener.content.repository ?? opener.content.folder
+    const isAtRisk =
+      address?.startsWith('/') === true && storages.content.storages?.some(({type}) => type === 'pbs') === true
+    const fallback = isAtRisk ? yield* configDraft(autopilot, environment) : undefined
+    return ok({
+      content: {...opener.content, ...defined({signing_key: key}), ...storages.content, ...fallback?.content},
+      sections: {...fallback?.sections, ...opener.sections, key: key ?? '', ...storages.sections, ...hosts.sections},
+      hostNotes: Object.values(hosts.sections).flat(),
+      keys: storages.keys,
+      missing: [...opener.missing, ...storages.missing, ...hosts.missing, ...(fallback?.missing ?? [])],
+    })
+  })
+}
+
+function accessDraft(autopilot: Autopilot, destination: DestinationSettings): Async<Draft> {
+  return accessTo(autopilot, destination).map(async (access) => {
+    const {missing = [], ssh} = (await sshInKit(destination, autopilot.programs)) ?? {}
+    const content = {destination: destination.name, ...access, ...defined({ssh})}
+    return {content, sections: {access: [access], ssh: ssh ?? ''}, keys: {}, missing}
+  })
+}
+
+function configDraft(autopilot: Autopilot, environment: AppEnvironment): Async<Draft> {
+  return safeTry(async function* () {
+    const {files, lacks} = yield* readConfig(autopilot, environment, true)
+    const encrypted = destinationsOf(autopilot.settings).filter(({backup}) => isEncrypted(backup))
+    const access = yield* ResultAsync.combine(encrypted.map((destination) => accessTo(autopilot, destination)))
+    const config = Object.fromEntries(files.flatMap(({path, binary, text}) => (binary ? [] : [[path, text]])))
+    const missing = [...lacks, ...(files.some(({binary}) => binary) ? ['the plugins in plugins.d'] : [])]
+    const sections = {access, ...(lacks.length === 0 && {config})}
+    return ok({content: {config}, sections, keys: {}, missing})
+  })
+}
+
+/**
+ * Returns the section of the printed recovery kit that lists Proxmox storages and their keys. It is empty if the kit
+ * unlocks an encrypted destination that already holds those keys and all guest backups.
+ */
+async function storageDraft(
+  autopilot: Autopilot,
+  destination: DestinationSettings | undefined,
+  withNodeSecrets: boolean,
+): Promise<Draft> {
+  const guests = autopilot.settings.services.filter((service) => service.backup && isInCluster(service))
+  const empty = {content: {}, sections: {storages: []}, keys: {}, missing: []}
+  if (guests.length === 0) return empty
+  const listed = await backupStorages(autopilot)
+  if (listed.isErr())
+    return {
+      ...empty,
+      sections: {},
+      missing: [`the list of the cluster's storages, which could not be read: ${listed.error.message}`],
+    }
+  const {missing, storages} = withNodeSecrets
+    ? await withStorageSecrets(autopilot, listed.value)
+    : {storages: listed.value, missing: []}
+  const keys = Object.fromEntries(
+    storages.flatMap(({encryptionKey, keyFingerprint = '', storage}) =>
+      encryptionKey ? [[storage, keyFingerprint]] : [],
+    ),
+  )
+  const {backup, isPrimary, services} = destination ?? {}
+  const hasGuests =
+    !isPrimary && backup?.storage === undefined && guests.every(({name}) => services?.includes(name) ?? true)
+  if (backup !== undefined && hasGuests && isEncrypted(backup)) return {...empty, keys, missing}
+  // The fingerprint is worth typing only in place of its key: it tells the recovery that a key is missing.
+  const printed = storages.map(({keyFingerprint, ...storage}) =>
+    storage.encryptionKey === undefined ? {...storage, ...defined({keyFingerprint})} : storage,
+  )
+  const hasSecrets = missing.length === 0 && storages.some(({encryptionKey, password}) => encryptionKey ?? password)
+  const sections = {storages: listed.value, ...(hasSecrets && {storageSecrets: printed})}
+  return {content: printed.length === 0 ? {} : {storages: printed}, sections, keys, missing}
+}
+
+/**
+ * Returns reminders to print the recovery kit, if a printout is outdated, or if a password or encryption key has not
+ * been printed yet.
+ */
+export async function kitReminders(autopilot: Autopilot, environment: AppEnvironment): Promise<string[]> {
+  const {settings} = autopilot
+  const printed = printedKits(autopilot)
+  const current = (printed ?? []).filter(
+    ({destination, isChosen}) => !isChosen || kitDestination(autopilot, destination).isOk(),
+  )
+  const outdated = printed !== undefined && current.length === 0 ? [''] : []
+  for (const kit of current)
+    if (await differs(autopilot, environment, kit))
+      outdated.push(kit.isChosen ? ` --destination ${kit.destination}` : '')
+  if (outdated.length > 0)
+    return outdated.map((flag) => `the printed recovery kit is outdated; to print a new one: ${PRINT}${flag}`)
+
+  const [locked] = await unprintedPasswords(autopilot)
+  const usual = kitDestination(autopilot, undefined).unwrapOr(undefined)
+  const flag = usual === undefined || isEncrypted(usual.backup) ? '' : ` --destination ${locked}`
+  const hasGuests = settings.services.some((service) => service.backup && isInCluster(service))
+  const pve = hasGuests ? (await autopilot.cluster()).unwrapOr(undefined) : undefined
+  const storages = (await pve?.repository(StorageRepository).list().unwrapOr([])) ?? []
+  return [
+    ...(locked === undefined
+      ? []
+      : [
+          `the password of the repository ${locked} might exist only on this machine; to print it in the recovery kit: ${PRINT}${flag}`,
+        ]),
+    ...unprintedKeys(autopilot, storages).map(
+      (name) => `the encryption key of ${name} may exist only on the nodes; to print it in the recovery kit: ${PRINT}`,
+    ),
+  ]
+}
+
+async function differs(autopilot: Autopilot, environment: AppEnvironment, printed: PrintedKit): Promise<boolean> {
+  const {destination: name, digests, isChosen} = printed
+  const destination = kitDestination(autopilot, isChosen ? name : undefined).unwrapOr(undefined)
+  if (destination?.name !== name) return true
+  const draft = await draftKit(autopilot, environment, destination, 'storageSecrets' in digests)
+  const sections = draft.isOk() ? Object.entries(draft.value.sections) : []
+  return sections.some(([key, value]) => sectionDigest(value) !== digests[key])
+}
+
+/** Returns the instructions and warnings that are printed with the recovery kit. */
+export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): string[] {
+  return [
+    `Created on ${at.slice(0, 10)}. Keep this recovery kit in a different building from your servers.`,
+    ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
+    'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
+    ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${command}`),
+    BREAK_IN_NOTE,
+    ...hostNotes,
+    ...missing.map((item) => `This kit lacks ${item}.`),
+  ]
+}
+
+/** Formats the recovery kit as text for the terminal. `recover --kit` reads the same text. */
+export function kitText(kit: Kit): string {
+  const comments = [`Recovery kit of ${kit.computer}`, ...kitNotes(kit)].map(
+    (line) => `# ${line.replaceAll(/\s+/g, ' ')}\n`,
+  )
+  return `${comments.join('')}\n${kit.files.map(({text}) => text).join('')}`
+}
+
+/** Writes a recovery kit to a file that only the user can read. Fails with `refused` if the file cannot be written. */
+export function saveKit(file: string, text: string, environment: AppEnvironment): Result<void, Failure> {
+  return tryWriting(file, () => replaceFile(file, text, environment.unique()))
+}
+
+/** If stdout is redirected to a file, makes that file private, because the recovery kit contains passwords. */
+export function protectOutput(): void {
+  try {
+    const stats = fs.fstatSync(STDOUT)
+    if (stats.isFile()) fs.fchmodSync(STDOUT, stats.mode & 0o700)
+  } catch {
+    // Ignore the error. The output file might belong to another user, so that its permissions cannot be changed.
+  }
+}

@@ -1,0 +1,81 @@
+import os from 'node:os'
+import path from 'node:path'
+import {defined} from '../../../domain/defined.js'
+import {trimmedLines} from '../../../domain/text/lines.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
+import {smallText} from './access.js'
+import type {Programs} from '../../core/programs/program.js'
+import type {DestinationSettings} from '../../core/settings/settings.js'
+
+/**
+ * Matches default SSH key names. Such keys give access to much more than the backups, so the recovery kit never
+ * contains them.
+ */
+const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
+/** Matches an SFTP repository address, e.g. `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab`. */
+const ADDRESS = /^sftp:(\/\/)?((?:([^/@]*)@)?(\[[^\]]+\]|[^/:]+))(?::(\d+))?/
+
+/** The SSH settings and keys that a new machine needs to log in to an SFTP repository. */
+export interface SshAccess {
+  /** Lines for ~/.ssh/config. */
+  readonly config?: string
+  readonly known_hosts?: string
+  readonly key?: string
+}
+
+/** Returns the file name of a destination's SSH key, relative to ~/.ssh. */
+export const sshKeyName = (destination: string): string => `${destination}.key`
+
+/** Returns the SSH settings, key and host keys of an SFTP repository; undefined for other destinations. */
+export async function sshInKit(
+  {backup, name}: DestinationSettings,
+  programs: Programs,
+): Promise<{readonly ssh: SshAccess; readonly missing: readonly string[]} | undefined> {
+  const [, isUrl, login, user, host = '', typed] = ADDRESS.exec(backup.repository ?? '') ?? []
+  if (login === undefined) return undefined
+  const port = isUrl ? typed : undefined
+  const words = [...(port === undefined ? [] : ['-p', port]), login]
+  const known: Record<string, string> = {
+    hostname: host.replaceAll(/[[\]]/g, ''),
+    port: port ?? '22',
+    ...(user && {user}),
+  }
+  const valuesOf = await settingsOf(words, programs)
+  const own = ['hostname', 'port', 'proxyjump', 'user'].flatMap((key) =>
+    valuesOf(key).flatMap((value) => (value === known[key] ? [] : `${key} ${value}`)),
+  )
+  const general = (await settingsOf(['any-other-host.invalid'], programs))('identityfile')
+  const [key] = valuesOf('identityfile').flatMap((file) =>
+    GENERAL_KEY.test(file) || general.includes(file) ? [] : (smallText(atHome(file)) ?? []),
+  )
+  if (key !== undefined) own.push(`identityfile ~/.ssh/${sshKeyName(name)}`)
+  const config = own.length === 0 ? [] : [`Host ${known['hostname']}`, ...own.map((line) => `  ${line}`)]
+  const textOf = (lines: readonly string[]) => (lines.length === 0 ? undefined : `${lines.join('\n')}\n`)
+  const lack = `an SSH key for ${name}. To recover without that key, first run on the new machine: ${shellLine(['ssh-copy-id', ...words])}. To include a key in the recovery kit, give ${host} its own IdentityFile in ~/.ssh/config`
+  return {
+    ssh: defined({config: textOf(config), known_hosts: textOf(await hostKeys(valuesOf, programs)), key}),
+    missing: key === undefined ? [lack] : [],
+  }
+}
+
+type SshSettings = (key: string) => string[]
+
+/** Returns the effective OpenSSH settings for a host. */
+async function settingsOf(words: readonly string[], programs: Programs): Promise<SshSettings> {
+  const args = ['-G', '-T', ...words.map((word) => word.replaceAll(/[[\]]/g, ''))]
+  const lines = trimmedLines((await programs.run({command: 'ssh', args})).unwrapOr(''))
+  return (key) => lines.flatMap((line) => (line.startsWith(`${key} `) ? line.slice(key.length + 1) : []))
+}
+
+/** Returns a host's lines in known_hosts. */
+async function hostKeys(valuesOf: SshSettings, programs: Programs): Promise<string[]> {
+  const [[host = ''], [port], [files = '']] = [valuesOf('hostname'), valuesOf('port'), valuesOf('userknownhostsfile')]
+  const [name = port === '22' ? host : `[${host}]:${port}`] = valuesOf('hostkeyalias')
+  const args = ['-F', name, '-f', atHome(files.split(' ')[0] ?? '')]
+  const found = await programs.run({command: 'ssh-keygen', args})
+  return trimmedLines(found.unwrapOr('')).filter((line) => !line.startsWith('#'))
+}
+
+/** Expands `~` the way ssh does: to the account's home folder, not to $HOME. */
+const atHome = (file: string): string =>
+  file.startsWith('~/') ? path.join(os.userInfo().homedir, file.slice(2)) : file

@@ -1,0 +1,210 @@
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+
+import {savedDisk} from '../../../../domain/backup/restore-plan.js'
+import {parseSavedConfig} from '../../../../domain/backup/saved-config.js'
+import {storageOf, type DiskLine} from '../../../../domain/device/disks.js'
+import {defined} from '../../../../domain/defined.js'
+import type {Failure} from '../../../../domain/failure.js'
+import {isDiskKey} from '../../../../domain/guest-config/keys.js'
+import {isSameGuest} from '../../../../domain/guest/identity.js'
+import {guestLabel, topicOf} from '../../../../domain/guest.js'
+import {parsePropertyString} from '../../../../domain/text/property-string.js'
+import {shellWord} from '../../../../domain/text/shell-words.js'
+import type {ClusterReader} from '../../../../repositories/resource/reader.js'
+import {restoreRoute, type NodeShell} from '../../../../services/backup/restore-route.js'
+import {guestIndex} from '../../../../services/resource/guest/lookup.js'
+import {guestPath} from '../../../../services/resource/guest/read.js'
+import {missingResourceOf, type Host} from './devices.js'
+import type {NodeMap} from './mapping.js'
+import type {NetworkPlan} from './network.js'
+import {settingsOf, type SavedResource} from './saved.js'
+import type {StoragePlan} from './storages.js'
+import type {PathProbe, TargetNode} from './target.js'
+import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
+
+export interface GuestContext {
+  readonly reader: ClusterReader
+  readonly nodes: NodeMap
+  readonly storages: StoragePlan
+  readonly network: NetworkPlan
+  readonly mappings: readonly SavedResource[]
+  readonly pathExists: PathProbe
+  readonly ssh: NodeShell | undefined
+}
+
+export interface PlannedGuest {
+  readonly guest: SavedGuest
+  readonly plan: GuestPlan
+  readonly mapping: readonly NameMapping[]
+  readonly manual: readonly Note[]
+  readonly warnings: readonly Note[]
+  /** The volumes that the restore still has to allocate, with their new storages. */
+  readonly volumes: readonly {readonly storage: string; readonly sizeBytes: number}[]
+  readonly memoryBytes: number
+}
+
+const valuesOf = ({savedConfig}: SavedGuest) => parseSavedConfig(savedConfig).values
+
+/** The volumes that a restore creates. vzdump leaves out the disks of a VM that have `backup=0`. */
+export function volumesOf(guest: SavedGuest): (DiskLine & {storage: string})[] {
+  return Object.entries(valuesOf(guest))
+    .filter(([key]) => isDiskKey(guest.type, key))
+    .map(([key, value]) => savedDisk(guest.type, key, value))
+    .filter(({kind}) => kind !== 'unused' && kind !== 'cdrom')
+    .filter(({kind, options}) => kind !== 'disk' || options['backup'] !== false)
+    .flatMap((disk) => (disk.storage === undefined ? [] : {...disk, storage: disk.storage}))
+}
+
+export function bridgesOf(guest: SavedGuest): string[] {
+  return Object.entries(valuesOf(guest))
+    .filter(([key]) => /^net\d+$/.test(key))
+    .flatMap(([, value]) => parsePropertyString(value).get('bridge') ?? [])
+}
+
+/**
+ * Decides where and how one guest is restored. If it cannot be restored, the plan has the state `blocked`, and no error
+ * is returned.
+ */
+export function planGuest(guest: SavedGuest, context: GuestContext): ResultAsync<PlannedGuest, Failure> {
+  const {type, vmid} = guest
+  const values = valuesOf(guest)
+  const name = values[type === 'qemu' ? 'name' : 'hostname']
+  const subject = `${topicOf(type)} ${name === undefined ? vmid : `${name} (${vmid})`}`
+  const node = context.nodes.of(guest.node)
+  return safeTry(async function* () {
+    const placed = volumesOf(guest).map(({sizeBytes = 0, storage}) => ({
+      storage,
+      sizeBytes,
+      mapped: context.storages.place(storage, node, type === 'qemu' ? 'images' : 'rootdir'),
+    }))
+    const mapping = placed.flatMap(({mapped}) => mapped ?? [])
+    const bridges = bridgesOf(guest).map((from) => [from, context.network.bridge(guest.node, from)] as const)
+    const {manual, without} = await checkLines(guest, subject, hostOf(node, context))
+    const occupant = yield* guestWithSameVmid(guest, context.reader)
+
+    let reason: Note | undefined
+    const warnings: Note[] = []
+    const unmappedStorage = placed.find(({mapped}) => mapped === undefined)?.storage
+    if (occupant?.isSame === false) {
+      const hint =
+        'Move the existing guest to another VMID and run the command again, or restore the backup with a new VMID'
+      reason = {
+        subject,
+        message: `VMID ${vmid} belongs to ${guestLabel(occupant.guest)}, which is left unchanged`,
+        hint,
+      }
+    } else if (occupant === undefined && unmappedStorage !== undefined) {
+      const hint = `Add a storage for guest disks, or choose one: --map storage:${shellWord(unmappedStorage)}=NAME`
+      reason = {
+        subject,
+        message: `${node.name} has no active storage for the disks that were on storage ${unmappedStorage}`,
+        hint,
+      }
+    } else if (occupant === undefined) {
+      const {reader, ssh} = context
+      const route = yield* restoreRoute(reader.pve, type, guest.savedConfig, node.name, ssh, {vmid, without})
+      if (route.via === 'refused') reason = defined({subject, message: route.failure.message, hint: route.failure.hint})
+      else if (route.via === 'ssh' && route.nodeAccess.length > 0)
+        warnings.push({subject, message: `the restored guest gets access to its node: ${route.nodeAccess.join('; ')}`})
+    }
+
+    const state =
+      reason === undefined ? (occupant === undefined || occupant.isRestoring ? 'restore' : 'exists') : 'blocked'
+    const plan: GuestPlan = {
+      vmid,
+      state,
+      ...(reason !== undefined && {reason}),
+      node: occupant?.isSame === true ? occupant.guest.node : node.name,
+      storages: Object.fromEntries(mapping.map(({from, to}) => [from, to])),
+      bridges: Object.fromEntries(bridges.filter(([from, to]) => from !== to)),
+      without,
+    }
+    if (state === 'blocked') return ok({guest, plan, mapping: [], manual: [], warnings, volumes: [], memoryBytes: 0})
+    const volumes = placed.map(({mapped, sizeBytes}) => ({storage: mapped?.to ?? '', sizeBytes}))
+    const memoryBytes = Number(/\d+/.exec(values['memory'] ?? '')?.[0] ?? 512) * 2 ** 20
+    return ok({guest, plan, mapping, manual, warnings, volumes: occupant === undefined ? volumes : [], memoryBytes})
+  })
+}
+
+/** Returns the guest in the new cluster that uses the same VMID as a guest to be recovered, if there is one. */
+function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
+  return safeTry(async function* () {
+    const guest = (yield* reader.once(guestIndex)).guests.find(({vmid}) => vmid === saved.vmid)
+    if (guest === undefined) return ok(undefined)
+    const config = yield* reader.object(`${guestPath(guest)}/config`)
+    // The guest that occupies the VMID might be an unfinished restore from an earlier recovery. Proxmox VE keeps a
+    // restore task running even if the recovery that started it was killed.
+    const isRestoring = guest.type === saved.type && isPlaceholder(config)
+    const isSame = isRestoring || (guest.type === saved.type && isSameGuest(saved.type, valuesOf(saved), config))
+    return ok({guest, isRestoring, isSame})
+  })
+}
+
+/**
+ * True if a guest's configuration is the placeholder that Proxmox VE writes while restoring it. At first it has only a
+ * `create` lock. While a VM's disks are copied, it has only `memory: 128` (see `restore_vma_archive` in qemu-server).
+ */
+function isPlaceholder({digest: _digest, ...config}: Readonly<Record<string, unknown>>): boolean {
+  return config['lock'] === 'create' || (Object.keys(config).length === 1 && Number(config['memory']) === 128)
+}
+
+function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: GuestContext): Host {
+  async function hasVolume(volume: string): Promise<boolean> {
+    const storage = storageOf(volume) ?? ''
+    if (!node.storages.some((state) => state.storage === storage)) {
+      // If the recovery has not created the storage yet, its volumes cannot be listed. Assume that the volume exists,
+      // and check again after the storage is created.
+      const planned = settingsOf(storages.resources, 'storage', storage)
+      return planned !== undefined && planned['disable'] !== '1'
+    }
+
+    const rows = await reader.rows(`/nodes/${node.name}/storage/${storage}/content`).unwrapOr([])
+    return rows.some(({volid}) => volid === volume)
+  }
+
+  return {node, mappings, pathExists, hasVolume}
+}
+
+async function checkLines(guest: SavedGuest, subject: string, host: Host) {
+  const values = valuesOf(guest)
+  const set = `${guest.type === 'qemu' ? 'qm' : 'pct'} set ${guest.vmid}`
+  const manual: Note[] = []
+  const without: string[] = []
+  for (const [key, value] of Object.entries(values)) {
+    const lack = await missingResourceOf(guest.type, key, value, host)
+    if (lack === undefined) continue
+    if (lack.isKept === true) {
+      manual.push({subject, message: `needs ${key}, but ${lack.reason}`})
+      continue
+    }
+
+    without.push(key)
+    const hint = `When the device or path is available, run on ${host.node.name}: ${set} --${key} ${shellWord(value)}`
+    manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint})
+  }
+
+  if (guest.staysStopped === true && 'onboot' in values && values['onboot'] !== '0') {
+    without.push('onboot')
+    const hint = `After you have checked the guest, run on ${host.node.name}: ${set} --onboot 1`
+    manual.push({subject, message: 'the guest is restored without onboot, so that it stays stopped', hint})
+  }
+
+  // Drop an unused EFI disk from the configuration. vzdump does not back it up, and the restored VM would not start
+  // with a reference to a missing volume.
+  if ('efidisk0' in values && values['bios'] !== 'ovmf') {
+    without.push('efidisk0')
+    manual.push({
+      subject,
+      message:
+        'the VM is restored without efidisk0: Proxmox VE backs up this disk only if the VM uses UEFI (bios: ovmf)',
+    })
+  }
+
+  const cpus = Number(values['cores'] ?? 1) * Number(values['sockets'] ?? 1)
+  if (guest.type === 'qemu' && cpus > host.node.cpus) {
+    const message = `the VM cannot start: it has ${cpus} CPUs, but ${host.node.name} has only ${host.node.cpus}`
+    manual.push({subject, message, hint: `Run on ${host.node.name}: ${set} --sockets 1 --cores ${host.node.cpus}`})
+  }
+
+  return {manual, without}
+}

@@ -1,0 +1,82 @@
+import type {GuestType} from '../../../../domain/guest.js'
+import type {Desired} from '../../../../domain/resource/resource.js'
+import type {Note} from '../../bundle/bundle.js'
+
+export type {Note}
+
+/** A guest of the old cluster that can be recovered from a backup. */
+export interface SavedGuest {
+  readonly vmid: number
+  readonly type: GuestType
+  /** The node that the guest ran on in the old cluster. */
+  readonly node: string
+  /** The text of the guest's configuration file. */
+  readonly savedConfig: string
+  /** The bytes of data on the guest's disks, if known. Thin storages need only this much space. */
+  readonly bytes?: number
+  /** True if the guest must not start by itself when the node boots. */
+  readonly staysStopped?: boolean
+}
+
+export type MappedKind = 'bridge' | 'node' | 'storage'
+
+/**
+ * A node, storage or bridge of the old cluster, and its replacement in the new one. The user can set it with `--map
+ * KIND:FROM=TO`.
+ */
+export interface NameMapping {
+  readonly kind: MappedKind
+  readonly from: string
+  readonly to: string
+  readonly reason: string
+}
+
+export interface GuestPlan {
+  readonly vmid: number
+  /**
+   * What the recovery does with the guest. `exists` means that an earlier attempt has already restored it. `blocked`
+   * means that it cannot be restored, and `reason` says why.
+   */
+  readonly state: 'blocked' | 'exists' | 'restore'
+  readonly reason?: Note
+  /** The node to restore the guest to. If the guest already exists, this is its current node. */
+  readonly node: string
+  /** Maps each old storage that had a disk of the guest to the storage that the disk is restored to. */
+  readonly storages: Readonly<Record<string, string>>
+  /** Maps the guest's old network bridges to the new ones, where they differ. */
+  readonly bridges: Readonly<Record<string, string>>
+  /**
+   * The guest settings to omit from the restore, because they refer to a device, folder or file that the new node
+   * lacks.
+   */
+  readonly without: readonly string[]
+}
+
+export interface ClusterPlan {
+  readonly mapping: readonly NameMapping[]
+  /** Problems that prevent the recovery from starting: missing privileges, or too little free space. */
+  readonly problems: readonly Note[]
+  /** Warnings that do not block the recovery, for example that a new node has less memory than its guests can use. */
+  readonly warnings: readonly Note[]
+  /** Steps that the user has to do by hand after the recovery. */
+  readonly manual: readonly Note[]
+  readonly guests: readonly GuestPlan[]
+  /**
+   * The cluster settings to restore before the guests, because guests depend on them. Pass them to `applyLeniently`.
+   */
+  readonly before: readonly Desired[]
+  /**
+   * Returns the cluster settings that refer to guests, and so must be restored after the guests.
+   * @param restored the VMIDs of all restored guests
+   */
+  after(restored: readonly number[]): {readonly desired: readonly Desired[]; readonly manual: readonly Note[]}
+}
+
+export interface SettingsResult {
+  /**
+   * Display names of the cluster resources that now match their saved settings, including those that needed no change.
+   */
+  readonly back: readonly string[]
+  /** The cluster resources and settings that could not be restored, and need the user's attention. */
+  readonly manual: readonly Note[]
+}

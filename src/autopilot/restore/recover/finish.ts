@@ -1,0 +1,76 @@
+import type {Result} from 'neverthrow'
+import {isScalar, parseAllDocuments, visit, type visitor} from 'yaml'
+import type {Failure} from '../../../domain/failure.js'
+import {SIGNING_KEY} from '../../config/load.js'
+import type {NameMapping, Note} from './cluster/types.js'
+import type {RecoveryPlan, StepResult} from './types.js'
+import type {Bundle} from '../bundle/bundle.js'
+import type {OpenedRecovery} from './open.js'
+
+const SUBJECT = 'autopilot'
+const NO_JOBS: Note = {
+  subject: 'backups',
+  message: 'no backups were scheduled for the recovered guests',
+  hint: 'Create your backup jobs again, or run: homelab autopilot init',
+}
+
+/**
+ * Installs the recovered config file. Does not start the daemon, because only the user knows whether the previous
+ * daemon has stopped. Fails with `refused` if a file cannot be written.
+ */
+export function installAutopilot(
+  opened: OpenedRecovery,
+  {mapping, request}: RecoveryPlan,
+): Result<StepResult, Failure> {
+  return opened
+    .install((text) => withMapping(text, mapping))
+    .map((installed) => {
+      if (installed === undefined) return {message: 'skipped, because a storage holds no config', manual: [NO_JOBS]}
+      const {configFile, kept} = installed
+      const command = `homelab autopilot ${startCommand(opened.bundle).join(' ')}`
+      const manual: Note[] = [
+        ...kept.map((file) => ({
+          subject: SUBJECT,
+          message: `${file} already exists with different content, and was not overwritten`,
+          hint: `The recovered config file is ${opened.configFile}`,
+        })),
+        ...(request.before === undefined ? [] : [afterBreakIn(configFile)]),
+        {
+          subject: SUBJECT,
+          message: 'scheduled backups have not been started',
+          hint: `Make sure that the old autopilot no longer runs. Then: homelab autopilot validate --online && ${command}`,
+        },
+      ]
+      return {message: configFile, manual, ...(kept.length === 0 && {installedFile: configFile})}
+    })
+}
+
+function afterBreakIn(configFile: string): Note {
+  return {
+    subject: SUBJECT,
+    message: `the old backup signing key was not restored, because it may have been stolen in the break-in, along with every secret in ${configFile}`,
+    hint: `Delete ${SIGNING_KEY} if the config folder has one, and replace all passwords, tokens and SSH keys. Then: homelab autopilot backup run && homelab autopilot recovery-kit`,
+  }
+}
+
+/** Returns the `homelab autopilot` arguments that start the autopilot the same way it ran before the disaster. */
+export function startCommand({deployment}: Bundle): [string, ...string[]] {
+  return deployment === undefined ? ['install', '--start'] : ['deploy']
+}
+
+/**
+ * Renames storages and nodes in the text of a config file, using the old-to-new names chosen for the recovery. All
+ * other text is preserved.
+ */
+export function withMapping(text: string, mapping: readonly NameMapping[]): string {
+  const edits: {readonly start: number; readonly end: number; readonly to: string}[] = []
+  const visitor: visitor = {
+    Pair(_, {key, value}) {
+      if (!isScalar(key) || !isScalar(value) || !value.range) return
+      const mapped = mapping.find(({from, kind}) => kind === key.value && from === value.value)
+      if (mapped !== undefined) edits.push({start: value.range[0], end: value.range[1], to: JSON.stringify(mapped.to)})
+    },
+  }
+  for (const document of parseAllDocuments(text)) visit(document, visitor)
+  return edits.reduceRight((edited, {end, start, to}) => edited.slice(0, start) + to + edited.slice(end), text)
+}

@@ -1,0 +1,159 @@
+import {isDeepStrictEqual} from 'node:util'
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {defined} from '../../../domain/defined.js'
+import {fail} from '../../../domain/failure.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {restoreRoute, rootObstacle, type NodeShell} from '../../../services/backup/restore-route.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Recovery} from '../../core/drivers/restorer.js'
+import {nodeShell} from '../../platforms/proxmox/volume-files.js'
+import type {Bundle} from '../bundle/bundle.js'
+import {planCluster} from './cluster-plan.js'
+import {readSaved} from './cluster/saved.js'
+import type {ClusterPlan, GuestPlan, Note} from './cluster/types.js'
+import type {PlannedService, RecoveryPlan} from './types.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+
+interface Wanted {
+  readonly name: string
+  readonly backup?: Backup | undefined
+}
+
+/**
+ * Plans the recovery of the cluster and of the guests among these services. Guests that cannot be restored through the
+ * API or over SSH are marked as blocked. Fails if the cluster cannot be reached. Also returns the failures of
+ * `planCluster`.
+ */
+export function planWithGuests(
+  autopilot: Autopilot,
+  bundle: Bundle,
+  services: readonly Wanted[],
+  map: readonly string[],
+): Async<ClusterPlan> {
+  const wanted = bundle.guests.flatMap(({discovery, node, savedConfig, service, type, vmid}) => {
+    const found = services.find(({name}) => name === service)
+    if (found === undefined) return []
+    const staysStopped = discovery?.doubt !== undefined
+    return {
+      service,
+      backup: found.backup,
+      saved: {vmid, type, node, savedConfig, staysStopped, ...defined({bytes: found.backup?.sizeBytes})},
+    }
+  })
+  const ssh = cachedShell(nodeShell(autopilot))
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const request = {exportFiles: bundle.exportFiles, guests: wanted.map(({saved}) => saved), map}
+    const cluster = yield* planCluster(pve, {...request, ssh})
+    const guests: GuestPlan[] = []
+    for (const guest of cluster.guests) {
+      const {backup, saved, service: subject} = wanted.find((other) => other.saved.vmid === guest.vmid)!
+      if (guest.state === 'blocked') {
+        guests.push(guest)
+        continue
+      }
+
+      // Check that the guest could be restored even if it still exists. A recovery rehearsal needs this answer, because
+      // it pretends that all guests are lost.
+      const route =
+        guest.state === 'exists'
+          ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)
+          : undefined
+      const obstacle = route?.via === 'refused' ? route.failure : await transferObstacle(pve, guest.node, ssh, backup)
+      const reason = obstacle && {subject, message: obstacle.message, ...defined({hint: obstacle.hint})}
+      guests.push(
+        reason === undefined ? guest : {...guest, reason, ...(guest.state === 'restore' && {state: 'blocked'})},
+      )
+    }
+
+    const unchecked = wanted
+      .filter(({saved}) => saved.savedConfig === '')
+      .map(({service}) => ({
+        subject: service,
+        message:
+          'cannot check the storages and devices of this guest in advance: its settings are not in the recovery bundle (config backup)',
+      }))
+    return ok({...cluster, guests, warnings: [...cluster.warnings, ...unchecked]})
+  })
+}
+
+interface Placing {
+  readonly autopilot: Autopilot
+  readonly bundle: Bundle
+  readonly plan: RecoveryPlan
+  readonly planned: PlannedService
+}
+
+/**
+ * Updates the plan for restoring a guest to match the configuration in the chosen backup. The original plan was based
+ * on the newest backup, which may differ. Fails with `refused` if the guest cannot be restored.
+ * @param notes receives any new notes for the user
+ */
+export function placeArchivedGuest(placing: Placing, savedConfig: string, notes: Note[]): Async<Recovery> {
+  const {autopilot, bundle, plan, planned} = placing
+  const {name} = planned
+  const first = planned.guest!
+  const bundled = bundle.guests.find(({service}) => service === name)?.savedConfig ?? ''
+  if (isDeepStrictEqual(parseSavedConfig(bundled).values, parseSavedConfig(savedConfig).values)) return okAsync(first)
+
+  const guests = bundle.guests.map((guest) => (guest.service === name ? {...guest, savedConfig} : guest))
+  const services = plan.services.filter(({guest}) => guest !== undefined)
+  return planWithGuests(autopilot, {...bundle, guests}, services, plan.request.map).andThen((cluster) => {
+    const placed = cluster.guests.find(({vmid}) => vmid === first.vmid)!
+    if (placed.reason !== undefined) return fail('refused', placed.reason.message, defined({hint: placed.reason.hint}))
+    const renamed = [...Object.entries(placed.storages), ...Object.entries(placed.bridges)]
+    for (const [from, to] of renamed) {
+      const isKnown = from === to || plan.mapping.some((mapped) => mapped.from === from && mapped.to === to)
+      if (!isKnown) notes.push({subject: name, message: `uses ${to} instead of ${from}`})
+    }
+
+    notes.push(...cluster.manual.filter(({subject}) => subject.endsWith(`(${first.vmid})`)))
+    return ok(placed)
+  })
+}
+
+/** Returns a note for each guest that appears in the saved cluster configuration but was never backed up. */
+export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle): Note[] {
+  const known = new Set([deployment?.vmid, ...guests.map(({vmid}) => vmid)].map(String))
+  const exported = readSaved(exportFiles).unwrapOr(undefined)?.saved ?? []
+  return exported
+    .filter(({id, kind}) => (kind === 'vm' || kind === 'lxc') && !known.has(id))
+    .map(({id, kind, settings}) => {
+      const name = settings['name'] ?? settings['hostname']
+      return {
+        subject: `${kind} ${name === undefined ? id : `${String(name)} (${id})`}`,
+        message: 'the guest was never backed up',
+      }
+    })
+}
+
+/**
+ * Returns why a guest's backup cannot be uploaded to its node, if it cannot. A backup that is stored outside the
+ * Proxmox storages has to be uploaded over SSH.
+ */
+async function transferObstacle(
+  pve: Pve,
+  node: string,
+  ssh: NodeShell,
+  backup: Backup | undefined,
+): Promise<Omit<Note, 'subject'> | undefined> {
+  const obstacle = backup?.volume === undefined ? undefined : await rootObstacle(pve, node, ssh)
+  if (obstacle === undefined) return undefined
+  return {
+    message: `cannot send the backup to ${node}: ${obstacle}`,
+    hint: `Allow SSH as root to ${node}, for example with ssh-copy-id`,
+  }
+}
+
+/** Caches the results of SSH commands, because each connection to an unreachable node waits for its timeout. */
+function cachedShell(ssh: NodeShell): NodeShell {
+  const answers = new Map<string, ReturnType<NodeShell>>()
+  return (node, words) => {
+    const key = JSON.stringify([node, words])
+    const answer = answers.get(key) ?? ssh(node, words)
+    answers.set(key, answer)
+    return answer
+  }
+}

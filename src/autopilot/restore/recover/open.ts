@@ -1,0 +1,329 @@
+import {createHash} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
+import {configFolder} from '../../../config/locations.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {withCleanup, type Async} from '../../core/drivers/payload.js'
+import {recoveryFolder, SIGNING_KEY} from '../../config/load.js'
+import type {RecoverySource} from './types.js'
+import {smallText} from '../kit/access.js'
+import type {BackupStorage, Bundle} from '../bundle/bundle.js'
+import {addCommand} from '../bundle/storages.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {bundleTargets, destinationsOf, isEncrypted, PRIMARY} from '../../core/settings/target.js'
+import type {BundleIndex} from '../bundle/bundle-index.js'
+import {readConfig} from '../bundle/collect.js'
+import {readKit, type KitContent} from '../kit/file.js'
+import type {ConfigFile} from '../bundle/portable-config.js'
+import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost} from './read-bundle.js'
+import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
+
+/**
+ * A temporary config file that lists the guests to recover. The setting `guests: all` cannot find them, because the new
+ * cluster is still empty.
+ */
+const GUESTS_FILE = 'services.d/recovered-guests.yaml'
+const STORED_GUESTS_FILE = 'services.d/recovered-stored-guests.yaml'
+const CHECK_KIT = 'Check the recovery kit for typing errors. If the backups have moved, change their address in the kit'
+
+export interface Installed {
+  /** Path of the installed config file. */
+  readonly configFile: string
+  /** Config files and secrets that were not installed, because a file with different contents already exists. */
+  readonly kept: readonly string[]
+}
+
+export interface OpenedRecovery {
+  readonly bundle: Bundle
+  /**
+   * Path of the temporary config file that is used during the recovery: a copy of the backed-up config, adapted to the
+   * new cluster. The path stays the same when the recovery is repeated.
+   */
+  readonly configFile: string
+  /**
+   * The backup destination from which the config was recovered. Absent if the config came from the user's recovery kit.
+   */
+  readonly destination?: string | undefined
+  /**
+   * Installs the recovered config, secrets and backup signing key at their default paths. Safe to repeat. After a
+   * break-in, skips the signing key, because the intruder may have it. Returns undefined if there is no config to
+   * install.
+   * @param edit transforms the text of each config file
+   */
+  install(edit?: (text: string) => string): Result<Installed | undefined, Failure>
+}
+
+/**
+ * Reads the newest intact recovery bundle, and writes a temporary config for the recovery into a private folder. Fails
+ * with `not-found` if there is no bundle, with `refused` if it cannot be verified, and with `config-invalid` if the
+ * recovery kit was mistyped.
+ */
+export function openRecovery(host: RecoveryHost, source: RecoverySource): Async<OpenedRecovery> {
+  const {environment} = host
+  return safeTry(async function* () {
+    if ('kit' in source) return openKit(host, yield* readKit(path.resolve(environment.cwd, source.kit)), CHECK_KIT)
+    if ('storage' in source) return openStorage(host, source.storage)
+    const existing = await loadConfig(host, host.file)
+    const settings = existing.unwrapOr(undefined)
+    if (settings !== undefined && destinationsOf(settings).some(({name}) => name === source.from))
+      return openNamed(host, settings, source.from)
+    return openKit(host, yield* await accessFrom(source.from, host, existing))
+  })
+}
+
+/** Starts a recovery from a Proxmox storage alone, with an empty bundle and a config file that only names the storage. */
+function openStorage(host: RecoveryHost, storage: string): Async<OpenedRecovery> {
+  return safeTry(async function* () {
+    const context = await host.contextName(host.context)
+    const folder = workingFolder(host, `storage ${storage} ${context}`)
+    const stored = bundleInKit({config: {[AUTOPILOT_FILE]: JSON.stringify({backup: {storage}, guests: 'all'})}})
+    const bundle = yield* unpackBundle(host, folder, stored, [])
+    const configFile = yield* writeWorkingConfig(host, folder, stored.index.config, bundle)
+    return ok({bundle, configFile, install: () => ok(undefined)})
+  })
+}
+
+/**
+ * Starts a recovery from a destination that is named in this machine's config file. That config file is newer than the
+ * backed-up one, so it stays in use and is not replaced.
+ */
+function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string): Async<OpenedRecovery> {
+  const {environment} = host
+  return safeTry(async function* () {
+    const target = bundleTargets(settings).find(({destination}) => destination.name === name)
+    if (target === undefined) {
+      const hint =
+        'Only folders and restic repositories hold a recovery bundle. No bundle is stored if backup.export_cluster is false'
+      return fail('not-found', `--from: ${name} holds no recovery bundle (config backup)`, {hint})
+    }
+
+    const autopilot = await host.open(settings)
+    const stored = yield* readBundle(host, autopilot, target, isEncrypted(target.destination.backup))
+    const {files} = yield* readConfig(autopilot, environment, true)
+    const key = smallText(autopilot.installation.keyFile) ?? stored.index.signingKey
+    const context = await host.contextName(host.context ?? settings.context)
+    const folder = workingFolder(host, `${settings.file} ${name}`)
+    const bundle = {...(yield* unpackBundle(host, folder, stored, [])), destination: name, lacks: stored.skipped}
+    const configFile = yield* writeWorkingConfig(
+      host,
+      folder,
+      [...adaptConfig(files, context), ...keyFiles(key)],
+      bundle,
+    )
+    return ok({bundle, configFile, destination: name, install: () => ok({configFile: settings.file, kept: []})})
+  })
+}
+
+/**
+ * Opens the destination that a recovery kit describes.
+ * @param advice the hint to show if the destination cannot be opened
+ */
+function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<OpenedRecovery> {
+  const {environment} = host
+  const folder = workingFolder(host, kit.repository ?? kit.folder ?? JSON.stringify(kit.config))
+  const knownKey = kit.signing_key ?? smallText(path.join(configFolder(environment), SIGNING_KEY))
+  return safeTry(async function* () {
+    const removeSsh = yield* installSsh(kit, environment)
+    const named = usesDestination(kit, host) ? destinationConfig(kit) : undefined
+    const read = named && (await readFrom(host, `${folder}-bundle`, named, knownKey))
+    // If opening the destination failed, remove the SSH settings that were added from the recovery kit. Otherwise a
+    // mistyped key or host name would take precedence over the corrected one on the next try.
+    if (read?.isErr()) yield* removeSsh()
+    // If the backup of the configuration cannot be found, use the copy of the config files in the recovery kit.
+    const isLost = read === undefined || (read.isErr() && read.error.kind === 'not-found' && kit.config !== undefined)
+    const stored = isLost ? bundleInKit(kit) : yield* read.mapErr((failed) => withAdvice(failed, advice))
+    const access = isLost ? undefined : named
+    const {config, destination, signingKey = knownKey} = stored.index
+    const saved = yield* settingsIn(host, folder, config)
+    const position = destinationsOf(saved).findIndex(({name}) => name === destination)
+    const context = await host.contextName(host.context)
+    const files = [...adaptConfig(config, context, access && {...access, position}), ...keyFiles(signingKey)]
+
+    // Do not report this destination's credentials as missing. The user has already supplied them to start the
+    // recovery.
+    const lacks = stored.index.lacks.filter((lack) => !isLoginOf(position, lack))
+    const bundle = {
+      ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
+      lacks: [...lacks, ...stored.skipped],
+    }
+    const configFile = yield* writeWorkingConfig(host, folder, files, bundle)
+    const installed = host.cutoff === undefined ? files : files.filter((file) => file.path !== SIGNING_KEY)
+    const install = (edit = (text: string) => text): Result<Installed, Failure> =>
+      writeFiles(
+        configFolder(environment),
+        installed.map((file) => (isSettings(file) ? {...file, text: edit(file.text)} : file)),
+        'keep',
+        environment,
+      ).map((kept) => ({
+        configFile: path.join(configFolder(environment), AUTOPILOT_FILE),
+        kept,
+      }))
+    return ok({bundle, configFile, destination: isLost ? undefined : destination, install})
+  })
+}
+
+/**
+ * True if the recovery should read the config from the backup destination instead of the recovery kit. After a
+ * break-in, the kit is preferred, because the intruder may have tampered with the destination.
+ */
+function usesDestination({config, destination = '', folder, repository}: KitContent, {cutoff}: RecoveryHost): boolean {
+  if ((repository ?? folder) === undefined) return false
+  return config === undefined || cutoff === undefined || cutoff.trusted.includes(destination)
+}
+
+function withAdvice(failed: Failure, advice: string | undefined): Failure {
+  if (advice === undefined || failed.kind === 'interrupted' || failed.kind === 'terminated') return failed
+  return {...failed, hint: failed.hint === undefined ? advice : `${advice}. ${failed.hint}`}
+}
+
+function isLoginOf(position: number, lack: string): boolean {
+  const section = position === 0 ? 'backup' : `backup.copies.${position - 1}`
+  return lack.includes(`${section}.repository`) || lack.includes(`${section}.environment_file`)
+}
+
+/**
+ * Reads the recovery bundle from a backup destination. Uses a temporary config file that names only that destination,
+ * and a separate state database.
+ */
+function readFrom(
+  host: RecoveryHost,
+  folder: string,
+  access: ReturnType<typeof destinationConfig>,
+  key: string | undefined,
+): Async<StoredBundle> {
+  return safeTry(async function* () {
+    const text = JSON.stringify({state_dir: path.join(folder, 'state'), backup: access.keys})
+    yield* tryWriting(folder, () => fs.rmSync(folder, {recursive: true, force: true}))
+    yield* writeFiles(
+      folder,
+      [{path: AUTOPILOT_FILE, text}, ...access.files, ...keyFiles(key)],
+      'replace',
+      host.environment,
+    )
+    const settings = yield* loadConfig(host, path.join(folder, AUTOPILOT_FILE))
+    const [target] = bundleTargets(settings)
+    if (target === undefined) return fail('not-found', 'the recovery kit names no destination to restore from')
+    const stored = await readBundle(host, await host.open(settings), target, access.isEncrypted)
+    yield* tryWriting(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
+    return stored
+  })
+}
+
+/** Builds a recovery bundle from the config files embedded in a recovery kit. */
+function bundleInKit({config = {}}: KitContent): StoredBundle {
+  const index: BundleIndex = {
+    version: 1,
+    destination: PRIMARY,
+    config: Object.entries(config).map(([file, text]) => ({path: file, text})),
+    guests: [],
+    storages: [],
+    lacks: [],
+  }
+  return {index, time: Date.now(), exportFiles: new Map(), skipped: []}
+}
+
+/**
+ * Writes the files for manual recovery steps into the working folder: the nodes' system files and the storage secrets.
+ */
+function unpackBundle(
+  {environment}: RecoveryHost,
+  folder: string,
+  {exportFiles, index, time}: StoredBundle,
+  fromKit: BundleIndex['storages'],
+): Result<Bundle, Failure> {
+  const {context, deployment, destination, guests, lacks, nodeFiles = []} = index
+  const files: ConfigFile[] = nodeFiles.map((file) => ({
+    path: `nodes/${file.node}${file.path}`,
+    text: file.base64,
+    binary: 'data',
+  }))
+  const secretFile = (name: string, text: string): string => {
+    files.push({path: `storages/${name}`, text})
+    return path.join(folder, 'storages', name)
+  }
+  const names = new Set([...fromKit, ...index.storages].map(({storage}) => storage))
+  const storages = [...names].map((name): BackupStorage => {
+    const [printed, saved] = [fromKit, index.storages].map((list) => list.find(({storage}) => storage === name))
+    const storage = {...printed, ...saved} as BackupStorage
+    return {...storage, command: addCommand(storage, secretFile)}
+  })
+  const known = context && {endpoints: context.endpoints, ssh: defined(context.ssh ?? {})}
+  const nodeFolder = nodeFiles.length === 0 ? undefined : path.join(folder, 'nodes')
+  return writeFiles(folder, files, 'replace', environment).map(() => ({
+    time,
+    destination,
+    exportFiles,
+    guests,
+    storages,
+    lacks,
+    ...defined({context: known, deployment, nodeFolder}),
+  }))
+}
+
+function writeWorkingConfig(
+  host: RecoveryHost,
+  folder: string,
+  files: readonly ConfigFile[],
+  {guests}: Bundle,
+): Async<string> {
+  return safeTry(async function* () {
+    const settings = yield* settingsIn(host, folder, files)
+    for (const file of [GUESTS_FILE, STORED_GUESTS_FILE])
+      yield* tryWriting(folder, () => fs.rmSync(path.join(folder, file), {force: true}))
+    yield* writeFiles(folder, [...files, ...guestFiles(GUESTS_FILE, settings, guests)], 'replace', host.environment)
+    return ok(path.join(folder, AUTOPILOT_FILE))
+  })
+}
+
+/**
+ * Adds the guests that were found on the storages to the temporary config. Fails with `refused` if it cannot be written.
+ * @param settings the temporary config, as `openRecovery` wrote it
+ */
+export function addStoredGuests(
+  host: RecoveryHost,
+  settings: AutopilotSettings,
+  {guests}: Bundle,
+): Result<unknown, Failure> {
+  const files = guestFiles(STORED_GUESTS_FILE, settings, guests)
+  return writeFiles(path.dirname(settings.file), files, 'replace', host.environment)
+}
+
+function guestFiles(file: string, {services, skipped}: AutopilotSettings, guests: Bundle['guests']): ConfigFile[] {
+  const unlisted = guests
+    .filter(({service}) => ![...services, ...skipped].some(({name}) => name === service))
+    .map(({service, type, vmid}) => ({name: service, type: type === 'qemu' ? 'vm' : 'lxc', vmid}))
+  return unlisted.length === 0 ? [] : [{path: file, text: JSON.stringify(unlisted)}]
+}
+
+/**
+ * Loads settings from in-memory config files. They are written to a new temporary folder first, so that they cannot
+ * overwrite the files of another running recovery.
+ */
+function settingsIn(host: RecoveryHost, folder: string, files: readonly ConfigFile[]): Async<AutopilotSettings> {
+  const scratch = `${folder}-${host.environment.unique()}`
+  const settings = files.filter((file) => isSettings(file))
+  const loaded = writeFiles(scratch, settings, 'replace', host.environment).asyncAndThen(() =>
+    loadConfig(host, path.join(scratch, AUTOPILOT_FILE)),
+  )
+  return withCleanup(loaded, () => fs.promises.rm(scratch, {recursive: true, force: true}))
+}
+
+function isSettings(file: ConfigFile): boolean {
+  return file.path === AUTOPILOT_FILE || file.path.startsWith('services.d/')
+}
+
+/**
+ * Returns the recovery's working folder. Each `--before` time gets its own folder, so that a retry with an earlier time
+ * cannot pick up an attacker's files from the previous attempt.
+ */
+function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
+  const key = cutoff === undefined ? source : `${source} ${cutoff.time}`
+  return path.join(recoveryFolder(environment), createHash('sha256').update(key).digest('hex').slice(0, 12))
+}
+
+function keyFiles(key: string | undefined): ConfigFile[] {
+  return key === undefined ? [] : [{path: SIGNING_KEY, text: `${key.trim()}\n`}]
+}

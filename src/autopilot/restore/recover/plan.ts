@@ -1,0 +1,350 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {didYouMean} from '../../../domain/text/suggest.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {backupWarnings} from '../../backup/catalog/selection.js'
+import {OTHER_FILE} from '../../backup/scan.js'
+import type {Bundle, BundledGuest} from '../bundle/bundle.js'
+import {leftOutText} from '../../core/settings/component.js'
+import {inDependencyOrder} from '../../core/settings/drill.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {isInCluster, PRIMARY} from '../../core/settings/target.js'
+import {findBackups, restoreCommand, type HeldBackup} from './backups.js'
+import type {ClusterPlan, Note} from './cluster/types.js'
+import {planWithGuests, guestsWithoutBackups} from './guests.js'
+import {kindOf} from '../../platforms/service-kinds.js'
+import {hasIntactGuest, surveyHost} from './hosts.js'
+import {recoveredHost} from './ownership.js'
+import {restoredWithGuest, earlierRestore, hasSameCutoff} from './records.js'
+import {missingSecrets, missingStorages} from './storages.js'
+import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+
+export interface Planning {
+  readonly autopilot: Autopilot
+  readonly bundle: Bundle
+  readonly request: RecoveryRequest
+  /**
+   * True to plan only a rehearsal, which pretends that all guests and files are lost. A rehearsal that uses backup
+   * copies also pretends that the primary destination is lost.
+   */
+  readonly isRehearsal?: boolean
+  /**
+   * Called if a service had a data loss alert. Returns true if the user wants the backup from before the loss. Without
+   * this callback, the newest backup is restored.
+   */
+  readonly prefersHeld?: ((service: string, held: HeldBackup) => Promise<boolean>) | undefined
+}
+
+/** A service to recover, with the backup that was chosen for it or the reason why there is none. */
+interface Candidate {
+  readonly service: ServiceSettings
+  readonly found: Result<Backup, Failure>
+}
+
+/**
+ * Plans a recovery. It lists the destinations and queries the hosts and the cluster, but reads no backup and changes
+ * nothing. Fails with `not-found` if `--only` names an unknown service. Also returns the failures of `planWithGuests`.
+ */
+export function planRecovery(planning: Planning): Async<RecoveryPlan> {
+  const {autopilot, bundle, request} = planning
+  return safeTry(async function* () {
+    const selected = yield* selectServices(autopilot.settings, bundle, request.only)
+    const hasGuests = selected.some((service) => isInCluster(service))
+    const isWhole = request.only.length === 0
+    const hasExport = bundle.exportFiles.size > 0
+    const {unsearched = [], warnings = []} = bundle
+    const mayLackGuests = isWhole && !hasExport && unsearched.length > 0
+    const hasCluster = hasGuests || mayLackGuests || (isWhole && hasExport)
+    const pve = hasCluster ? yield* await autopilot.cluster() : undefined
+    const added = pve === undefined ? [] : yield* missingStorages(pve, bundle)
+
+    const manual = generalNotes(planning)
+    const candidates: Candidate[] = []
+    for (const service of selected) candidates.push({service, found: await chooseFor(planning, service, manual)})
+    const isAvailable = ({found, service}: Candidate): boolean =>
+      found.isOk() ||
+      (isInCluster(service) && added.length > 0 && guestOf(bundle, service.name)?.discovery === undefined)
+    const available = candidates
+      .filter((candidate) => isAvailable(candidate))
+      .map(({found, service}) => ({name: service.name, backup: found.unwrapOr(undefined)}))
+    const cluster = pve && (yield* planWithGuests(autopilot, bundle, available, request.map))
+
+    const services: PlannedService[] = []
+    for (const candidate of candidates) {
+      const {found, service} = candidate
+      const continues = planning.isRehearsal !== true && hasSameCutoff(autopilot.state, service.name, request)
+      const restoreRun = continues ? earlierRestore(autopilot.state, service.name) : undefined
+      if (found.isErr() && !isAvailable(candidate)) services.push(blocked(service, found.error))
+      else if (isInCluster(service)) services.push(planGuest(planning, candidate, cluster, restoreRun))
+      else if (found.isOk()) services.push(await planFiles(planning, service, found.value, restoreRun))
+    }
+
+    const isAdded = ({subject}: Note): boolean => added.some(({storage}) => subject === `storage ${storage}`)
+    return ok({
+      request,
+      bundle: {time: new Date(bundle.time).toISOString(), destination: bundle.destination},
+      hasCluster,
+      services: inStartOrder(services, autopilot.settings),
+      deleted: isWhole ? deletedGuests(bundle, selected) : [],
+      unsearched: mayLackGuests ? unsearched : [],
+      mapping: cluster?.mapping ?? [],
+      problems: cluster?.problems ?? [],
+      warnings: [
+        ...missingSecrets(added),
+        ...(mayLackGuests ? [] : unsearched),
+        ...warnings,
+        ...(cluster?.warnings ?? []),
+      ],
+      manual: [...manual, ...(cluster?.manual ?? []).filter((note) => !isAdded(note))],
+    })
+  })
+}
+
+/** True if a recovery may restore guests. A name in `--only` that the config lacks may be a guest on a storage. */
+export function involvesGuests(settings: AutopilotSettings, {only}: RecoveryRequest): boolean {
+  if (!settings.monitoring.cluster) return false
+  const others = new Set(settings.services.filter((service) => !isInCluster(service)).map(({name}) => name))
+  return only.length === 0 || inDependencyOrder(only, dependencies(settings)).some((name) => !others.has(name))
+}
+
+function guestOf({guests}: Bundle, name: string): BundledGuest | undefined {
+  return guests.find(({service}) => service === name)
+}
+
+function deletedGuests({guests}: Bundle, selected: readonly ServiceSettings[]): Note[] {
+  return guests
+    .filter(({discovery, service}) => discovery?.deleted === 'yes' && !selected.some(({name}) => name === service))
+    .map(({backup, service, vmid}) => ({
+      subject: service,
+      message: `VMID ${vmid}, ${backup === undefined ? 'no usable backup' : `last backup ${backup.id}`}`,
+      hint: `To restore it, run this command again with --only ${service}`,
+    }))
+}
+
+/**
+ * Selects the services to recover. The container that the old autopilot ran in is skipped, because with two autopilots
+ * every job would run twice.
+ */
+function selectServices(
+  settings: AutopilotSettings,
+  bundle: Bundle,
+  only: readonly string[],
+): Result<ServiceSettings[], Failure> {
+  const deployed = bundle.guests.find(({vmid}) => vmid === bundle.deployment?.vmid)?.service
+  const stored = settings.services.filter(
+    ({backup, name}) => (backup || guestOf(bundle, name) !== undefined) && name !== deployed,
+  )
+  const names = stored.map(({name}) => name)
+  const unknown = only.find((name) => !names.includes(name))
+  if (unknown !== undefined) {
+    const hint = didYouMean(unknown, names) || `Services: ${names.join(', ') || 'none'}`
+    return fail('not-found', `--only: "${unknown}" is not a service with backups`, {hint})
+  }
+
+  const existing = names.filter((name) => guestOf(bundle, name)?.discovery?.deleted !== 'yes')
+  const wanted = inDependencyOrder(only.length === 0 ? existing : only, dependencies(settings))
+  return ok(stored.filter(({name}) => wanted.includes(name)))
+}
+
+/**
+ * Chooses the backup from which to recover a service. If that backup lacks any data, adds a note to the list of manual
+ * steps.
+ */
+async function chooseFor(
+  {autopilot, bundle, isRehearsal, prefersHeld}: Planning,
+  service: ServiceSettings,
+  manual: Note[],
+): Promise<Result<Backup, Failure>> {
+  const subject = service.name
+  const guest = guestOf(bundle, subject)
+  if (guest?.discovery?.problem !== undefined) {
+    const hint = `To list its backups: homelab proxmox backup list ${guest.vmid}`
+    return fail('check-failed', guest.discovery.problem, {hint})
+  }
+
+  // The decision to start a discovered guest rests on the configuration in this backup, so no other may be used.
+  if (guest?.discovery !== undefined && guest.backup !== undefined) return ok(guest.backup)
+  const found = await findBackups(autopilot, service, {
+    skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
+    guest,
+  })
+  if (found.isErr()) {
+    const commands = isInCluster(service) ? bundle.storages.flatMap(({command}) => command ?? []) : []
+    const hint = `If the backups are on a storage that this cluster lacks, add that storage first: ${commands.join('; ')}`
+    return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
+  }
+
+  const {held, newest} = found.value
+  const usesHeld = held !== undefined && (await prefersHeld?.(subject, held)) === true
+  const backup = usesHeld ? held.backup : newest
+  if (held !== undefined && !usesHeld) {
+    const message = `the newest backup may lack data: ${held.finding.message}`
+    manual.push({
+      subject,
+      message,
+      hint: `To restore the backup from before that change: ${restoreCommand(subject, held.backup.id)}`,
+    })
+  }
+
+  // Do not warn that the backup was made with a different config file. That is always the case in a recovery, which
+  // uses a temporary copy of the file.
+  const doubts = backupWarnings(backup, autopilot.timing.now(), backup.place).filter(
+    (doubt) => !doubt.endsWith(OTHER_FILE),
+  )
+  for (const message of doubts) manual.push({subject, message})
+  for (const component of backup.components ?? []) {
+    const {isIntended, leftOut, name, problem} = component
+    if (problem !== undefined) manual.push({subject, message: `${name}: ${problem}`})
+    else if (leftOut !== undefined && isIntended !== true) manual.push({subject, message: leftOutText({name, leftOut})})
+  }
+
+  const {baselines: _baselines, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
+  return ok(needed)
+}
+
+function blocked(service: ServiceSettings, {hint, message}: Omit<Note, 'subject'>): PlannedService {
+  const {name} = service
+  const kind = isInCluster(service) ? 'guest' : kindOf(service).system ? 'system' : 'files'
+  return {name, kind, action: 'blocked', reason: {subject: name, message, ...defined({hint})}}
+}
+
+function planGuest(
+  {autopilot, bundle, isRehearsal, request}: Planning,
+  {found, service}: Candidate,
+  cluster: ClusterPlan | undefined,
+  restoreRun: string | undefined,
+): PlannedService {
+  const {name} = service
+  const saved = guestOf(bundle, name)
+  const placed = cluster?.guests.find(({vmid}) => vmid === saved?.vmid)
+  if (saved === undefined || placed === undefined) {
+    const hint = `To restore it: homelab autopilot backup restore ${name}`
+    return blocked(service, {
+      message: 'this guest is neither on a storage of this cluster nor in the recovery bundle (config backup)',
+      hint,
+    })
+  }
+
+  const guest = {...placed, wasRunning: saved.wasRunning}
+  const planned = {
+    name,
+    kind: 'guest',
+    action: 'restore',
+    guest,
+    ...defined({backup: found.unwrapOr(undefined), discovery: saved.discovery}),
+  } as const
+  // Resume an interrupted restore even if its VMID seems to belong to an unknown guest. A half-restored guest has no
+  // configuration by which to recognize it.
+  const isInterrupted = restoreRun !== undefined && autopilot.state.step(restoreRun, name)?.outcome !== 'ok'
+  if (restoreRun !== undefined && (isInterrupted || placed.state === 'exists')) return {...planned, restoreRun}
+  if (placed.state === 'exists' && request.before !== undefined) {
+    const hint = 'Delete the guest, and run this recovery again'
+    return blocked(service, {message: 'the guest exists, and an intruder may have changed it', hint})
+  }
+
+  if (placed.state === 'exists' && isRehearsal !== true) return {...planned, action: 'keep'}
+  return placed.reason === undefined ? planned : blocked(service, placed.reason)
+}
+
+async function planFiles(
+  planning: Planning,
+  service: ServiceSettings,
+  backup: Backup,
+  restoreRun: string | undefined,
+): Promise<PlannedService> {
+  const {autopilot, bundle, isRehearsal} = planning
+  const {drivers, settings, state, timing} = autopilot
+  const {name} = service
+  if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
+  const hint =
+    planning.request.before === undefined
+      ? `To restore it anyway: ${restoreCommand(name, backup.id)}`
+      : 'Move the existing files elsewhere, and run this recovery again'
+  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup}
+  if (isRehearsal === true) return planned
+  const survey = await surveyHost(autopilot, service, backup, [])
+  const waitsForOthers =
+    drivers.source(service).capabilities.startsService === true && dependsOn(settings, name).length > 0
+  const timed: PlannedService = survey.isErr() || waitsForOthers ? {...planned, isLate: true} : planned
+  // If an earlier recovery restored this service but its folders are empty again, restore it again.
+  const isLostAgain = survey.isOk() && survey.value.conflict === undefined
+  if (restoreRun !== undefined && !(isLostAgain && state.step(restoreRun, name)?.outcome === 'ok'))
+    return {...timed, restoreRun}
+  if (survey.isErr()) return timed
+  const {conflict, hostname} = survey.value
+  const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
+  if (conflict === undefined || host?.isOwn === true || restoredWithGuest(state, name) !== undefined) return timed
+  // Keep an existing guest instead of restoring it, except after a break-in, when it cannot be trusted.
+  if (planning.request.before === undefined && (await hasIntactGuest(autopilot, service, backup)))
+    return {...planned, action: 'keep'}
+  return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
+}
+
+export function dependsOn(settings: AutopilotSettings, service: string): readonly string[] {
+  return dependencies(settings).find(({name}) => name === service)?.dependsOn ?? []
+}
+
+function dependencies({monitoring}: AutopilotSettings): {name: string; dependsOn: string[]}[] {
+  return monitoring.services.map(({dependsOn: checked, name, uncheckedDependencies = []}) => ({
+    name,
+    dependsOn: [...checked, ...uncheckedDependencies],
+  }))
+}
+
+/**
+ * Sorts services for the recovery by these rules, in order:
+ * 1. A service comes after its dependencies.
+ * 2. Services that may need a restored guest to be running come last.
+ * 3. Older backups come first, so that a folder shared by two services ends up with the newer files.
+ */
+function inStartOrder(services: readonly PlannedService[], settings: AutopilotSettings): PlannedService[] {
+  const needs = dependencies(settings)
+  const late = new Set(services.flatMap(({isLate, name}) => (isLate ? name : [])))
+  const waits = (name: string): number => Number(inDependencyOrder([name], needs).some((needed) => late.has(needed)))
+  const timeOf = ({backup, kind}: PlannedService): number => {
+    if (kind !== 'files' || backup === undefined) return 0
+    // Services are sorted by backup time. Give all backups of one run the same time, because their order within the run
+    // is irrelevant.
+    return Math.min(...services.flatMap((other) => (other.backup?.run === backup.run ? other.backup.time : [])))
+  }
+  const names = services
+    .toSorted((a, b) => waits(a.name) - waits(b.name) || timeOf(a) - timeOf(b))
+    .map(({name}) => name)
+  return inDependencyOrder(names, needs).flatMap((name) => services.filter((service) => service.name === name))
+}
+
+function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[] {
+  const unsaved =
+    request.only.length > 0 ? [] : settings.services.filter((service) => !service.backup && !isInCluster(service))
+  const notes: Note[] = [
+    ...bundle.lacks.map((missingItem) => ({
+      subject: 'autopilot',
+      message: `the recovery bundle (config backup) lacks ${missingItem}`,
+    })),
+    ...(request.only.length > 0 ? [] : guestsWithoutBackups(bundle)),
+    ...unsaved.map(({name}) => ({
+      subject: name,
+      message: 'the service was never backed up, because the config file sets "backup: false"',
+    })),
+  ]
+  if (bundle.nodeFolder !== undefined) {
+    notes.push({
+      subject: 'nodes',
+      message: `the saved system files of the nodes are in ${bundle.nodeFolder}, and were not applied`,
+      hint: `Compare each file before you copy it, for example: ssh root@NEW_NODE cat /etc/fstab | diff - ${bundle.nodeFolder}/OLD_NODE/etc/fstab`,
+    })
+  }
+
+  if (bundle.destination !== PRIMARY) {
+    notes.push({
+      subject: 'autopilot',
+      message: `the recovery uses the backup copies in ${bundle.destination} instead of the primary destination, which may be lost`,
+      hint: 'Reconnect or replace the primary backup destination. Then store new backups there: homelab autopilot backup run',
+    })
+  }
+
+  return notes
+}

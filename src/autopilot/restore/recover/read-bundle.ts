@@ -1,0 +1,195 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {Autopilot} from '../../core/autopilot.js'
+import {readTexts} from '../browse/exports.js'
+import type {Cutoff} from '../../core/drivers/destination.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {selectBackup} from '../../backup/catalog/selection.js'
+import {passwordFile, variablesFromShell} from '../../destinations/restic/login.js'
+import {forgerySignsAt} from '../../destinations/restic/server/cutoff.js'
+import {loadAutopilot} from '../../config/load.js'
+import {listBackups} from '../../backup/lookup.js'
+import {programEnvironment, storageVariables} from '../../core/programs/environment.js'
+import {Programs} from '../../core/programs/program.js'
+import {portableVariables} from '../kit/access.js'
+import {repositoryAddress, withoutLogin} from '../../core/settings/location.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {destinationsOf, type Target} from '../../core/settings/target.js'
+import {BUNDLE_FOLDER, BUNDLE_INDEX, parseIndex, type BundleIndex} from '../bundle/bundle-index.js'
+import type {KitContent} from '../kit/file.js'
+import {resticPassword} from './restic-password.js'
+import {destinationConfig} from './working-config.js'
+import {localZone} from '../../../config/process/time-zone.js'
+
+/** The flags and callbacks that a command passes to `openRecovery`. */
+export interface RecoveryHost {
+  readonly environment: AppEnvironment
+  readonly signal: AbortSignal
+  /** The path of the config file, from the `--file` flag. */
+  readonly file?: string | undefined
+  /** The name of the saved cluster connection, from the `--context` flag. */
+  readonly context?: string | undefined
+  /** Limits which backups are trusted after a break-in. Set by the flags `--before`, `--fingerprint` and `--trust`. */
+  readonly cutoff?: Cutoff | undefined
+  /** Returns the name of the given or else the current context; undefined if there is no saved one. */
+  contextName(typed: string | undefined): Promise<string | undefined>
+  /** Creates a read-only `Autopilot` instance with the given settings. */
+  open(settings: AutopilotSettings): Promise<Autopilot>
+  /**
+   * Asks the user whether to use a recovery bundle that cannot be verified. `--yes` must not answer this prompt.
+   * Without this callback, such a bundle is refused.
+   */
+  readonly trust?: ((question: string) => Promise<boolean>) | undefined
+}
+
+export interface StoredBundle {
+  /** When the recovery bundle was created, in ms since 1970. */
+  readonly time: number
+  readonly index: BundleIndex
+  readonly exportFiles: ReadonlyMap<string, string>
+  /** Describes newer recovery bundles that were skipped as unusable. */
+  readonly skipped: readonly string[]
+}
+
+export function loadConfig({environment, signal}: RecoveryHost, file: string | undefined): Async<AutopilotSettings> {
+  return loadAutopilot(environment, {file, timeZone: localZone(), signal, onUnapproved() {}})
+}
+
+/**
+ * Returns the location and credentials of the backup folder or restic repository named by the `--from` flag.
+ * Credentials come from restic's environment variables. Fails with `not-found` if there is no such folder and the value
+ * is not a repository address.
+ * @param existing the config on this machine, used for the error hint
+ */
+export async function accessFrom(
+  from: string,
+  {environment, signal}: RecoveryHost,
+  existing: Result<AutopilotSettings, Failure>,
+): Promise<Result<KitContent, Failure>> {
+  const {cwd, env} = environment
+  const folder = path.resolve(cwd, from)
+  const isRemote = /^[a-z][a-z\d]+:/.test(from)
+  if (!isRemote && !fs.existsSync(folder)) {
+    const names = existing.map((settings) => destinationsOf(settings).map(({name}) => name)).unwrapOr([])
+    const sources = ['a folder', 'a restic repository such as s3:https://host/bucket', ...names]
+    const hint = `Use ${sources.join(', ')}, or --kit FILE`
+    return fail('not-found', `--from: destination ${from} not found`, {hint})
+  }
+
+  const found = await resticPassword(environment, signal)
+  if (found.isErr()) return err(found.error)
+  const password = found.value
+  if (!isRemote && (password !== undefined || !needsPassword(folder))) return ok({folder, ...defined({password})})
+  if (password !== undefined) {
+    const programs = new Programs(programEnvironment(env), signal)
+    const variables = await variablesFromShell(from, storageVariables(env), programs)
+    return ok({repository: from, password, ...portableVariables(from, variables)})
+  }
+
+  return fail('config-invalid', `missing password for the repository ${withoutLogin(from)}`, {
+    hint: 'Set RESTIC_PASSWORD or RESTIC_PASSWORD_FILE, or use --kit FILE',
+  })
+}
+
+/** True if a folder holds a restic repository whose password is not stored next to it. */
+function needsPassword(folder: string): boolean {
+  const {backend, repository = path.join(folder, 'restic')} = destinationConfig({folder}).keys
+  return backend === 'restic' && !fs.existsSync(passwordFile(repository))
+}
+
+/**
+ * Reads a destination's newest intact recovery bundle, preferring signed ones. An unsigned bundle could make the
+ * autopilot run an attacker's commands, so it is used only if the destination is encrypted or the user agrees.
+ */
+export function readBundle(
+  host: RecoveryHost,
+  opened: Autopilot,
+  target: Target,
+  isEncrypted: boolean,
+): Async<StoredBundle> {
+  const {backup: settings, name} = target.destination
+  const autopilot = withCutoff(opened, host.cutoff, name)
+  const address = withoutLogin(repositoryAddress(settings) ?? settings.root ?? '')
+  return safeTry(async function* () {
+    const all = yield* listBackups(autopilot, target)
+    if (host.cutoff === undefined)
+      yield* await requireNoSigns(host, address, yield* forgerySignsAt(autopilot, target.destination))
+    let problem = noBundle(address, host.cutoff)
+    for (let left = all; ;) {
+      const backup = selectBackup(left, {}, autopilot.timing.now())
+      if (backup === undefined) return err(problem)
+      left = left.filter((other) => other !== backup)
+      const files = await readTexts(autopilot, target.service, backup)
+      if (files.isErr() && files.error.kind !== 'check-failed') return err(files.error)
+      if (files.isErr()) problem = files.error
+      const index = files.isOk() ? parseIndex(files.value.get(BUNDLE_INDEX)) : undefined
+      if (files.isErr() || index === undefined) continue
+
+      if (backup.isUnauthenticated && !isEncrypted) yield* await requireTrust(host, address)
+      const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
+      const hasNewer = all.some(({time}) => time > backup.time)
+      const skipped = hasNewer
+        ? [
+            'the latest config changes. A newer config backup was skipped because it is damaged or has no valid signature',
+          ]
+        : []
+      return ok({time: backup.time, index, exportFiles, skipped})
+    }
+  })
+}
+
+/**
+ * Returns an `Autopilot` for recovering from a break-in. It ignores backups made after the break-in, and uses only
+ * destinations that are immutable or trusted by the user.
+ */
+export function withCutoff(
+  autopilot: Autopilot,
+  cutoff: Cutoff | undefined,
+  destination: string | undefined,
+): Autopilot {
+  if (cutoff === undefined) return autopilot
+  const trusted = [...cutoff.trusted, ...(destination === undefined ? [] : [destination])]
+  return new Autopilot({...autopilot.installation, cutoff: {...cutoff, trusted}})
+}
+
+function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
+  if (cutoff !== undefined) {
+    const cutoffTime = new Date(cutoff.time).toISOString()
+    return failure('not-found', `${address} has no recovery bundle (config backup) from before ${cutoffTime}`, {
+      hint: 'Check the repository address and the --before time. --before uses the modification times of the repository files, so a copy of the repository must preserve them',
+    })
+  }
+
+  return failure('not-found', `no recovery bundle (config backup) found in ${address}`, {
+    hint: 'Check that the address is correct and the backup disk is mounted. A destination has no recovery bundle until the first backup has run',
+  })
+}
+
+async function requireNoSigns({trust}: RecoveryHost, address: string, signs: string[]): Promise<Result<void, Failure>> {
+  if (signs.length === 0) return ok()
+  const problem = `${address} may contain forged backups: ${signs.join('; ')}`
+  if (
+    await trust?.(
+      `${problem}. If there was a break-in, answer no and add --before WHEN. Use the newest backups anyway?`,
+    )
+  )
+    return ok()
+  return fail('refused', problem, {
+    hint: "If there was a break-in, add --before WHEN with a time before it. Otherwise check this machine's clock, and run the command in a terminal to confirm that you trust the backups",
+    details: {signs},
+  })
+}
+
+async function requireTrust({trust}: RecoveryHost, address: string): Promise<Result<void, Failure>> {
+  const problem = `cannot verify the signature of the recovery bundle (config backup) in ${address}`
+  const risk =
+    'Anyone with write access to the destination may have added commands to the config in the recovery bundle'
+  if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()
+  return fail('refused', problem, {
+    hint: `${risk}. To verify the bundle, pass your recovery kit with --kit FILE, and check its signing_key for typing errors. Without a kit, run the command in a terminal, where you can accept the risk`,
+  })
+}

@@ -1,0 +1,79 @@
+import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import {restoreStep, STEPS, type RecoveryPlan, type RecoveryRequest, type StepResult} from './types.js'
+
+const RECENT_STEPS = 100
+
+export function recordedPlan(state: AutopilotState, run: string): RecoveryPlan | undefined {
+  return resultOf(state, run, STEPS.plan).plan
+}
+
+/**
+ * Returns the up-to-date plan of a recovery. Guests are planned again after the cluster's storages and bridges are
+ * restored, so this merges those changes into the original plan.
+ */
+export function currentPlan(state: AutopilotState, run: string): RecoveryPlan {
+  const plan = recordedPlan(state, run)!
+  const {guests = [], mapping = plan.mapping} = resultOf(state, run, STEPS.before)
+  const services = plan.services.map((service) => {
+    const placed = guests.find(({state: placement, vmid}) => vmid === service.guest?.vmid && placement === 'restore')
+    return placed === undefined ? service : {...service, guest: {...service.guest!, ...placed}}
+  })
+  return {...plan, services, mapping}
+}
+
+export function resultOf(state: AutopilotState, run: string, step: string): StepResult {
+  return state.step(run, step, 'recover')?.result ?? {}
+}
+
+/** Returns the run ID of the latest unfinished recovery, if there is one. */
+export function unfinishedRecovery(state: AutopilotState): string | undefined {
+  const runs = state.stepsOf(STEPS.plan, RECENT_STEPS, ['recover']).flatMap(({run}) => state.runs(1, run))
+  return runs.find(({endedAt}) => endedAt === undefined)?.id
+}
+
+/** Returns the command-line flags with which the user can resume a recovery. */
+export function recoveryArguments(state: AutopilotState, run: string): string[] {
+  const {before, fingerprints = [], map, only, source, trusted = []} = recordedPlan(state, run)!.request
+  return [
+    ...Object.entries(source).map(([flag, value]) => `--${flag}=${value}`),
+    ...map.map((entry) => `--map=${entry}`),
+    ...only.map((service) => `--only=${service}`),
+    ...(before === undefined ? [] : [`--before=${before}`]),
+    ...fingerprints.map((fingerprint) => `--fingerprint=${fingerprint}`),
+    ...trusted.map((destination) => `--trust=${destination}`),
+  ]
+}
+
+/** Returns the recorded restore steps of a service from all recoveries, newest first. */
+export function restoreSteps(state: AutopilotState, service: string): ServiceStep<'recover'>[] {
+  return state.stepsOf(restoreStep(service), RECENT_STEPS, ['recover'])
+}
+
+/**
+ * Returns the recovery result of a service whose files were restored as part of a guest's backup. Undefined for any
+ * other service.
+ */
+export function restoredWithGuest(state: AutopilotState, service: string): StepResult | undefined {
+  const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result
+  return last?.restoreRun === undefined && last?.isKept !== true ? last : undefined
+}
+
+/**
+ * False if an earlier recovery restored this service with a different `--before` time. That restore must not be reused,
+ * because its backup might date from after a break-in.
+ */
+export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
+  const step = restoreSteps(state, service).find(({result}) => result?.restoreRun !== undefined)
+  return step === undefined || recordedPlan(state, step.run)?.request.before === before
+}
+
+/**
+ * If an earlier recovery already started to restore this service, returns the run ID of that restore. Returns undefined
+ * if the restore failed.
+ */
+export function earlierRestore(state: AutopilotState, service: string): string | undefined {
+  const steps = restoreSteps(state, service)
+  const [run] = steps.flatMap(({result}) => result?.restoreRun ?? [])
+  const restore = run === undefined ? undefined : state.step(run, service)
+  return restore === undefined || restore.outcome === 'failed' ? undefined : run
+}

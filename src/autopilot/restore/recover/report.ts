@@ -1,0 +1,113 @@
+import {defined} from '../../../domain/defined.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {restoreCommand} from './backups.js'
+import type {NameMapping, Note} from './cluster/types.js'
+import {currentPlan, resultOf} from './records.js'
+import {restoreStep, startStep, STEPS, type PlannedService} from './types.js'
+
+export interface ServiceReport {
+  readonly service: string
+  /**
+   * The outcome of the recovery for the service.
+   * - `unchecked`: restored, but not checked, because it has no health check or was not running before.
+   * - `unhealthy`: restored, but not working.
+   * - `failed`: not restored.
+   * - `open`: the recovery was interrupted before finishing this service.
+   */
+  readonly status: 'failed' | 'healthy' | 'open' | 'unchecked' | 'unhealthy'
+  /**
+   * Set if the recovery skipped the guest because it still existed. The `status` field then reflects only the guest's
+   * health checks.
+   */
+  readonly kept?: true
+  readonly deleted?: 'probably' | 'yes'
+  readonly vmid?: number
+  readonly node?: string
+  readonly backupTime?: string
+  readonly ageSeconds?: number
+  readonly message?: string
+  readonly hint?: string
+}
+
+export interface RecoveryReport {
+  /**
+   * True if the recovery succeeded: every selected service was restored or still existed, none is unhealthy, and all
+   * other steps succeeded.
+   */
+  readonly ok: boolean
+  readonly services: readonly ServiceReport[]
+  /** The recovery steps that restore the cluster settings and install the autopilot's config file. */
+  readonly steps: readonly {
+    readonly step: string
+    readonly status: 'failed' | 'ok' | 'open'
+    readonly message?: string
+  }[]
+  /** The guests that were not restored, because they were deleted before the disaster. */
+  readonly deleted: readonly Note[]
+  /** The storages that may hold guests which the recovery could not find. */
+  readonly unsearched: readonly Note[]
+  readonly mapping: readonly NameMapping[]
+  readonly warnings: readonly Note[]
+  readonly manual: readonly Note[]
+}
+
+/** Describes a recovery from its recorded steps, so that the report is the same after any number of interruptions. */
+export function recoveryReport(autopilot: Autopilot, run: string): RecoveryReport {
+  const {state} = autopilot
+  const plan = currentPlan(state, run)
+  const {deleted = [], unsearched = []} = plan
+  const recorded = state.steps(run)
+  const services = plan.services.map((planned) => serviceReport(autopilot, run, planned))
+  const steps = recorded
+    .filter(({service}) => [STEPS.before, STEPS.after, STEPS.install].some((step) => step === service))
+    .map(({outcome, service}) => ({
+      step: service,
+      status: outcome === 'ok' || outcome === 'failed' ? outcome : ('open' as const),
+      ...defined({message: resultOf(state, run, service).message}),
+    }))
+  const notes = [...plan.manual, ...recorded.flatMap(({service}) => resultOf(state, run, service).manual ?? [])]
+  const isBack = services.every(({status}) => status === 'healthy' || status === 'unchecked')
+  return {
+    ok: isBack && unsearched.length === 0 && steps.every(({status}) => status === 'ok'),
+    services,
+    steps,
+    deleted,
+    unsearched,
+    mapping: plan.mapping,
+    warnings: plan.warnings,
+    manual: [...new Map(notes.map((note) => [`${note.subject}: ${note.message}`, note])).values()],
+  }
+}
+
+function serviceReport({state, timing}: Autopilot, run: string, planned: PlannedService): ServiceReport {
+  const {backup, discovery, guest, kind, name} = planned
+  const restore = state.step(run, restoreStep(name))?.outcome
+  const restored = resultOf(state, run, restoreStep(name))
+  if (restore === 'failed')
+    return {service: name, status: 'failed', ...defined({message: restored.message, hint: restored.hint})}
+  if (restore !== 'ok') return {service: name, status: 'open'}
+
+  const {backupTime} = restored
+  const back = defined({
+    deleted: discovery?.deleted,
+    vmid: guest?.vmid,
+    node: guest?.node,
+    backupTime: backupTime === undefined ? undefined : new Date(backupTime).toISOString(),
+    ageSeconds: backupTime === undefined ? undefined : Math.max(0, Math.round((timing.now() - backupTime) / 1000)),
+  })
+  if (kind === 'system') return {service: name, status: 'unchecked', ...back, message: 'restored to a folder'}
+  const start = state.step(run, startStep(name))?.outcome
+  if (start !== 'ok' && start !== 'failed') return {service: name, status: 'open', ...back}
+  const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
+  const status = start === 'failed' ? 'unhealthy' : isHealthy ? 'healthy' : 'unchecked'
+  const text = backupTime === undefined ? `${restored.message}; ${message}` : message
+  if (restored.isKept !== true) return {service: name, status, ...back, ...defined({message: text, hint})}
+  // A discovered guest may be in no config file, so the autopilot's restore command would not know it.
+  const command =
+    discovery === undefined || backup === undefined
+      ? restoreCommand(name, backup?.id)
+      : `homelab proxmox backup restore ${shellWord(backup.id)} --in-place`
+  const restoreHint = `To replace it with its backup: ${command}`
+  return {service: name, status, kept: true, ...back, ...defined({message: text}), hint: restoreHint}
+}

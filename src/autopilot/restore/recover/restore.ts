@@ -1,0 +1,215 @@
+import path from 'node:path'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {differenceText} from '../../../domain/backup/differences.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {until} from '../../../domain/time/until.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {RestoreTarget} from '../../core/drivers/restorer.js'
+import {isNewer, isTrusted} from '../../backup/catalog/selection.js'
+import {copiesOf} from '../../backup/lookup.js'
+import {RestoreRuns, type RestoreJob} from '../../backup/restore.js'
+import {isWithin} from '../../core/programs/paths.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {isReplicaAtFault} from '../../platforms/files/unpack.js'
+import {findBackups, restoreCommand} from './backups.js'
+import type {Note} from './cluster/types.js'
+import {placeArchivedGuest} from './guests.js'
+import {kindOf} from '../../platforms/service-kinds.js'
+import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
+import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
+import {restoredWithGuest, resultOf} from './records.js'
+import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
+import type {ProgressOf} from '../../core/runs/step-data.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+
+/** How long to wait for a newly started guest to accept SSH connections. */
+const BOOT_MS = 120_000
+const BOOT_PAUSE_MS = 5000
+const KEPT: StepResult = {
+  message: 'the guest exists, and was kept as it is; its disks were not checked or restored',
+  isKept: true,
+}
+
+/** The context that a recovery step needs to work on one service. */
+export interface ServiceWork extends RecoveryAttempt {
+  readonly run: string
+  readonly plan: RecoveryPlan
+  readonly planned: PlannedService
+  readonly service: ServiceSettings
+}
+
+/**
+ * Restores one service during a recovery, as a separate run, or resumes that run. A finished restore is never repeated.
+ * Fails with `refused` if the service cannot be restored or existing data would be overwritten. Also passes on the
+ * failures of `findBackups` and of the restore.
+ */
+export function restoreService(work: ServiceWork): Async<StepResult> {
+  const {autopilot, planned, run, service} = work
+  const {action, name, reason} = planned
+  return safeTry(async function* () {
+    if (reason !== undefined) return fail('refused', reason.message, defined({hint: reason.hint}))
+    if (action === 'keep') return ok(KEPT)
+    const guest = work.bundle.guests.find((bundled) => bundled.service === name)
+    const backup = planned.backup ?? (yield* findBackups(autopilot, service, {guest})).newest
+    const recorded = resultOf(autopilot.state, run, restoreStep(name))
+    const begun = recorded.restoreRun ?? planned.restoreRun
+    const isDone = begun !== undefined && autopilot.state.step(begun, name)?.outcome === 'ok'
+    if (planned.kind === 'files' && !isDone) {
+      const newer = yield* checkHost(work, backup, begun !== undefined)
+      if (newer !== undefined) return ok(newer)
+    }
+
+    let restored = await restoreFrom(work, backup, begun)
+    const isUnreadable = (): boolean =>
+      restored.isErr() && isReplicaAtFault(restored.error) && !autopilot.signal.aborted
+    if (!isUnreadable()) return restored
+    for await (const copy of copiesOf(autopilot, service, backup)) {
+      if (isTrusted(copy)) restored = await restoreFrom(work, copy, undefined)
+      if (!isUnreadable()) break
+    }
+
+    return restored
+  })
+}
+
+/**
+ * Checks a service's host for existing data before a restore. Returns undefined to proceed, or a result if no restore
+ * is needed (e.g. the files were restored with their VM). Fails with `refused` rather than overwrite data that this
+ * recovery did not write.
+ * @param hasBegun true when resuming an interrupted restore
+ */
+function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<StepResult | undefined> {
+  const {autopilot, plan, service} = work
+  const {name} = service
+  const command = restoreCommand(name, backup.id)
+  return safeTry(async function* () {
+    const {conflict, hostname} = yield* awaitHost(work, backup).mapErr((failed) => ({
+      ...failed,
+      hint: `Once the host is reachable, run this recovery again, or run: ${command}`,
+    }))
+    if (conflict === undefined) return ok(undefined)
+    const hint = `To restore it anyway: ${command}`
+    const host = recoveredHost(work, service, hostname)
+    if (hasBegun && host?.isOwn !== false) return ok(undefined)
+    if (host?.isOwn !== true) {
+      const earlier = restoredWithGuest(autopilot.state, name)
+      if (earlier !== undefined) return ok(earlier)
+      if (plan.request.before === undefined && (await hasIntactGuest(autopilot, service, backup))) return ok(KEPT)
+      return fail('refused', `${conflict}, and a recovery never overwrites data`, {hint})
+    }
+
+    const {guest} = host
+    const ofGuest = plan.services.find((other) => other.name === guest)?.backup
+    if (ofGuest === undefined || !isNewer(ofGuest, backup)) return ok(undefined)
+    const message = `the service's files were restored as part of the guest ${guest}, whose backup is newer than the service's`
+    return ok({message, backupTime: ofGuest.time, manual: [{subject: name, message, hint}]})
+  })
+}
+
+/** Returns the other services on the same host that the current recovery run has just restored. */
+function ownRestores(work: ServiceWork): {name: string; backup: Backup | undefined; paths: string[]}[] {
+  const {autopilot, plan, run, service} = work
+  const {settings, state} = autopilot
+  return plan.services.flatMap(({backup, kind, name, restoreRun}) => {
+    const other = settings.services.find((candidate) => candidate.name === name)
+    if (other === undefined || other === service || other.host?.destination !== service.host?.destination) return []
+    const isWritten = restoreRun === undefined && resultOf(state, run, restoreStep(name)).restoreRun !== undefined
+    const isOwn = isWritten && isStillUnused(work, state.step(run, restoreStep(name))?.endedAt)
+    return kind === 'files' && isOwn ? {name, backup, paths: writtenPaths(other, backup)} : []
+  })
+}
+
+/**
+ * Two services may share a folder, so restoring one can overwrite the other's files with older versions. Returns a note
+ * for each service that this restore affects in that way.
+ */
+function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
+  const written = writtenPaths(work.service, backup)
+  return ownRestores(work).flatMap(({backup: newer, name, paths}) => {
+    const isShared = paths.some((path) => written.some((other) => isWithin(path, other) || isWithin(other, path)))
+    if (!isShared || newer === undefined || !isNewer(newer, backup)) return []
+    const message = `restoring ${work.service.name} overwrote shared files of ${name} with older versions`
+    return {subject: name, message, hint: `To get the newer files back: ${restoreCommand(name, newer.id)}`}
+  })
+}
+
+function awaitHost(work: ServiceWork, backup: Backup): Async<HostSurvey> {
+  const {autopilot, plan, planned, service} = work
+  const {signal, timing} = autopilot
+  const mayBoot = planned.isLate === true && plan.services.some(({guest}) => guest?.wasRunning === true)
+  const own = ownRestores(work).flatMap(({paths}) => paths)
+  let last: Result<HostSurvey, Failure>
+  const survey = async (): Promise<typeof last | undefined> => {
+    last = await surveyHost(autopilot, service, backup, own)
+    return last.isErr() && last.error.kind === 'unreachable' ? undefined : last
+  }
+  const deadline = timing.now() + (mayBoot ? BOOT_MS : 0)
+  return new ResultAsync(until(survey, {clock: timing, deadline, late: () => last, pauseMs: BOOT_PAUSE_MS, signal}))
+}
+
+/**
+ * Restores a service from a backup.
+ * @param begun the run ID of an earlier attempt at this restore, if any
+ */
+async function restoreFrom(
+  work: ServiceWork,
+  backup: Backup,
+  begun: string | undefined,
+): Promise<Result<StepResult, Failure>> {
+  const {autopilot, planned, run, service} = work
+  const {signal, state} = autopilot
+  const {name} = service
+  const restores = autopilot.part(RestoreRuns)
+  const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
+  const restoreRun = state.transaction(() => {
+    const isUsable = begun !== undefined && state.step(begun, name)?.outcome !== 'failed'
+    // When resuming an interrupted restore, submit its request again. The recovery plan may now name a different node,
+    // storage or bridge.
+    const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
+    state.setProgress(run, restoreStep(name), {restoreRun: id} satisfies ProgressOf<'recover'>)
+    return id
+  })
+  const replanned: Note[] = []
+  const placeGuest = (savedConfig: string) => placeArchivedGuest(work, savedConfig, replanned)
+  const resumed = await restores.resume(restoreRun, {parallel: 1, signal, placeGuest})
+  if (resumed.isErr()) return err(resumed.error)
+  const [attempt] = resumed.value.results
+  if (attempt?.ok === false) return err(attempt.error)
+  const {outcome, result: restored} = state.step(restoreRun, name, 'restore') ?? {}
+  if (outcome !== 'ok' || restored?.summary === undefined)
+    return fail('interrupted', `the restore of ${name} was interrupted`)
+
+  const time = restored.time ?? restored.source?.time
+  const messages = [...new Set([...(restored.differences ?? []).map(differenceText), ...(restored.warnings ?? [])])]
+  const manual: Note[] = [...replanned, ...messages.map((message) => ({subject: name, message}))]
+  if (planned.kind === 'files') manual.push(...outdatedNotes(work, backup))
+  if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))
+  // If an earlier recovery attempt already started this restore, it may have used an older backup than the one now
+  // planned. Report the time of the backup that was actually restored.
+  const isSameBackup = planned.restoreRun === undefined || time === undefined
+  return ok({restoreRun, message: restored.summary, backupTime: isSameBackup ? backup.time : Date.parse(time), manual})
+}
+
+function targetOf({autopilot, planned, run}: ServiceWork): RestoreTarget {
+  const {guest, kind, name} = planned
+  if (kind === 'system')
+    return {inPlace: false, target: path.join(autopilot.installation.stateFolder ?? '', 'recovered', run, name)}
+  if (guest === undefined) return {inPlace: true}
+  const {bridges, node, storages, vmid, without} = guest
+  return {inPlace: false, recovery: {vmid, node, storages, bridges, without}}
+}
+
+function systemNote(service: ServiceSettings, folder: string): Note {
+  const {host, name} = service
+  const saved = shellWord(path.join(folder, 'etc/fstab'))
+  const read = host === undefined ? 'cat /etc/fstab' : shellLine(['ssh', host.destination, 'cat', '/etc/fstab'])
+  return {
+    subject: name,
+    message: `the saved system files are in ${folder}, and were not applied`,
+    hint:
+      kindOf(service).system?.recoveryHint ??
+      `Compare each file before you copy it, for example: ${read} | diff - ${saved}`,
+  }
+}

@@ -1,0 +1,172 @@
+import {ok, safeTry} from 'neverthrow'
+import {lacksKeyOf} from '../../../domain/audit/survival.js'
+import type {Backup} from '../../../domain/backup/backup.js'
+import {maskSavedConfig, parseSavedConfig} from '../../../domain/backup/saved-config.js'
+import {fail} from '../../../domain/failure.js'
+import type {GuestType} from '../../../domain/guest.js'
+import {isSameGuest} from '../../../domain/guest/identity.js'
+import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import {counted} from '../../../domain/text/lines.js'
+import {isInFuture} from '../../../domain/time/clock.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {BackupRepository} from '../../../repositories/storage/backups.js'
+import {BackupInventoryService} from '../../../services/backup/find.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
+import {ClusterReads} from '../../platforms/proxmox/reads.js'
+import type {Bundle} from '../bundle/bundle.js'
+import {destinationsOf} from '../../core/settings/target.js'
+import {distinct} from './cluster/mapping.js'
+import type {Note} from './cluster/types.js'
+import {missingStorages} from './storages.js'
+import {otherGuestNote, withStoredGuests, type StoredGuest} from './stored-guests.js'
+
+/** Proxmox VE reports this size for a snapshot on a backup server that is unfinished or has a damaged manifest. */
+const INCOMPLETE_SIZE = 1
+
+type GuestBackup = Backup & {readonly vmid: number; readonly type: GuestType}
+
+/**
+ * Searches the cluster's backup storages, and returns the bundle with every guest that has a backup there. Storages that
+ * cannot be searched are named in `unsearched`. Fails if the cluster cannot be reached.
+ * @param only search just this storage, and fail if it cannot be listed or has no guests
+ */
+export function searchStorages(autopilot: Autopilot, bundle: Bundle, only: string | undefined): Async<Bundle> {
+  const {installation, settings, signal, timing} = autopilot
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const reads = ClusterReads.of(pve)
+    const definitions = yield* reads.definitions()
+    const enabled = definitions.filter((definition) => definition.enabled && definition.content.includes('backup'))
+    const trusted = await trustedStorages(autopilot, reads)
+    const unsearched = (yield* missingStorages(pve, bundle)).map(({storage}) =>
+      unsearchedNote(storage, 'it has not been added to this cluster'),
+    )
+    const warnings: Note[] = []
+    const backups: Backup[] = []
+    for (const storage of only === undefined ? enabled.map((definition) => definition.storage) : [only]) {
+      if (trusted?.includes(storage) === false) {
+        const note = unsearchedNote(storage, 'an intruder could have changed it')
+        const hint = 'If its destination was offline during the break-in, add --trust DESTINATION'
+        if (trusted.length === 0) unsearched.push({...note, hint})
+        else warnings.push({...note, hint})
+        continue
+      }
+
+      const listed = await pve.service(BackupInventoryService).listWithHidden({storages: [storage]}, undefined, signal)
+      if (listed.isErr() && only === undefined) {
+        unsearched.push(unsearchedNote(storage, listed.error.message))
+        continue
+      }
+
+      const {backups: found, unseen} = yield* listed
+      unsearched.push(...unseen.map(({node, reason}) => unsearchedNote(storage, `${reason} (${node})`)))
+      backups.push(...found.filter(({time}) => Date.parse(time) <= (installation.cutoff?.time ?? Infinity)))
+    }
+
+    warnings.push(...definitions.flatMap((definition) => keyWarnings(definition, backups)))
+    for (const {volume} of backups.filter((backup) => !hasGuest(backup)))
+      warnings.push(otherGuestNote(volume, 'its name contains no valid VMID'))
+
+    const sorted = bestFirst(backups.filter(hasGuest), timing.now())
+    const stored: StoredGuest[] = []
+    for (const vmid of distinct(sorted.map((backup) => backup.vmid)).sort((a, b) => a - b)) {
+      const ofVmid = sorted.filter((backup) => backup.vmid === vmid)
+      stored.push(await readGuest(pve, ofVmid, warnings))
+    }
+
+    if (only !== undefined && stored.length === 0) {
+      const reasons = [...unsearched, ...warnings].map(({message}) => message)
+      return fail('not-found', [`--storage: no guest backups found on ${only}`, ...reasons].join('; '), {
+        hint:
+          unsearched[0]?.hint ??
+          'Check its path or namespace and its password. A backup server may show a user only their own backups',
+      })
+    }
+
+    const context = {services: settings.services, skipped: settings.skipped, now: timing.now()}
+    return ok(
+      withStoredGuests({...bundle, unsearched, warnings}, stored, {...context, isBreakIn: trusted !== undefined}),
+    )
+  })
+}
+
+/** After a break-in, returns the storages of the immutable and trusted destinations. Otherwise returns undefined. */
+async function trustedStorages(autopilot: Autopilot, reads: ClusterReads): Promise<string[] | undefined> {
+  const {cutoff} = autopilot.installation
+  if (cutoff === undefined) return undefined
+  const storages: string[] = []
+  for (const {backup, isImmutable, name} of destinationsOf(autopilot.settings)) {
+    if (isImmutable !== true && !cutoff.trusted.includes(name)) continue
+    const storage = await backupStorage(reads, backup, undefined)
+    if (storage.isOk()) storages.push(storage.value)
+  }
+
+  return storages
+}
+
+function hasGuest(backup: Backup): backup is GuestBackup {
+  return backup.type !== undefined && /^[1-9]\d{2,8}$/.test(String(backup.vmid))
+}
+
+function isDamaged({sizeBytes, verified}: Backup): boolean {
+  return verified === false || sizeBytes === INCOMPLETE_SIZE
+}
+
+/** Sorts backups newest first. Safety copies and backups dated in the future come later, and damaged ones last. */
+function bestFirst(backups: readonly GuestBackup[], now: number): GuestBackup[] {
+  const rank = (backup: Backup): number => {
+    if (isDamaged(backup)) return 2
+    return backup.safetyCopy === true || isInFuture(Date.parse(backup.time), now) ? 1 : 0
+  }
+  return backups.toSorted((a, b) => rank(a) - rank(b) || Date.parse(b.time) - Date.parse(a.time))
+}
+
+/**
+ * Describes the guest that last had a VMID.
+ * @param backups the backups of that VMID, best first
+ * @param warnings receives notes about the backups that are not used
+ */
+async function readGuest(pve: Pve, backups: readonly GuestBackup[], warnings: Note[]): Promise<StoredGuest> {
+  const configOf = ({node, volume}: Backup) =>
+    pve.repository(BackupRepository).config(node, volume).map(maskSavedConfig)
+  const best = backups[0]!
+  const {type, vmid, volume} = best
+  const config = await configOf(best)
+  const times = backups.map(({time}) => Date.parse(time))
+  const guest = {vmid, type, backup: best, times, savedConfig: config.unwrapOr('')}
+  if (isDamaged(best)) return {...guest, problem: 'all its backups are damaged or incomplete'}
+  if (config.isErr()) return {...guest, problem: `cannot read ${volume}: ${config.error.message}`}
+
+  const skipped = backups.find((backup) => isDamaged(backup) && backup.time > best.time)
+  if (skipped !== undefined)
+    warnings.push({subject: skipped.volume, message: 'this backup is damaged or incomplete, so an older one is used'})
+
+  // A reused VMID shows in the oldest backup of each storage. Reading every configuration would take minutes.
+  const oldest = new Map(backups.filter((backup) => !isDamaged(backup)).map((backup) => [backup.storage, backup]))
+  const {values} = parseSavedConfig(config.value)
+  for (const other of oldest.values()) {
+    const text = other === best ? undefined : await configOf(other).unwrapOr(undefined)
+    if (text !== undefined && (other.type !== type || !isSameGuest(type, values, parseSavedConfig(text).values)))
+      warnings.push(otherGuestNote(other.volume, `it belongs to an earlier guest with VMID ${vmid}`))
+  }
+
+  return guest
+}
+
+function keyWarnings({options, storage}: StorageDefinition, backups: readonly Backup[]): Note[] {
+  const locked = backups.filter((backup) => backup.storage === storage && lacksKeyOf(backup, options))
+  if (locked.length === 0) return []
+  return [
+    {
+      subject: `storage ${storage}`,
+      message: `the encryption key of ${counted(locked.length, 'backup')} is missing`,
+      hint: `Keep a copy of the current key, if any. Then run on a node: pvesm set ${storage} --encryption-key KEY_FILE`,
+    },
+  ]
+}
+
+function unsearchedNote(storage: string, reason: string): Note {
+  return {subject: `storage ${storage}`, message: `cannot search this storage for guests: ${reason}`}
+}

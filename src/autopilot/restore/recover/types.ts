@@ -1,0 +1,111 @@
+import type {Discovery} from '../bundle/bundle.js'
+import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+
+/**
+ * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a
+ * name from the config file, a folder, or a restic repository.
+ */
+export type RecoverySource = {readonly kit: string} | {readonly storage: string} | {readonly from: string}
+
+/** The command-line flags of a recovery. Running it again with the same flags resumes an interrupted recovery. */
+export interface RecoveryRequest {
+  readonly source: RecoverySource
+  readonly map: readonly string[]
+  readonly only: readonly string[]
+  /** After a break-in, only backups made before this time are restored. In ISO 8601. */
+  readonly before?: string
+  readonly fingerprints?: readonly string[]
+  readonly trusted?: readonly string[]
+}
+
+export interface PlannedService {
+  readonly name: string
+  /**
+   * The kind of service. `system` means a host's own config files. They are restored to a separate folder, and never
+   * overwrite the live ones.
+   */
+  readonly kind: 'files' | 'guest' | 'system'
+  /**
+   * What the recovery does with the service. `keep`: leave an existing guest unchanged. `blocked`: it cannot be
+   * restored, and `reason` says why.
+   */
+  readonly action: 'blocked' | 'keep' | 'restore'
+  readonly reason?: Note
+  /**
+   * The backup to restore. Absent if none was found, or if its Proxmox storage has not been added to the new cluster
+   * yet.
+   */
+  readonly backup?: Backup
+  readonly guest?: GuestPlan & {readonly wasRunning: boolean}
+  readonly discovery?: Discovery
+  /**
+   * Set if the service's files must be restored after the guests have started, because its host or a dependency may be
+   * one of those guests.
+   */
+  readonly isLate?: true
+  /**
+   * The run ID of the restore that an earlier recovery started for this service. That restore is resumed instead of
+   * starting a new one.
+   */
+  readonly restoreRun?: string
+}
+
+/** Everything that a recovery will do. It is recorded with the run, and contains no secrets. */
+export interface RecoveryPlan {
+  readonly request: RecoveryRequest
+  readonly bundle: {readonly time: string; readonly destination: string}
+  /**
+   * Whether the recovery involves a Proxmox VE cluster. False if there is none, or if the `--only` flag names no guest.
+   */
+  readonly hasCluster: boolean
+  /** The services, in the order in which they are started. */
+  readonly services: readonly PlannedService[]
+  /** The guests that were deleted before the disaster. They are restored only if `--only` names them. */
+  readonly deleted?: readonly Note[]
+  /** Storages that could not be searched, although no bundle lists their guests. The recovery is then incomplete. */
+  readonly unsearched?: readonly Note[]
+  readonly mapping: readonly NameMapping[]
+  /** Problems that prevent the recovery from starting. */
+  readonly problems: readonly Note[]
+  readonly warnings: readonly Note[]
+  /** Steps that the user has to do by hand. */
+  readonly manual: readonly Note[]
+}
+
+/** The recorded result of a step. */
+export interface StepResult {
+  /** A summary of the step, shown by the `autopilot runs` command. */
+  readonly message?: string
+  readonly hint?: string
+  /** Recorded by the first step of a recovery. */
+  readonly plan?: RecoveryPlan
+  readonly manual?: readonly Note[]
+  /** The recovery plan for each guest, updated after the cluster's storages and bridges were restored. */
+  readonly guests?: readonly GuestPlan[]
+  readonly mapping?: readonly NameMapping[]
+  /** The ID of the run that restores the service. It is saved before the restore changes anything. */
+  readonly restoreRun?: string
+  /** Set if the guest already existed, so that the recovery does not restore or start it. */
+  readonly isKept?: true
+  /** The time of the restored backup, in ms since 1970. */
+  readonly backupTime?: number
+  /**
+   * The path at which the recovery installed the config file. Absent unless all files that the config refers to were
+   * installed too.
+   */
+  readonly installedFile?: string
+  /** Set if the service was started and its health checks passed. */
+  readonly isHealthy?: true
+}
+
+/** The names of the steps that belong to no service. They contain spaces, so they cannot collide with service names. */
+export const STEPS = {
+  plan: 'make the plan',
+  before: 'restore cluster settings',
+  after: 'restore pools, permissions, jobs and firewall',
+  install: 'install the autopilot config',
+} as const
+
+export const restoreStep = (service: string): string => `restore service ${service}`
+export const startStep = (service: string): string => `start service ${service}`

@@ -1,0 +1,164 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {Result} from 'neverthrow'
+import {isMap, isSeq, parseDocument, type Document, type YAMLMap} from 'yaml'
+import {AUTOPILOT_FILE} from '../../../config/autopilot-files.js'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {defined} from '../../../domain/defined.js'
+import {failure, type Failure} from '../../../domain/failure.js'
+import {passwordFile} from '../../destinations/restic/login.js'
+import {environmentFiles} from '../kit/access.js'
+import type {KitContent} from '../kit/file.js'
+import {sshKeyName} from '../kit/ssh.js'
+import {SECRETS, YAML_STYLE, type ConfigFile} from '../bundle/portable-config.js'
+
+/** A destination's settings for the config file, and the secret files that they refer to. */
+export interface DestinationConfig {
+  readonly keys: Readonly<Record<string, string>>
+  readonly files: readonly ConfigFile[]
+  /** True if the destination is encrypted with a password that is not stored next to the backups. */
+  readonly isEncrypted: boolean
+}
+
+const REPLACED = /^(?:backend|environment_file|repository(?:_password.*)?)$/
+
+/**
+ * Builds the settings of a backup destination from the address and credentials in a recovery kit. For a folder, detects
+ * whether it holds a restic repository or plain archives.
+ */
+export function destinationConfig(kit: KitContent): DestinationConfig {
+  const {files, folder, variables} = kit
+  const isRepository =
+    folder !== undefined && fs.existsSync(path.join(folder, 'config')) && fs.existsSync(path.join(folder, 'keys'))
+  const repository = isRepository ? folder : kit.repository
+  const address = repository ?? path.join(folder ?? '', 'restic')
+  if (repository === undefined && !fs.existsSync(path.join(address, 'config')))
+    return {keys: {root: folder ?? '', backend: 'files'}, files: [], isEncrypted: false}
+
+  const isPasswordThere = path.isAbsolute(address) && fs.existsSync(passwordFile(address))
+  const password = kit.password ?? (isPasswordThere ? undefined : kit.generated_password)
+  const [passwordPath, variablesPath] = [`${SECRETS}/kit-password`, `${SECRETS}/kit-environment`]
+  const hasVariables = (variables ?? files) !== undefined
+  return {
+    keys: {
+      ...(repository === undefined ? {root: folder ?? ''} : {repository}),
+      backend: 'restic',
+      ...(password !== undefined && {repository_password_file: passwordPath}),
+      ...(hasVariables && {environment_file: variablesPath}),
+    },
+    files: [
+      ...(password === undefined ? [] : [{path: passwordPath, text: `${password}\n`}]),
+      ...(hasVariables ? environmentFiles(variablesPath, defined({variables, files})) : []),
+    ],
+    isEncrypted: kit.password !== undefined && !isPasswordThere,
+  }
+}
+
+/**
+ * Adapts the config files from a disaster recovery so that they work on this machine.
+ * @param surviving the backup destination that the recovery reads from. Its `position` is 0 for the primary
+ * destination.
+ */
+export function adaptConfig(
+  saved: readonly ConfigFile[],
+  context: string | undefined,
+  surviving?: DestinationConfig & {readonly position: number},
+): ConfigFile[] {
+  const adapted = saved.map((file) => {
+    if (file.path !== AUTOPILOT_FILE) return file
+    const document = parseDocument(file.text, {merge: true})
+    const hypervisor = sectionOf(document, 'hypervisor')
+    if (context !== undefined) hypervisor?.set('context', context)
+    if (surviving !== undefined) setAddress(document, surviving.position, surviving.keys)
+    return {...file, text: document.toString(YAML_STYLE)}
+  })
+  return [...adapted, ...(surviving?.files ?? [])]
+}
+
+function sectionOf(document: Document, key: string): YAMLMap | undefined {
+  return [document.getIn([key]), document.getIn(['global', key])].find((node) => isMap(node))
+}
+
+function setAddress(document: Document, position: number, keys: DestinationConfig['keys']): void {
+  const backup = sectionOf(document, 'backup')
+  const copies: unknown = backup?.get('copies')
+  const destination = [backup, ...(isSeq(copies) ? copies.items : [])][position]
+  if (!isMap(destination)) return
+  for (const key of Object.keys(destination.toJSON() as object)) if (REPLACED.test(key)) destination.delete(key)
+  for (const [key, value] of Object.entries(keys)) destination.set(key, value)
+}
+
+/**
+ * Writes private files into a folder, each one atomically. Fails with `refused` if a file cannot be written.
+ * @param mode `keep` does not overwrite existing files
+ * @returns the existing files with different content that were kept
+ */
+export function writeFiles(
+  folder: string,
+  files: readonly ConfigFile[],
+  mode: 'keep' | 'replace',
+  environment: AppEnvironment,
+): Result<string[], Failure> {
+  const write = ({path: name, binary, text}: ConfigFile): string[] => {
+    const file = path.join(folder, name)
+    const content = Buffer.from(text, binary === undefined ? 'utf8' : 'base64')
+    if (fs.existsSync(file)) {
+      if (fs.readFileSync(file).equals(content)) return []
+      if (mode === 'keep') return [file]
+    }
+
+    fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
+    const temporary = `${file}.${environment.unique()}.tmp`
+    fs.writeFileSync(temporary, content, {flush: true, mode: binary === 'program' ? 0o700 : 0o600})
+    fs.renameSync(temporary, file)
+    return []
+  }
+  // Write the config file last, so that after an interruption it never refers to a missing file.
+  const ordered = files.toSorted((a, b) => Number(a.path === AUTOPILOT_FILE) - Number(b.path === AUTOPILOT_FILE))
+  const latest = new Map(ordered.map((file) => [file.path, file]))
+  return tryWriting(folder, () => [...latest.values()].flatMap((file) => write(file)))
+}
+
+/**
+ * Adds an SFTP repository's SSH key and settings to ~/.ssh, where restic's `ssh` reads them. Overwrites nothing. Fails
+ * with `refused` if ~/.ssh cannot be written.
+ * @returns a function that removes the additions
+ */
+export function installSsh(
+  {destination = 'backup', ssh}: KitContent,
+  environment: AppEnvironment,
+): Result<() => Result<void, Failure>, Failure> {
+  const folder = path.join(environment.home, '.ssh')
+  const additions = new Map<string, string>()
+  const add = (name: string, text: string): void => {
+    fs.mkdirSync(folder, {recursive: true, mode: 0o700})
+    fs.appendFileSync(path.join(folder, name), text, {mode: 0o600})
+    additions.set(path.join(folder, name), text)
+  }
+  const install = (): void => {
+    const keyName = sshKeyName(destination)
+    if (ssh?.key !== undefined && !fs.existsSync(path.join(folder, keyName))) add(keyName, `${ssh.key.trim()}\n`)
+    for (const name of ['config', 'known_hosts'] as const) {
+      const [file, text] = [path.join(folder, name), ssh?.[name]?.trim()]
+      if (text === undefined || (fs.existsSync(file) && fs.readFileSync(file, 'utf8').includes(text))) continue
+      add(name, `\n${text}\n`)
+    }
+  }
+  const remove = (): void => {
+    for (const [file, text] of additions) {
+      const rest = fs.readFileSync(file, 'utf8').replace(text, '')
+      if (rest === '') fs.rmSync(file)
+      else fs.writeFileSync(file, rest)
+    }
+  }
+  return tryWriting(folder, install).map(() => () => tryWriting(folder, remove))
+}
+
+/** Runs a function that writes to a folder. Fails with `refused` if the function throws. */
+export function tryWriting<T>(folder: string, work: () => T): Result<T, Failure> {
+  return Result.fromThrowable(work, (error) =>
+    failure('refused', `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`, {
+      hint: 'Check the permissions and free space of the folder',
+    }),
+  )()
+}

@@ -1,0 +1,203 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {isShellRefused} from '../../../domain/shell/shell-refused.js'
+import {until} from '../../../domain/time/until.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
+import {isNotTestable, notTestable, testHistory} from '../../backup/catalog/test-outcome.js'
+import type {InsideCheck} from '../../core/drivers/check.js'
+import {NO_SYSTEMD, systemCheck} from '../../monitoring/checks/systemd.js'
+import {CANNOT_CHECK} from '../../core/settings/health-check.js'
+import {saveScreenshot} from './screenshots.js'
+import {inPhase, type RunningTest} from './trial.js'
+import {insideCheck} from '../../platforms/check-kinds.js'
+
+const BOOT_MS = 600_000
+const CHECK_MS = 300_000
+const PAUSE_MS = 5000
+
+/**
+ * Restores a backup as an isolated guest, boots it and runs its health checks. Returns the names of the passed checks.
+ * Fails with `check-failed` if the guest does not boot or a check fails, or with the failure of the sandbox.
+ */
+export function testInSandbox(trial: RunningTest, sandbox: Sandbox): Async<readonly string[]> {
+  const {autopilot, run, signal, stopwatch, warn} = trial
+  const {delayMs, keep} = autopilot.settings.restoreTests
+  return safeTry(async function* () {
+    // Delete any test guest left over from an interrupted attempt of this run. It cannot be in use, because a run tests
+    // one service at a time.
+    for (const leftover of await sandbox.list((owner) => owner === run).unwrapOr([])) await leftover.delete()
+    const baseline = yield* sandbox.prepare().mapErr((failed) => inPhase('choose', notTestable(failed)))
+    if (baseline.silent !== undefined) warn(bootOnlyWarning(baseline.silent))
+
+    const guest = yield* stopwatch.measure('restore', () => sandbox.restore(run, trial, baseline))
+    const tested = await bootAndCheck(trial, guest, baseline)
+    await saveScreenshot(trial, guest)
+    if (keep || signal.aborted) return tested
+    await autopilot.timing.sleep(delayMs, signal)
+    const deleted = await guest.delete()
+    if (deleted.isErr()) warn(`cannot delete ${guest.label}; the next test will try again: ${deleted.error.message}`)
+    return tested
+  })
+}
+
+function bootOnlyWarning(reason: string): string {
+  return `${reason}, so the test only boots the guest, without health checks`
+}
+
+function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGuestFacts): Async<readonly string[]> {
+  const {stopwatch, warn} = trial
+  const missingDevices = guest.lacks?.join(', ') ?? ''
+  // Do not blame the backup if the test guest lacks host devices: a NAS does not boot without its disks, and a Zigbee
+  // service fails without its USB stick.
+  const excuse = (failed: Failure): Failure =>
+    missingDevices === ''
+      ? failed
+      : notTestable({...failed, message: `${failed.message} (the test guest lacks ${missingDevices})`})
+  return safeTry(async function* () {
+    yield* stopwatch.measure('isolate', () => guest.isolate().mapErr(notTestable))
+    if (missingDevices !== '') warn(`the guest is tested without ${missingDevices}`)
+    yield* stopwatch.measure('start', () => guest.start())
+    const signOfLife = yield* stopwatch.measure('boot', () => boot(trial, guest, baseline)).mapErr(excuse)
+    if (signOfLife !== undefined) return ok([signOfLife])
+
+    const checks = checksOf(trial, baseline.failedUnits)
+    const mayUnitsFail = baseline.isForbidden === true && !hadNoFailedUnits(trial)
+    const passed = yield* stopwatch
+      .measure('check', () => retry(trial, CHECK_MS, () => runChecks(guest, checks, mayUnitsFail)))
+      .mapErr(excuse)
+    if (passed.length > 0) return ok(passed)
+    warn(
+      'the guest has neither systemd nor health checks, so the test only boots it; add restore_testing.health_checks',
+    )
+    return ok(['shell'])
+  })
+}
+
+/**
+ * Waits until a shell command can be run in the test guest. If the guest does not support that, returns other evidence
+ * that it has booted.
+ */
+async function boot(
+  trial: RunningTest,
+  guest: TestGuest,
+  {isForbidden, shell, silent}: OriginalGuestFacts,
+): Promise<Result<string | undefined, Failure>> {
+  if (silent !== undefined) return guest.watch(trial.signal)
+  if (guest.isContainer) return guest.watch(trial.signal).map(() => undefined)
+  const respond = async (): Promise<Result<string | undefined, Failure>> => {
+    const ran = await guest.execute('true')
+    if (ran.isOk()) return ok(undefined)
+    if (!isShellRefused(ran.error)) return err(ran.error)
+    if (shell === undefined)
+      return fail('check-failed', `unlike the original, the test guest cannot run a shell: ${ran.error.message}`)
+    trial.warn(bootOnlyWarning("the VM's guest agent cannot run a shell"))
+    return ok('guest agent answers')
+  }
+
+  const booted = await retry(trial, BOOT_MS, respond)
+  if (shell !== 'unknown') return booted
+  return booted.mapErr((failed) =>
+    isForbidden
+      ? withoutOriginal(failed, guest)
+      : notTestable({
+          ...failed,
+          message: `${failed.message}. The backup may be fine, because the original guest does not answer either`,
+        }),
+  )
+}
+
+/** Returns the health checks that a restore test runs inside the restored guest. */
+function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly string[]): InsideCheck[] {
+  // Skip `command` checks. They run on this machine or over SSH, so they would test the original instead of the test
+  // guest.
+  const chosen = service.restoreTest?.checks ?? healthChecks.filter(({type}) => type !== 'command')
+  return [systemCheck(failedUnits), ...chosen.flatMap((check) => insideCheck(check) ?? [])]
+}
+
+/**
+ * True if the previous restore test found no failed systemd units. A unit that fails now is then a new problem, and not
+ * normal for this guest.
+ */
+function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
+  const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
+  return outcome === 'ok' && result?.checks?.includes(systemCheck().name) === true
+}
+
+/**
+ * Runs check scripts inside the test guest, and returns the names of those that passed. A script passes by printing
+ * nothing.
+ * @param mayUnitsFail true if the original guest might have failed systemd units too. A failed unit then makes the test
+ * inconclusive instead of failing it.
+ */
+async function runChecks(
+  guest: TestGuest,
+  checks: readonly InsideCheck[],
+  mayUnitsFail: boolean,
+): Promise<Result<string[], Failure>> {
+  const passed: string[] = []
+  let obstacle: Failure | undefined
+  for (const {name, script} of checks) {
+    const ran = await guest.execute(script)
+    if (ran.isErr()) return err({...ran.error, message: `${name}: ${ran.error.message}`})
+    const output = ran.value.trim()
+    const failed = failure('check-failed', `${name}: ${output.split('\n').slice(0, 3).join('; ')}`)
+    if (output === '') passed.push(name)
+    // If one health check cannot run, continue with the others, because they may still find a fault in the restored
+    // guest.
+    else if (output.startsWith(CANNOT_CHECK)) obstacle ??= notTestable(failed)
+    else if (output === NO_SYSTEMD) continue
+    else if (mayUnitsFail && name === systemCheck().name) obstacle ??= withoutOriginal(failed, guest)
+    else return err(failed)
+  }
+
+  return obstacle === undefined ? ok(passed) : err(obstacle)
+}
+
+/**
+ * Marks a failed restore test as inconclusive. The original guest may be just as broken as the restored one, but the
+ * autopilot is not allowed to check that.
+ */
+function withoutOriginal(failed: Failure, {isContainer}: TestGuest): Failure {
+  if (isContainer) {
+    return notTestable({
+      ...failed,
+      message: `${failed.message}. The original container may have the same fault, but the autopilot cannot check it`,
+      hint: 'Check whether the original container has the same fault. To let the autopilot do that, allow SSH as root to its node',
+    })
+  }
+
+  return notTestable({
+    ...failed,
+    message: `${failed.message}. The original VM may have the same fault, but the autopilot is not allowed to check it`,
+    hint: 'Check whether the original VM has the same fault. To let the autopilot do that, set deploy.inspect_originals to true, then run: homelab autopilot deploy',
+  })
+}
+
+/**
+ * Retries an attempt until it succeeds or time runs out. Errors that waiting cannot fix, such as missing permissions,
+ * are not retried. Fails with `check-failed` and the last error.
+ */
+function retry<T>(
+  {autopilot, signal}: RunningTest,
+  limitMs: number,
+  attempt: () => Promise<Result<T, Failure>>,
+): Promise<Result<T, Failure>> {
+  const clock = autopilot.timing
+  let problem = failure('check-failed', 'no answer')
+  const poll = async (): Promise<Result<T, Failure> | undefined> => {
+    const done = await attempt()
+    if (done.isOk()) return signal.aborted ? undefined : done
+    const {hint, kind, message} = done.error
+    // A timeout counts as a failed restore test, because the restored data may be the reason why the command hangs.
+    const isObstacle = isNotTestable(done.error) && kind !== 'timeout'
+    problem = isObstacle
+      ? notTestable(failure('check-failed', message, defined({hint})))
+      : failure('check-failed', message)
+    return isObstacle && (kind === 'permission' || kind === 'check-failed') ? err(problem) : undefined
+  }
+  const late = (why: 'interrupted' | 'timeout'): Result<T, Failure> =>
+    why === 'interrupted' ? fail(why, why) : err(problem)
+  return until(poll, {clock, deadline: clock.now() + limitMs, late, pauseMs: PAUSE_MS, signal})
+}

@@ -1,0 +1,35 @@
+import {ok, safeTry} from 'neverthrow'
+import * as z from 'zod/mini'
+import {fail} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Programs} from '../../core/programs/program.js'
+import {docker, inspect} from '../../platforms/docker/backup/definitions.js'
+import {findImage, obtainImage} from '../../platforms/docker/backup/images.js'
+import type {RecordedService} from './recorded-services.js'
+
+const imageSchema = z.object({
+  Id: z.string(),
+  Config: z.nullish(z.object({ExposedPorts: z.nullish(z.record(z.string(), z.unknown()))})),
+})
+
+/**
+ * Makes the Docker image of a service available on this machine, and returns its ID and TCP ports. Uses the exact
+ * version recorded in the backup if there is one. Images are pulled, never built. Fails with `not-found` or
+ * `task-failed`.
+ */
+export function imageFor(
+  {config, container, name}: RecordedService,
+  programs: Programs,
+): Async<{image: string; exposed: number[]}> {
+  const daemon = {host: undefined, programs}
+  return safeTry(async function* () {
+    const image = container === undefined ? config['image'] : yield* obtainImage(container.image, undefined, programs)
+    if (typeof image !== 'string' || image.startsWith('-'))
+      return fail('not-found', `the Compose service ${name} has no image`)
+    if ((yield* findImage([image], undefined, programs)) === undefined)
+      yield* docker(['pull', '--quiet', image], daemon)
+    const [found] = yield* inspect('image', [image], imageSchema, daemon)
+    const ports = Object.keys(found?.Config?.ExposedPorts ?? {}).filter((port) => port.endsWith('/tcp'))
+    return ok({image: found?.Id ?? image, exposed: ports.map((port) => Number.parseInt(port, 10))})
+  })
+}

@@ -1,0 +1,235 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {counted} from '../../../domain/text/lines.js'
+import type {Clock} from '../../../domain/time/clock.js'
+import {until} from '../../../domain/time/until.js'
+import {withCleanup, type Async} from '../../core/drivers/payload.js'
+import {isProjectCheck} from '../../monitoring/checks/probe.js'
+import {
+  containerProblems,
+  isSystemPath,
+  TEST_PROJECT,
+  type ContainerProblem,
+} from '../../platforms/docker/compose/types.js'
+import {containersOf} from '../../platforms/docker/compose/project.js'
+import {LABEL, runDocker} from '../../platforms/docker/containers.js'
+import type {Programs} from '../../core/programs/program.js'
+import {notTestable} from '../../backup/catalog/test-outcome.js'
+import {CANNOT_CHECK, type HealthCheck} from '../../core/settings/health-check.js'
+import {docker, inspect} from '../../platforms/docker/backup/definitions.js'
+import {tryFiles} from '../../platforms/files/unpack.js'
+import {imageFor} from './images.js'
+import {isolationBreach, createdSchema} from './inspection.js'
+import {
+  composeFile,
+  extraCapabilities,
+  hasRestartPolicy,
+  isolatedProject,
+  portsOf,
+  whyNotIsolated,
+  type IsolatedProject,
+  type TestService,
+} from './isolated-project.js'
+import {prepareMounts, TIME_ZONE_FILES, type TestFolders} from './mounts.js'
+import type {RecordedService} from './recorded-services.js'
+import {insideCheck} from '../../platforms/check-kinds.js'
+
+/** Time limit for starting the containers, because Compose waits for dependencies indefinitely. */
+const START_MS = 900_000
+const CHECK_MS = 300_000
+const PAUSE_MS = 2000
+/**
+ * How many times in a row the test containers must be found healthy, because some containers exit soon after they
+ * start.
+ */
+const STABLE_POLLS = 3
+
+const REMOVE = `ids=$(docker ps --all --quiet --filter "label=${LABEL}.project=$1") || exit
+[ -z "$ids" ] || docker rm --force --volumes $ids`
+const HAS_COMPOSE = 'docker compose version >/dev/null 2>&1 || command -v docker-compose'
+const COMPOSE = `if docker compose version >/dev/null 2>&1; then exec docker compose "$@"; fi; exec docker-compose "$@"`
+/** Shell script that runs a command on this machine, but inside a container's network namespace. */
+const RUN_IN_CONTAINER_NETWORK = `pid=$(docker container inspect --format '{{.State.Pid}}' "$1") && exec nsenter --net --target "$pid" sh -c "$2"`
+
+interface Context {
+  readonly programs: Programs
+  readonly clock: Clock
+  readonly signal: AbortSignal
+  readonly checks: readonly HealthCheck[]
+  warn(text: string): void
+}
+
+/**
+ * The result of starting a Compose project in a restore test: either the checks that passed, or why its containers
+ * cannot run on this machine.
+ */
+export type ProjectResult = {readonly passed: readonly string[]} | {readonly notStarted: string}
+
+interface Sandbox extends IsolatedProject {
+  readonly name: string
+  readonly recorded: readonly RecordedService[]
+}
+
+/**
+ * Starts the containers of a restored backup alongside the originals, without network access, and runs their checks.
+ * Compose is given a generated file, because restored Compose files are untrusted. Fails with `check-failed` if the
+ * containers do not work, and with `refused` if Docker would not isolate them.
+ */
+export function tryProject(
+  service: string,
+  recorded: readonly RecordedService[],
+  folders: TestFolders,
+  context: Context,
+): Async<ProjectResult> {
+  const {programs, signal, warn} = context
+  const name = TEST_PROJECT + service.toLowerCase().replaceAll(/[^a-z\d]+/g, '-')
+  return safeTry<ProjectResult, Failure>(async function* () {
+    const obstacle = recorded.map((entry) => obstacleOf(entry)).find(Boolean)
+    if (obstacle !== undefined) return ok({notStarted: obstacle})
+    const hasCompose = (await programs.run({command: 'sh', args: ['-c', HAS_COMPOSE]})).isOk()
+    if (!hasCompose && !signal.aborted) return ok({notStarted: 'Docker Compose is not installed on this machine'})
+
+    const mounts = yield* prepareMounts(recorded, folders, programs, warn)
+    const services: TestService[] = []
+    for (const [index, entry] of recorded.entries()) {
+      const image = await imageFor(entry, programs)
+      if (image.isErr()) return signal.aborted ? err(image.error) : ok({notStarted: image.error.message})
+      services.push({...entry, ...image.value, mounts: mounts[index]!})
+    }
+
+    const isolated = isolatedProject(name, services)
+    if (typeof isolated === 'string') return ok({notStarted: isolated})
+    const sandbox = {...isolated, name, recorded}
+    const sources = new Set(mounts.flat().map(({source}) => source))
+    const remove = (using: Programs) => runDocker(REMOVE, [name], undefined, using)
+    // Remove any containers left over from a restore test that was killed.
+    yield* await remove(programs)
+    const tested = start(sandbox, sources, folders.scratch, programs).andThen(() => waitUntilHealthy(sandbox, context))
+    const result = await withCleanup(tested, () => programs.finish(remove(programs.uninterruptible())))
+    const deprived = recorded.find((entry) => extraCapabilities(entry).length > 0)
+    if (result.isOk() || result.error.kind !== 'check-failed' || deprived === undefined)
+      return result.map((passed) => ({passed}))
+    // A restore test runs containers without the extra Linux capabilities that they request. A missing capability might
+    // have caused this failure, so do not blame the backup.
+    const withheld = extraCapabilities(deprived).join(', ')
+    return ok({
+      notStarted: `${result.error.message}, possibly because a restore test runs ${deprived.name} without these Linux capabilities: ${withheld}`,
+    })
+  })
+}
+
+function obstacleOf(service: RecordedService): string | undefined {
+  const {files, mounts, name} = service
+  const system = mounts.find(({source}) => isSystemPath(source) && !TIME_ZONE_FILES.includes(source))
+  if (system !== undefined) return `${name} uses ${system.source} of its host, which a restore test cannot provide`
+  const unknown = files.find(({content}) => content === undefined)
+  return unknown === undefined
+    ? whyNotIsolated(service)
+    : `${name} mounts ${unknown.destination} from its host, and the backup does not contain it`
+}
+
+/** Creates the containers for a restore test, and starts them only if Docker confirms that they are isolated. */
+function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, programs: Programs): Async<void> {
+  const {name, services} = sandbox
+  const daemon = {host: undefined, programs}
+  return safeTry(async function* () {
+    const folder = yield* tryFiles('create a folder', () => fs.mkdtempSync(path.join(scratch, 'project-')))
+    const file = path.join(folder, 'compose.json')
+    const up = (some: IsolatedProject['services'], option: string): Async<unknown> => {
+      const args = ['-c', COMPOSE, 'sh', '--project-name', name, '--file', file, 'up', '--no-recreate', option]
+      return tryFiles(`write ${file}`, () => fs.writeFileSync(file, composeFile(some), {mode: 0o600}))
+        .andThen(() => new ResultAsync(programs.within(START_MS, (own) => own.run({command: 'sh', args, cwd: folder}))))
+        .mapErr((failed) => ({...failed, message: failed.message.replace(/^sh /, 'docker compose ')}))
+    }
+
+    // Create the container that provides the shared network first, because Compose 1 rejects a file that refers to a
+    // container that does not exist yet.
+    const first = Object.entries(services).filter(([, service]) => service['network_mode'] === 'none')
+    if (first.length < Object.keys(services).length) yield* up(Object.fromEntries(first), '--no-start')
+    yield* up(services, '--no-start')
+    const ids = yield* docker(['ps', '--all', '--quiet', '--filter', `label=${LABEL}.project=${name}`], daemon)
+    const isolationProblem = isolationBreach(yield* inspect('container', ids, createdSchema, daemon), sources)
+    if (isolationProblem !== undefined) return fail('refused', `the containers were not started: ${isolationProblem}`)
+
+    const started = await up(services, '--detach')
+    if (started.isOk()) return ok()
+    // Inspect the containers to find the real cause. If one exits immediately, Compose's error names only the
+    // containers that depend on it.
+    const problems = (await problemsOf(sandbox, programs)).unwrapOr([]).map(({text}) => text)
+    const isExplained = problems.some((text) => !text.endsWith('was not started'))
+    return isExplained ? fail('check-failed', problems.join(', ')) : err(started.error)
+  })
+}
+
+async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promise<Result<ContainerProblem[], Failure>> {
+  const services = recorded.map((service) => ({
+    name: service.name,
+    isJob: service.isJob,
+    isOptional: false,
+    binds: [],
+    volumes: [],
+  }))
+  // Servers must keep running, whereas one-off jobs may exit. Identify servers from the configuration in the backup,
+  // because the test containers lack the original ports and restart policies.
+  const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)
+  return (await containersOf({name}, programs)).map((containers) =>
+    containerProblems(
+      services,
+      containers.map((container) =>
+        servers.includes(container.service ?? '') ? {...container, isFinishedJob: false} : container,
+      ),
+    ),
+  )
+}
+
+function isServer({config, container}: RecordedService): boolean {
+  if (hasRestartPolicy(config)) return !String(config['restart']).startsWith('on-failure')
+  return portsOf(config).length > 0 || (container?.isRunning === true && config['restart'] !== 'no')
+}
+
+/**
+ * Waits until all containers of a restore test are healthy, and runs the service's health checks inside their network.
+ */
+function waitUntilHealthy(sandbox: Sandbox, {checks, clock, programs, signal}: Context): Async<readonly string[]> {
+  const {name: project, owner, ports, recorded} = sandbox
+  const own = checks.flatMap((check) => (isProjectCheck(check) ? (insideCheck(withInnerPort(check, ports)) ?? []) : []))
+  let problem = ''
+  let good = 0
+  const poll = async (): Promise<Result<readonly string[], Failure> | undefined> => {
+    const problems = await problemsOf(sandbox, programs)
+    if (problems.isErr()) return err(problems.error)
+    problem = problems.value.map(({text}) => text).join(', ')
+    if (problems.value.some(({state}) => state === 'failed')) return fail('check-failed', problem)
+    for (const {name, script} of problem === '' ? own : []) {
+      const output = await programs.run({
+        command: 'sh',
+        args: ['-c', RUN_IN_CONTAINER_NETWORK, 'sh', `${project}-${owner}`, script],
+      })
+      const found = output.match(
+        (text) => text.trim(),
+        ({message}) => message,
+      )
+      if (found.includes(CANNOT_CHECK)) return fail('check-failed', `${name}: ${found}`).mapErr(notTestable)
+      if (found !== '') problem = `${name}: ${found}`
+    }
+
+    good = problem === '' ? good + 1 : 0
+    return good >= STABLE_POLLS ? ok([counted(recorded.length, 'container'), ...own.map(({name}) => name)]) : undefined
+  }
+
+  const late = (why: 'interrupted' | 'timeout'): Result<never, Failure> =>
+    why === 'interrupted' ? fail(why, why) : fail('check-failed', problem)
+  return new ResultAsync(until(poll, {clock, deadline: clock.now() + CHECK_MS, late, pauseMs: PAUSE_MS, signal}))
+}
+
+/** Rewrites a health check to use the container's own port instead of the port published on the host. */
+function withInnerPort(check: HealthCheck, ports: ReadonlyMap<number, number>): HealthCheck {
+  const {port, url} = check as {readonly port?: number; readonly url?: string}
+  if (url === undefined) return port === undefined ? check : ({...check, port: ports.get(port) ?? port} as HealthCheck)
+  const address = new URL(url)
+  const outside = Number(address.port || (address.protocol === 'https:' ? 443 : 80))
+  address.port = String(ports.get(outside) ?? outside)
+  return {...check, url: address.href} as HealthCheck
+}

@@ -1,0 +1,94 @@
+import type {Context, Hono} from 'hono'
+import {streamSSE} from 'hono/streaming'
+import type {Result} from 'neverthrow'
+
+import {defined} from '../../domain/defined.js'
+import {failure, type Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {visitorOf} from './dashboard/access/guard.js'
+import {Changes} from './dashboard/data/changes.js'
+import type {ClusterCache} from './dashboard/data/cluster-cache.js'
+import type {Facts} from './dashboard/data/facts.js'
+import type {SlowFacts} from './dashboard/data/slow-facts.js'
+import {Metrics} from './metrics.js'
+import {refuse} from './dashboard/refuse.js'
+import {rangeOf} from './dashboard/request.js'
+import type {Site} from './dashboard/site.js'
+
+const HEARTBEAT_MS = 15_000
+
+/** The data sources that the dashboard's pages and its JSON API share. */
+export interface DataSources {
+  readonly facts: Facts
+  readonly cluster: ClusterCache
+  readonly slow: SlowFacts
+  /**
+   * Returns the URL at which scripts check in for the requested service, if the service has one and the user may see
+   * it.
+   */
+  readonly pushUrl: (c: Context) => string | undefined
+}
+
+/** Adds the routes of the JSON API and the Prometheus metrics. */
+export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: DataSources): void {
+  const {cluster, facts, pushUrl, slow} = sources
+  const changes = new Changes(autopilot.state, facts, site.onError)
+  const metrics = new Metrics(autopilot, facts, cluster)
+
+  app.get('/api/v1/services', (c) => c.json(facts.services()))
+  app.get('/api/v1/services/:name', (c) => {
+    const found = facts.service(c.req.param('name'), rangeOf(c))
+    const withPushUrl = found.map((service) => ({...service, ...defined({pushUrl: pushUrl(c)})}))
+    return jsonOrFailure(c, withPushUrl)
+  })
+  app.get('/api/v1/runs', (c) => c.json(facts.runs()))
+  app.get('/api/v1/runs/:run', (c) => jsonOrFailure(c, facts.run(c.req.param('run'))))
+  app.post('/api/v1/runs', async (c) => {
+    const request = parseRunRequest(await c.req.json().catch(() => undefined))
+    if (request === undefined) {
+      const hint = 'Send a JSON object such as {"kind": "backup", "services": ["db"]}'
+      return refuse(c, failure('usage', 'cannot start a run: the request body is invalid', {hint}))
+    }
+
+    const started = site.start(request.kind, request.services)
+    return started.isOk() ? c.json({run: started.value}, 202) : refuse(c, started.error)
+  })
+  app.get('/api/v1/transfers', (c) => c.json(facts.transfers()))
+  app.get('/api/v1/estimate', (c) => {
+    const latest = slow.estimate.latest()
+    return latest === undefined ? c.json({measuring: true}, 202) : c.json(latest)
+  })
+  // A HEAD response has no body, so its stream would never be read or closed.
+  app.get('/api/v1/events', (c) => (c.req.method === 'HEAD' ? c.body(null) : streamChanges(c, changes)))
+  app.get('/metrics', async (c) => c.body(await metrics.text(), 200, {'Content-Type': metrics.contentType}))
+}
+
+function jsonOrFailure(c: Context, result: Result<object, Failure>): Response {
+  return result.isOk() ? c.json(result.value) : refuse(c, result.error)
+}
+
+function streamChanges(c: Context, changes: Changes): Response {
+  return streamSSE(c, async (stream) => {
+    const stopListening = changes.listen((batch) => {
+      if (visitorOf(c)?.isValid() !== true) return stream.abort()
+      for (const {data, event} of batch) void stream.writeSSE({event, data: JSON.stringify(data)})
+    })
+    // Proxies close idle connections, so the event stream sends an empty comment at regular intervals.
+    const sendHeartbeat = (): void => void stream.write(': \n\n')
+    const timer = setInterval(sendHeartbeat, HEARTBEAT_MS)
+    sendHeartbeat()
+    await new Promise<void>((resolve) => stream.onAbort(resolve))
+    clearInterval(timer)
+    stopListening()
+  })
+}
+
+function parseRunRequest(body: unknown): {readonly kind: string; readonly services: readonly string[]} | undefined {
+  if (typeof body !== 'object' || body === null) return undefined
+  const {kind, services} = body as Record<string, unknown>
+  if (typeof kind !== 'string') return undefined
+  if (services === undefined) return {kind, services: []}
+  // Reject a request with an explicitly empty list of services, because the daemon would treat it as "all services".
+  const isList = Array.isArray(services) && services.length > 0 && services.every((name) => typeof name === 'string')
+  return isList ? {kind, services} : undefined
+}

@@ -1,0 +1,371 @@
+import {ok, type Result} from 'neverthrow'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {formatDuration} from '../../../domain/time/duration.js'
+import {nextScheduled} from '../../../domain/time/schedule.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {storeExport} from '../../backup/recovery-bundle.js'
+import type {RestoreJob} from '../../backup/restore.js'
+import {refreshTargets} from '../../backup/verify.js'
+import {Outbox} from '../../notifications/outbox.js'
+import type {RunResult} from '../../core/runs/service-runs.js'
+import {checkNotPaused} from '../../core/state/pause.js'
+import type {Run, Step} from '../../core/state/state.js'
+import {REQUESTABLE, isRequestable, isResumableKind, PARALLEL, runsOf, type Runs} from './kinds.js'
+import {weeklySummary} from './summary.js'
+
+/** A job that the daemon runs on a schedule. */
+interface Job {
+  readonly name: string
+  readonly schedule: string
+  /** How long after its scheduled time a missed job may still start. */
+  readonly windowMs: number
+  /** Records the job in the state database, so that it survives a crash. Returns the function that runs the job. */
+  begin(): (signal: AbortSignal) => Promise<void>
+}
+
+/** A job run that is already recorded in the state database, and that the daemon should start now. */
+export interface Work {
+  readonly name: string
+  work(signal: AbortSignal): Promise<void>
+}
+
+/** A run that a user has requested through the dashboard or the API. */
+export interface RequestedWork extends Work {
+  readonly run: string
+}
+
+/** The daemon resumes an interrupted run only if the run is younger than this. */
+const MAX_RESUME_AGE_MS = 86_400_000
+/**
+ * An interrupted restore is resumed automatically only within this time after its last attempt. Resuming it any later
+ * could overwrite changes that the user has made in the meantime.
+ */
+const MAX_RESTORE_PAUSE_MS = 3_600_000
+const RECENT_RUNS = 50
+/**
+ * Daily fallback schedule for exporting the cluster configuration. The export also runs after every scheduled backup.
+ */
+const EXPORT_SCHEDULE = '06:00'
+
+/** Plans and executes the daemon's runs: scheduled jobs, retries of missed jobs, and runs that users request. */
+export class DaemonRuns {
+  /** IDs of the runs that this process is executing. */
+  private readonly current = new Set<string>()
+  /** Names of the destinations that this process is copying backups to. A copy can take days. */
+  private readonly copying = new Set<string>()
+  /** Caches the last and the next run time of each job. */
+  private readonly upcoming = new Map<string, {readonly last: number; readonly at: number; readonly schedule: string}>()
+  /** When each job last started, so that a switch to or from the temporary database neither skips nor repeats it. */
+  private readonly lastStarts = new Map<string, number>()
+
+  /** @param log writes a line to the daemon's log */
+  constructor(
+    private readonly autopilot: Autopilot,
+    private readonly log: (text: string) => void,
+  ) {}
+
+  /** True if this process is executing no run. */
+  get isIdle(): boolean {
+    return this.current.size === 0
+  }
+
+  /** The scheduled jobs that the current settings define. */
+  get jobs(): readonly Job[] {
+    const {backup, clusterExport, restoreTests, services, summarySchedule, updates} = this.autopilot.settings
+    const backedUp = services.filter((service) => service.backup)
+    const updated = services.filter(({update}) => update !== undefined)
+    const exportJob: Job = {
+      name: 'export',
+      schedule: EXPORT_SCHEDULE,
+      windowMs: Number.POSITIVE_INFINITY,
+      begin: () => (signal) => this.exportCluster(signal),
+    }
+    return [
+      {
+        name: 'backup',
+        schedule: backup.schedule,
+        windowMs: Number.POSITIVE_INFINITY,
+        begin: () => {
+          const run = backedUp.length > 0 ? this.runs().backup.plan(backedUp, true) : undefined
+          return async (signal) => {
+            const hasWork = run !== undefined && (await this.runs().backup.leaveToJobs(run, backedUp))
+            if (hasWork) await this.carryOut('backup', run, signal)
+            await refreshTargets(this.autopilot.fresh(), [])
+            await this.exportCluster(signal)
+          }
+        },
+      },
+      ...(clusterExport === undefined || !this.autopilot.settings.monitoring.cluster ? [] : [exportJob]),
+      {
+        name: 'update',
+        schedule: updates.schedule,
+        windowMs: updates.windowMs,
+        begin: () => {
+          if (updates.mode !== 'apply' || updated.length === 0) return (signal) => this.checkForUpdates(updated, signal)
+          const run = this.runs().update.plan(updated, true)
+          return (signal) => this.carryOut('update', run, signal)
+        },
+      },
+      ...(restoreTests.schedule === undefined ? [] : [this.restoreTestJob(restoreTests.schedule)]),
+      ...(summarySchedule === undefined ? [] : [this.summaryJob(summarySchedule)]),
+    ]
+  }
+
+  private restoreTestJob(schedule: string): Job {
+    const begin = () => {
+      const tests = this.runs()['restore-test']
+      const services = tests.due(schedule)
+      if (services.length === 0) return async () => {}
+      const run = tests.plan(services, true)
+      return (signal: AbortSignal) => this.carryOut('restore-test', run, signal)
+    }
+    return {name: 'restore-test', schedule, windowMs: Number.POSITIVE_INFINITY, begin}
+  }
+
+  /**
+   * The job that sends the weekly summary. The summary is queued in the same transaction that marks the job as done, so
+   * a restart can neither repeat nor lose it.
+   */
+  private summaryJob(schedule: string): Job {
+    const outbox = this.autopilot.part(Outbox)
+    const begin = () => {
+      outbox.queue(weeklySummary(this.autopilot))
+      return async () => void (await outbox.deliver())
+    }
+    return {name: 'summary', schedule, windowMs: Number.POSITIVE_INFINITY, begin}
+  }
+
+  /**
+   * Fails with `locked` while `autopilot deploy` blocks new jobs. Jobs that become due in that time start afterwards.
+   */
+  checkNotPaused(): Result<void, Failure> {
+    return checkNotPaused(this.autopilot.installation.stateFolder, this.autopilot.timing.now())
+  }
+
+  /** The time at which the next job is due, in ms since 1970. */
+  get next(): number {
+    return Math.min(...this.jobs.map(({name}) => this.upcoming.get(name)?.at ?? Number.POSITIVE_INFINITY))
+  }
+
+  /**
+   * Records a job run that a user has requested. Fails with `usage` for an unknown kind of job, `not-found` for an
+   * unknown service, and `refused` if the job applies to none of the services. Fails with `locked` if a service is busy
+   * or a deployment blocks new jobs.
+   * @param names the services to process; if empty, all services with backups or updates enabled
+   */
+  plan(kind: string, names: readonly string[]): Result<RequestedWork, Failure> {
+    if (!isRequestable(kind))
+      return fail('usage', `unknown kind of run "${kind}"`, {hint: `Kinds: ${Object.keys(REQUESTABLE).join(', ')}`})
+    const {services} = this.autopilot.settings
+    const unknown = names.find((name) => !services.some((service) => service.name === name))
+    if (unknown !== undefined) return fail('not-found', `service "${unknown}" not found`)
+    const chosen = services.filter((service) =>
+      names.length > 0 ? names.includes(service.name) : REQUESTABLE[kind]?.(service) === true,
+    )
+    if (chosen.length === 0)
+      return fail(
+        'refused',
+        `cannot start the ${kind}: it is not enabled for any service. Name the services in the request`,
+      )
+    return this.ask(kind, chosen, this.activeRunFor(kind, chosen), () => this.runs()[kind].plan(chosen))
+  }
+
+  /**
+   * Records a restore that a user has requested. Fails with `locked` if the service is busy, or while `autopilot
+   * deploy` blocks new jobs.
+   */
+  restore(service: ServiceSettings, order: RestoreJob): Result<RequestedWork, Failure> {
+    const {restore} = this.runs()
+    const begun = restore.begun(service, order)
+    const same = begun !== undefined && this.autopilot.state.activeRuns().has(begun) ? begun : undefined
+    return this.ask('restore', [service], same, () => restore.order(service, order))
+  }
+
+  /**
+   * Records a run that a user has requested. If an identical run is already active, as after a double click, returns
+   * that run instead.
+   * @param same the ID of the identical active run, if any
+   */
+  private ask(
+    kind: keyof Runs,
+    services: readonly ServiceSettings[],
+    same: string | undefined,
+    plan: () => string,
+  ): Result<RequestedWork, Failure> {
+    if (same !== undefined) return ok({name: kind, run: same, work: async () => {}})
+    const [first] = services
+    const free = first !== undefined && services.length === 1 ? this.autopilot.state.checkUnlocked(first.name) : ok()
+    return this.checkNotPaused()
+      .andThen(() => free)
+      .map(() => {
+        const run = plan()
+        return {name: kind, run, work: (signal) => this.carryOut(kind, run, signal, false)}
+      })
+  }
+
+  private activeRunFor(kind: keyof Runs, services: readonly ServiceSettings[]): string | undefined {
+    const {state} = this.autopilot
+    const active = state.activeRuns()
+    const isLeft = (run: string, {name}: ServiceSettings): boolean =>
+      state.steps(run).some((step) => step.service === name && step.state !== 'done')
+    return state
+      .runs(RECENT_RUNS)
+      .filter((run) => run.kind === kind && active.has(run.id))
+      .find(({id}) => services.every((service) => isLeft(id, service)))?.id
+  }
+
+  /**
+   * Starts a job if its scheduled time has passed, even if the daemon was down at that time. The start is recorded in a
+   * transaction, so that two processes cannot both start the job.
+   */
+  due({begin, name, schedule, windowMs}: Job): Work[] {
+    const {settings, state, timing} = this.autopilot
+    if (this.checkNotPaused().isErr()) return []
+    const work = state.transaction(() => {
+      const now = timing.now()
+      const remembered = this.lastStarts.get(name) ?? 0
+      if (remembered <= now && remembered > (state.lastTime(name) ?? 0)) state.setLastTime(name, remembered)
+      const last = state.lastTime(name)
+      // Start the schedule from now if the job is new, or if its last run time is in the future because the clock was
+      // wrong.
+      if (last === undefined || last > now) {
+        state.setLastTime(name, now)
+        return []
+      }
+
+      const known = this.upcoming.get(name)
+      if (known?.last === last && known.schedule === schedule && known.at > now) return []
+      const next = nextScheduled(schedule, Math.max(last, now - windowMs) / 1000, settings.timeZone)
+      const at = next === undefined ? Number.POSITIVE_INFINITY : next * 1000
+      this.upcoming.set(name, {last, at, schedule})
+      if (at > now) return []
+      state.setLastTime(name, now)
+      return [{name, work: begin()}]
+    })
+    this.lastStarts.set(name, state.lastTime(name) ?? 0)
+    return work
+  }
+
+  /**
+   * Returns the unfinished job runs that the daemon should resume: those whose process crashed, and those with steps
+   * that could not run because a host was unreachable or busy.
+   * @param isStart true when the daemon starts, to also resume runs that were interrupted on purpose
+   */
+  unfinished(isStart: boolean): Work[] {
+    const {settings, state, timing} = this.autopilot
+    // `autopilot deploy` pauses jobs and then restarts the daemon. Ignore the pause at startup, so that interrupted
+    // jobs are still resumed.
+    if (!isStart && this.checkNotPaused().isErr()) return []
+    const active = state.activeRuns()
+    const {windowMs} = settings.updates
+    const recent = state.runs(RECENT_RUNS)
+    const isRecovering = recent.some(({endedAt, kind}) => kind === 'recover' && endedAt === undefined)
+    const open = recent.filter(({endedAt, id, kind, startedAt}) => {
+      if (endedAt !== undefined || active.has(id) || this.current.has(id)) return false
+      // `recover` resumes its own restores, which need its temporary config.
+      if (kind === 'restore' && isRecovering) return false
+      const steps = state.steps(id)
+      // Runs that are too old are not resumed. A restore's age counts from its last attempt, and any other run's age
+      // from its start.
+      const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
+      const maxAgeMs =
+        kind === 'restore' ? MAX_RESTORE_PAUSE_MS : kind === 'update' && !isStart ? windowMs : MAX_RESUME_AGE_MS
+      return timing.now() - last < maxAgeMs && (isStart || isLeft(steps, kind === 'restore'))
+    })
+    // Resume restores first, because a service cannot be backed up while its restore is incomplete.
+    const isLater = ({kind}: Run): number => (kind === 'restore' ? 0 : 1)
+    return open
+      .reverse()
+      .sort((a, b) => isLater(a) - isLater(b))
+      .flatMap(({id, kind}) =>
+        isResumableKind(kind) ? [{name: kind, work: (signal: AbortSignal) => this.carryOut(kind, id, signal)}] : [],
+      )
+  }
+
+  /**
+   * Plans the backup copies that are due. Each destination gets its own run, so that an unreachable one does not delay
+   * the others.
+   * @param pauseMs how long to wait before retrying a failed copy
+   */
+  copies(pauseMs: number): Work[] {
+    if (this.checkNotPaused().isErr()) return []
+    const copies = this.runs().copy
+    const due = copies.due(pauseMs).filter(({destination}) => !this.copying.has(destination.name))
+    return [...new Set(due.map(({destination}) => destination.name))].map((name) => {
+      this.copying.add(name)
+      const run = copies.plan(due.filter(({destination}) => destination.name === name))
+      const work = (signal: AbortSignal): Promise<void> =>
+        this.carryOut('copy', run, signal).finally(() => this.copying.delete(name))
+      return {name: `copy to ${name}`, work}
+    })
+  }
+
+  private runs(): Runs {
+    return runsOf(this.autopilot)
+  }
+
+  /** Executes the remaining steps of a run, logs the result and sends the resulting alerts. */
+  private async carryOut(kind: keyof Runs, run: string, signal: AbortSignal, isScheduled = true): Promise<void> {
+    const {timing} = this.autopilot
+    const started = timing.now()
+    const options = {accept: false, isScheduled, parallel: PARALLEL[kind], signal}
+    this.current.add(run)
+    const left = kind === 'restore-test' ? await this.runs()[kind].sweep() : ok()
+    if (left.isErr()) this.log(`${kind}: ${left.error.message}`)
+    const done = await this.runs()
+      [kind].resume(run, options)
+      .finally(() => this.current.delete(run))
+    const took = formatDuration((timing.now() - started) / 1000)
+    this.log(
+      done.match(
+        ({results}) => `${kind} ${run}: ${summary(results)} in ${took}`,
+        ({message}) => `${kind} ${run}: ${message}`,
+      ),
+    )
+    for (const result of done.isOk() ? done.value.results : [])
+      if (!result.ok) this.log(`${kind} of ${result.target} failed: ${result.error.message}`)
+    await this.autopilot.part(Outbox).deliver()
+  }
+
+  private async exportCluster(signal: AbortSignal): Promise<void> {
+    const autopilot = this.autopilot.fresh()
+    const {clusterExport} = autopilot.settings
+    if (clusterExport === undefined || signal.aborted) return
+    if (this.checkNotPaused().isErr()) return
+    const stored = await storeExport(autopilot, clusterExport)
+    const problems = stored.isOk() ? (stored.value.warnings ?? []) : [stored.error.message]
+    for (const problem of problems) this.log(`cluster configuration export: ${problem}`)
+  }
+
+  private async checkForUpdates(services: readonly ServiceSettings[], signal: AbortSignal): Promise<void> {
+    const {state} = this.autopilot
+    const {update} = this.runs()
+    for (const service of services) {
+      if (signal.aborted) return
+      const found = await update.check(service)
+      if (found.isErr()) this.log(`update --check ${service.name}: ${found.error.message}`)
+      if (!state.updating().has(service.name)) await update.pruneRollbackPoints(service)
+    }
+  }
+}
+
+/** Summarizes a run for the log. The summary names every service, so that `autopilot logs SERVICE` finds it. */
+function summary(results: RunResult<object>['results']): string {
+  const succeeded = results.filter(({ok}) => ok).map(({target}) => target)
+  const failed = results.filter(({ok}) => !ok).map(({target}) => target)
+  const okText = succeeded.length === 0 ? '0 ok' : `${succeeded.length} ok (${succeeded.join(', ')})`
+  return failed.length === 0 ? okText : `${okText}, ${failed.length} failed (${failed.join(', ')})`
+}
+
+/**
+ * True if a run should be resumed: it has unfinished steps, and the user did not stop it.
+ * @param isRestore if true, a step with an unknown outcome counts as unfinished, because the service may be half
+ * restored
+ */
+function isLeft(steps: readonly Step[], isRestore: boolean): boolean {
+  const isStopped = steps.some(({result}) => result?.kind === 'interrupted' || result?.kind === 'terminated')
+  const isDue = ({outcome, state}: Step): boolean =>
+    state !== 'done' || outcome === 'missed' || (isRestore && outcome === 'unknown')
+  return !isStopped && steps.some((step) => isDue(step))
+}

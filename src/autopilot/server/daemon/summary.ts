@@ -1,0 +1,115 @@
+import {counted} from '../../../domain/text/lines.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../../backup/catalog/status.js'
+import {nextStep, type GoodNews} from '../../core/alert.js'
+import {allCopyTargets} from '../../backup/copy.js'
+import {INTERACTIVE_BYTES, refreshTargets} from '../../backup/verify.js'
+import {currentHealth} from '../../monitoring/current-health.js'
+import {nameList} from '../../core/settings/notification.js'
+import {primaryTargets} from '../../core/settings/target.js'
+
+const WEEK_MS = 7 * DAY_MS
+const MONTH_DAYS = 31
+const MAX_LISTED_PROBLEMS = 10
+
+/** Returns the weekly summary. It is built from the same records as `autopilot status`, so the two always agree. */
+export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title: string} {
+  const {health, settings, timing} = autopilot
+  const now = timing.now()
+  const services = serviceStatus(autopilot, now, currentHealth(health.last().values(), settings.monitoring, now))
+  const backedUp = services.filter((status) => hasBackups(status))
+  const isThisWeek = (time: string | undefined): boolean => time !== undefined && now - Date.parse(time) <= WEEK_MS
+  const problems = openProblems(autopilot, services)
+  const omitted = problems.length - MAX_LISTED_PROBLEMS
+
+  const lines = [
+    tally('Backed up', backedUp, (status) => backupVerdict(status) === 'ok' && isThisWeek(status.backupTime)),
+    ...settings.copies.map(({name}) => {
+      const copyOf = ({copies = []}: ServiceStatus) => copies.find(({place}) => place === name)
+      const copied = backedUp.filter((status) => copyOf(status) !== undefined)
+      const hasCopy = (status: ServiceStatus): boolean => {
+        const copy = copyOf(status)
+        return copy !== undefined && copyVerdict(status, copy) === 'ok' && isThisWeek(copy.time)
+      }
+      return tally(`Copied to ${name}`, copied, hasCopy)
+    }),
+    ...(settings.copies.length === 0 ? ['No backups were copied, because no copy destination is configured.'] : []),
+    restoreTests(backedUp.filter(({restoreTestedAt}) => isThisWeek(restoreTestedAt))),
+    ...bootedGuests(autopilot, backedUp),
+    ...(problems.length > 0 ? ['Open problems:'] : []),
+    ...problems.slice(0, MAX_LISTED_PROBLEMS).map((problem) => `- ${problem}`),
+    ...(omitted > 0 ? [`- and ${omitted} more`] : []),
+  ]
+  return {
+    event: 'summary',
+    name: 'Weekly summary',
+    title: problems.length === 0 ? 'no open problems' : counted(problems.length, 'open problem'),
+    body: lines.join('\n'),
+    nextStep: nextStep('To see more', 'autopilot', 'status'),
+  }
+}
+
+/**
+ * Scans all backup destinations, and returns a weekly summary based on the fresh results. The daemon does not need this
+ * function, because it already scans regularly.
+ */
+export async function freshSummary(autopilot: Autopilot): Promise<ReturnType<typeof weeklySummary>> {
+  await refreshTargets(
+    autopilot,
+    [...primaryTargets(autopilot.settings), ...allCopyTargets(autopilot)],
+    INTERACTIVE_BYTES,
+  )
+  return weeklySummary(autopilot)
+}
+
+/** Returns a line such as `Backed up: 2 of 3 services. Missing: db.` */
+function tally(label: string, services: readonly ServiceStatus[], isDone: (status: ServiceStatus) => boolean): string {
+  const missing = services.filter((status) => !isDone(status)).map(({name}) => name)
+  const count = `${label}: ${services.length - missing.length} of ${counted(services.length, 'service')}.`
+  return missing.length === 0 ? count : `${count} Missing: ${nameList(missing)}.`
+}
+
+function restoreTests(tested: readonly ServiceStatus[]): string {
+  const results = tested.map(({name, restoreTest, restoreTestPartial}) => {
+    if (restoreTest === 'ok') return restoreTestPartial ? `${name} partly passed` : `${name} passed`
+    return restoreTest === 'failed' ? `${name} failed` : `${name} could not be tested`
+  })
+  return `Restore tests: ${results.length === 0 ? 'none in the last 7 days' : nameList(results)}.`
+}
+
+/** Returns a line that counts the guests whose latest restore test booted them, or no line if no guest is tested. */
+function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly ServiceStatus[]): string[] {
+  const bootable = settings.services.filter((service) => service.restoreTest && drivers.source(service).sandbox)
+  const guests = statuses.filter(({name}) => bootable.some((service) => service.name === name))
+  if (guests.length === 0) return []
+  const since = timing.now() - MONTH_DAYS * DAY_MS
+  const booted = guests
+    .filter(({restoreTest, restoreTestPartial}) => restoreTest === 'ok' && !restoreTestPartial)
+    .filter(({restoreTestedAt}) => restoreTestedAt !== undefined && Date.parse(restoreTestedAt) >= since)
+  const untestable = guests.filter(({restoreTest}) => restoreTest === 'not-testable').map(({name}) => name)
+  const count = `Booted from a backup in the last month: ${booted.length} of ${counted(guests.length, 'guest')}.`
+  return [untestable.length === 0 ? count : `${count} Not testable: ${nameList(untestable)}.`]
+}
+
+/**
+ * Returns one line for each unresolved problem. Outages and the problems that `homelab doctor` found come first,
+ * because they often cause the others.
+ */
+function openProblems({catalog, state}: Autopilot, services: readonly ServiceStatus[]): string[] {
+  const firstLine = (text = ''): string => text.split('\n')[0] ?? ''
+  // Skip the outages of services here, because each service's status already reports them.
+  const outages = state.messages.open('health').filter(({name}) => !services.some((status) => status.name === name))
+  const infrastructure = [...outages, ...state.messages.open('channel')].map(
+    ({name, turns}) => `${name}: ${firstLine(turns.at(-1)?.text)}`,
+  )
+  const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
+  // A finding of the audit names its guests, so it is listed once.
+  const audited = catalog.openFindings().flatMap(({kind, message}) => (kind === 'audit' ? message : []))
+  const ofServices = services.flatMap(({backup, findings = [], name, problem, state: condition}) => {
+    const messages = findings.map(({message}) => message)
+    const own = condition === 'ok' ? [] : [problem ?? (backup === 'stale' ? 'no recent backup' : 'no backup')]
+    return [...own, ...messages].filter((text) => !audited.includes(text)).map((text) => `${name}: ${firstLine(text)}`)
+  })
+  return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...audited.map(firstLine), ...ofServices])]
+}

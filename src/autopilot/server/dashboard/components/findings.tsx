@@ -1,0 +1,160 @@
+import {canAcknowledge, isDataLoss} from '../../../backup/catalog/findings.js'
+import type {FindingStatus} from '../../../backup/catalog/status.js'
+import {leftOutText} from '../../../core/settings/component.js'
+import type {ServiceRow} from '../data/facts.js'
+import type {PageClock} from '../data/page-clock.js'
+import type {ServiceView} from '../data/service-views.js'
+import {canAct} from './form.js'
+import {Ago, State, TextWithCommands} from './indicators.js'
+import {actionUrl, filesUrl, servicePath} from './links.js'
+
+const MAX_EXPANDED = 3
+
+export interface OpenFinding {
+  readonly finding: FindingStatus
+  /** The first of the services that this backup problem affects. */
+  readonly service: ServiceView
+  /** True if this backup problem affects several services. */
+  readonly isShared: boolean
+}
+
+/**
+ * Returns the unresolved backup issues of these services, the most severe first. An issue that affects several services
+ * appears once.
+ */
+export function openFindings(services: readonly ServiceView[]): OpenFinding[] {
+  const byId = new Map<string, OpenFinding>()
+  for (const service of services) {
+    for (const finding of service.findings ?? []) {
+      const earlier = byId.get(finding.id)
+      byId.set(finding.id, {finding, service: earlier?.service ?? service, isShared: earlier !== undefined})
+    }
+  }
+
+  const rank = ({finding, service}: OpenFinding): number =>
+    2 * Number(finding.severity === 'problem') + Number(service.held.has(finding.id))
+  return [...byId.values()].sort((a, b) => rank(b) - rank(a))
+}
+
+interface FindingsProps {
+  readonly findings: readonly OpenFinding[]
+  /** True on the overview page, where each backup problem names its service and a long list is collapsed. */
+  readonly isOverview?: boolean
+  /** True if the service's backups contain files that the user can browse, as opposed to disk images. */
+  readonly hasFiles?: boolean
+  readonly clock: PageClock
+}
+
+/**
+ * Lists unresolved backup problems, each with advice and action buttons. If an older backup is being kept so that lost
+ * data can be restored, it is shown too.
+ */
+export function Findings(props: FindingsProps) {
+  const {findings, isOverview} = props
+  if (findings.length === 0) return <></>
+  const firstHeld = findings.find(({finding, service}) => service.held.has(finding.id))
+  const items = findings.map((open) => <FindingItem {...props} {...open} isPrimary={open === firstHeld} />)
+  const collapsed = isOverview ? items.splice(MAX_EXPANDED) : []
+  return (
+    <>
+      <ul class="issues findings" aria-label="Findings">
+        {items}
+      </ul>
+      {collapsed.length > 0 && (
+        <details>
+          <summary>Show {collapsed.length} more</summary>
+          <ul class="issues findings">{collapsed}</ul>
+        </details>
+      )}
+    </>
+  )
+}
+
+/**
+ * Returns the next steps for a user who has restored an older backup after a data loss alert.
+ * @param target the folder that it was restored to, or `/` for an in-place restore
+ */
+function restoredText(target: string): string {
+  const done =
+    target === '/'
+      ? 'The files were restored from that backup.'
+      : `That backup was restored to ${target}. Move the lost files from there to their original location, or restore the backup in place.`
+  return `${done} The next backup closes this finding if nothing is missing.`
+}
+
+function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: boolean}) {
+  const {clock, finding, hasFiles, isOverview, isPrimary, isShared, service} = props
+  const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
+  const held = service.held.get(id)
+  const tone = severity === 'problem' || isDataLoss(finding) ? 'bad' : 'warn'
+  const restoredTo = held?.id === service.restored?.backup ? service.restored?.target : undefined
+  const isRestored = restoredTo === '/'
+  const advice = restoredTo === undefined ? nextSteps : [restoredText(restoredTo), ...nextSteps.slice(1)]
+  // Hide the suggested `autopilot ack` command if the user can click the Acknowledge button instead.
+  const steps = canAct() && canAcknowledge(finding) ? advice.slice(0, 1) : advice
+  const subject = isShared ? destination : service.name
+  return (
+    <li id={`finding-${id}`} class={tone}>
+      <State tone={tone}>
+        {isOverview && subject !== undefined && (
+          <>
+            <a href={`${servicePath(service.name)}#finding-${id}`}>{subject}</a>:{' '}
+          </>
+        )}
+        {message}
+      </State>
+      {held !== undefined && (
+        <p class="detail">
+          The backup from <b>{clock.dateAndAge(held.time)}</b> has the data from before this change.{' '}
+          {holdExpiresAt === undefined
+            ? 'The backup is kept until you acknowledge this finding.'
+            : `The backup is kept until ${clock.text(Date.parse(holdExpiresAt))}.`}
+        </p>
+      )}
+      {steps.map((step) => (
+        <p class="detail">
+          <TextWithCommands text={step} />
+        </p>
+      ))}
+      <p class="actions">
+        {canAct() && isRestored && (
+          <a class={isPrimary ? 'primary' : undefined} href={actionUrl(service.name, 'backup')}>
+            Back up now
+          </a>
+        )}
+        {canAct() && held !== undefined && !isRestored && (
+          <>
+            <a class={isPrimary ? 'primary' : undefined} href={actionUrl(service.name, 'restore', {backup: held.id})}>
+              Restore the held backup
+            </a>
+            {hasFiles && <a href={filesUrl(service.name, held.id)}>Browse its files</a>}
+          </>
+        )}
+        {canAct() && canAcknowledge(finding) && (
+          <a href={actionUrl(service.name, 'acknowledge', {finding: id})}>Acknowledge</a>
+        )}
+        <small>
+          {isDataLoss(finding) ? 'possible data loss' : severity} · finding {id} · opened{' '}
+          <Ago at={openedAt} clock={clock} />
+        </small>
+      </p>
+    </li>
+  )
+}
+
+/**
+ * Shows what the newest backup left out, and its warnings. They stay visible even after the user has acknowledged them.
+ */
+export function BackupGaps({service: {leftOut = [], warnings = []}}: {readonly service: ServiceRow}) {
+  const lines = [...leftOut.map((component) => leftOutText(component)), ...warnings.map((text) => `Warning: ${text}`)]
+  if (lines.length === 0) return <></>
+  return (
+    <ul class="gaps" aria-label="Backup warnings and data that is not backed up">
+      {lines.map((line) => (
+        <li>
+          <State tone="warn">{line}</State>
+        </li>
+      ))}
+    </ul>
+  )
+}

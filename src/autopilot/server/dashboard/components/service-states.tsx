@@ -1,0 +1,114 @@
+import {backupVerdict, copyVerdict, needsAttention, type CopyStatus} from '../../../backup/catalog/status.js'
+import type {ServiceRow} from '../data/facts.js'
+import type {PageClock} from '../data/page-clock.js'
+import type {ServiceView} from '../data/service-views.js'
+import {Ago, State, TextWithCommands, toneOfHealth, type Tone} from './indicators.js'
+
+interface StateProps {
+  readonly service: ServiceView
+  readonly clock: PageClock
+}
+
+export const BACKUP_TONES: Readonly<Record<VerdictProps['verdict'], Tone>> = {
+  ok: 'good',
+  unverified: 'warn',
+  stale: 'warn',
+  damaged: 'bad',
+  missing: 'bad',
+  problem: 'bad',
+  gone: 'idle',
+  off: 'idle',
+}
+
+/**
+ * Returns the visual style for a service's overall status. It is `good` only if `autopilot status` reports the service
+ * as ok.
+ */
+export function overallTone(service: ServiceView): Tone {
+  const {backup, findings = [], health, isNodeOffline, power, problem, restoreTest, run} = service
+  const healthTone = toneOfHealth(health)
+  const isDown = health === 'down' && power !== 'stopped'
+  if (isDown || backup === 'damaged' || restoreTest === 'failed') return 'bad'
+  const isDoubtful = problem !== undefined || healthTone === 'warn' || isNodeOffline
+  if (needsAttention(service) || isDoubtful || findings.length > 0) return 'warn'
+  if (run !== undefined) return 'busy'
+  if (power === 'stopped') return 'stopped'
+  const isUnwatched = health === undefined && (backup === 'off' || backup === 'gone')
+  return isUnwatched || health === 'maintenance' ? 'idle' : 'good'
+}
+
+export function healthLabel({health, isNodeOffline, power}: ServiceView): string {
+  if (isNodeOffline && health === undefined) return 'node offline'
+  return power === 'stopped' && !isNodeOffline ? 'stopped' : (health ?? 'not monitored')
+}
+
+export function HealthState({service}: Pick<StateProps, 'service'>) {
+  const label = healthLabel(service)
+  return <State tone={label === 'stopped' ? 'stopped' : toneOfHealth(service.health)}>{label}</State>
+}
+
+export function BackupState({clock, service}: StateProps) {
+  if (service.run === undefined)
+    return <Verdict verdict={backupVerdict(service)} time={service.backupTime} clock={clock} />
+  return (
+    <State tone="busy">
+      <a href={`/runs/${service.run}`}>in progress</a>
+    </State>
+  )
+}
+
+export function CopyState({clock, copy, service}: StateProps & {readonly copy: CopyStatus}) {
+  return <Verdict verdict={copyVerdict(service, copy)} time={copy.time} clock={clock} />
+}
+
+interface VerdictProps {
+  readonly verdict: ReturnType<typeof backupVerdict>
+  readonly time: string | undefined
+  readonly clock: PageClock
+}
+
+/** Shows the condition and age of a backup or copy. One that is `ok` shows only its age. */
+function Verdict({clock, time, verdict}: VerdictProps) {
+  const label = verdict === 'gone' ? 'guest deleted' : verdict
+  return (
+    <State tone={BACKUP_TONES[verdict]}>
+      {verdict !== 'ok' && label}
+      {verdict !== 'ok' && time !== undefined && ', '}
+      {time !== undefined && <Ago at={time} clock={clock} />}
+    </State>
+  )
+}
+
+export function RestoreTestState({clock, service}: StateProps) {
+  const {backup, restoreTest, restoreTestPartial, restoreTestedAt} = service
+  if (restoreTest === 'not-testable') return <State tone="idle">not testable</State>
+  if (restoreTestedAt === undefined) return <State tone="idle">{backup === 'off' ? 'off' : 'never'}</State>
+  return (
+    <State tone={restoreTest === 'failed' ? 'bad' : 'good'}>
+      {restoreTest === 'failed' ? 'failed, ' : restoreTestPartial && 'partial, '}
+      <Ago at={restoreTestedAt} clock={clock} />
+    </State>
+  )
+}
+
+/**
+ * Returns the current problem of a service and its last failed run. Omits messages that the page already shows in its
+ * list of backup problems.
+ */
+export function problemLines({cause, failure, findings = [], problem}: ServiceRow, clock: PageClock): string[] {
+  const failed = failure && `last ${failure.kind} failed ${clock.at(Date.parse(failure.at))}: ${failure.message}`
+  const lines = [cause && `unreachable because of ${cause}`, problem === failure?.message ? undefined : problem, failed]
+  return lines.filter((line) => line !== undefined).filter((line) => !findings.some(({message}) => message === line))
+}
+
+export function ProblemLines({lines}: {readonly lines: readonly string[]}) {
+  return (
+    <>
+      {lines.map((line) => (
+        <p class="detail">
+          <TextWithCommands text={line} />
+        </p>
+      ))}
+    </>
+  )
+}

@@ -1,0 +1,92 @@
+import {dictionary} from '../../../../domain/dictionary.js'
+import {counted} from '../../../../domain/text/lines.js'
+import type {Survivor} from '../../../backup/catalog/survival.js'
+import type {Scenario} from '../../../restore/survival/survival.js'
+import {COMPROMISED, THIS_MACHINE, HOME} from '../../../core/settings/location.js'
+import {PRIMARY} from '../../../core/settings/target.js'
+import type {PageClock} from '../data/page-clock.js'
+import {State, TextWithCommands, type Tone} from './indicators.js'
+import {ServiceLinks} from './links.js'
+
+const DISASTERS = dictionary({[THIS_MACHINE]: 'This machine', [HOME]: 'Whole site', [COMPROMISED]: 'Break-in'})
+
+/**
+ * Shows which backups would survive a disaster, with one row for each machine or site that could be lost. The data is
+ * the same as for `autopilot status --lost`.
+ */
+export function SurvivalTable({
+  clock,
+  scenarios,
+}: {
+  readonly scenarios: readonly Scenario[]
+  readonly clock: PageClock
+}) {
+  // Combine all disaster scenarios that affect no service into one table row.
+  const harmless = scenarios.filter(({survivors}) => survivors.every((survivor) => !isAffected(survivor)))
+  return (
+    <table class="survival">
+      <thead>
+        <tr>
+          <th scope="col">If you lose</th>
+          <th scope="col">Result</th>
+        </tr>
+      </thead>
+      <tbody>
+        {scenarios
+          .filter((scenario) => !harmless.includes(scenario))
+          .map(({lost, survivors}) => (
+            <tr>
+              <th scope="row">{DISASTERS[lost] ?? lost}</th>
+              <td>
+                <Outcome survivors={survivors} clock={clock} />
+              </td>
+            </tr>
+          ))}
+        {harmless.length > 0 && (
+          <tr>
+            <th scope="row">{harmless.map(({lost}) => DISASTERS[lost] ?? lost).join(', ')}</th>
+            <td>
+              <State tone="good">No service is affected</State>
+            </td>
+          </tr>
+        )}
+      </tbody>
+    </table>
+  )
+}
+
+const isAffected = ({isThere, state}: Survivor): boolean => isThere !== true || state !== 'ok'
+
+function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; readonly clock: PageClock}) {
+  const affected = survivors.filter((survivor) => isAffected(survivor))
+  const groups = new Map<string, Survivor[]>()
+  for (const survivor of affected.toSorted((a, b) => Number(a.state === 'ok') - Number(b.state === 'ok'))) {
+    const {place, problem = 'no backup would survive this disaster', state} = survivor
+    const text = state === 'ok' ? `restore from ${place === PRIMARY ? 'the primary destination' : place}` : problem
+    groups.set(text, [...(groups.get(text) ?? []), survivor])
+  }
+
+  const [tone, summary] = summaryOf(affected)
+  return (
+    <>
+      <State tone={tone}>{summary}</State>
+      {[...groups].map(([text, members]) => {
+        const times = members.flatMap(({state, time}) => (state === 'ok' && time !== undefined ? Date.parse(time) : []))
+        return (
+          <p class="detail">
+            <ServiceLinks names={members.map(({service}) => service)} />: <TextWithCommands text={text} />
+            {times.length > 0 && ` (backed up ${clock.ago(Math.min(...times))})`}
+          </p>
+        )
+      })}
+    </>
+  )
+}
+
+function summaryOf(affected: readonly Survivor[]): [Tone, string] {
+  const lost = affected.filter(({state}) => state === 'problem').length
+  const unknown = affected.filter(({state}) => state === 'unknown').length
+  if (lost > 0) return ['bad', `${counted(lost, 'service')} would be lost`]
+  if (unknown > 0) return ['warn', `Unknown for ${counted(unknown, 'service')}`]
+  return ['good', 'Every service can be restored']
+}

@@ -1,0 +1,36 @@
+import type {Autopilot} from '../../../core/autopilot.js'
+import {refreshTargets} from '../../../backup/verify.js'
+import {primaryTargets} from '../../../core/settings/target.js'
+
+const MIN_INTERVAL_MS = 60_000
+
+/** Scans the primary destination when a page, the API or the metrics are requested, at most once a minute. */
+export class BackupScans {
+  #startedAt = Number.NEGATIVE_INFINITY
+  #running: Promise<void> | undefined
+
+  constructor(
+    private readonly autopilot: Autopilot,
+    private readonly onError: (error: Error) => void,
+  ) {}
+
+  /**
+   * Lists the backups at the primary destination, unless that was done recently. Waits at most `maxWaitMs` for the
+   * listing to finish.
+   */
+  async refresh(maxWaitMs: number): Promise<void> {
+    const {settings, timing} = this.autopilot
+    const age = (): number => Math.abs(timing.now() - this.#startedAt)
+    if (this.#running === undefined && age() >= MIN_INTERVAL_MS) {
+      this.#startedAt = timing.now()
+      this.#running = refreshTargets(this.autopilot.fresh(), primaryTargets(settings), 0)
+        .catch(this.onError)
+        .finally(() => (this.#running = undefined))
+    }
+
+    let timer: NodeJS.Timeout | undefined
+    const timeout = new Promise((resolve) => (timer = setTimeout(resolve, Math.max(0, maxWaitMs - age()))))
+    await Promise.race([this.#running, timeout])
+    clearTimeout(timer)
+  }
+}

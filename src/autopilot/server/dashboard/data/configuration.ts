@@ -1,0 +1,335 @@
+import {Document, isCollection, visit} from 'yaml'
+
+import {withoutLogin} from '../../../core/settings/location.js'
+import {EVENT_GROUPS, type NotificationEvent} from '../../../core/settings/notification.js'
+import type {
+  AutopilotSettings,
+  BackupSettings,
+  Channel,
+  DestinationSettings,
+  HypervisorLogin,
+  MonitoringSettings,
+  RestoreTestSettings,
+  ServiceChecks,
+  ServiceSettings,
+} from '../../../core/settings/settings.js'
+import type {Drill} from '../../../core/settings/drill.js'
+import type {EsxiHost, EsxiVmSettings} from '../../../platforms/esxi/settings.js'
+import type {HealthCheck} from '../../../core/settings/health-check.js'
+import type {UpdateSchedule, UpdateSettings} from '../../../core/settings/update.js'
+import {formatSize} from '../../../../domain/text/size.js'
+import {formatDuration} from '../../../../domain/time/duration.js'
+import type {RemoteHost} from '../../../core/programs/program.js'
+import {kindOf} from '../../../platforms/check-kinds.js'
+
+const MINUTE_MS = 60_000
+const HIDDEN = '(hidden)'
+
+/** Replaces a secret with a placeholder, so that the page shows only whether the secret is set. */
+const hidden = (secret: unknown): string | undefined => (secret === undefined ? undefined : HIDDEN)
+const time = (ms: number): string => formatDuration(ms / 1000)
+
+/** Returns the settings as YAML. Unset settings are omitted. */
+export function configurationText(settings: AutopilotSettings): string {
+  const document = new Document(configurationOf(settings), {aliasDuplicateObjects: false, keepUndefined: false})
+  visit(document, {
+    Pair: (_, {value}) => (isCollection(value) && value.items.length === 0 ? visit.REMOVE : undefined),
+    Seq(_, node) {
+      node.flow = !node.items.some((item) => isCollection(item))
+    },
+  })
+  return document.toString({lineWidth: 100, flowCollectionPadding: false})
+}
+
+/**
+ * Causes a compile error if the configuration page does not handle every setting. This forces developers to show or
+ * hide each new setting explicitly, so that no secret is shown by accident.
+ */
+function assertComplete(_rest: Readonly<Record<string, never>>): void {}
+
+/**
+ * Converts the settings to the structure of the config file. Omits secrets, notification URLs and command arguments.
+ */
+function configurationOf(settings: AutopilotSettings): object {
+  const {backup, channels, context, cooldownMs, copies, dashboardUrl, drills, environment, ...more} = settings
+  const {except, guests, heartbeat, login, monitoring, programMs, restoreTests, services, ...others} = more
+  // The YAML omits the file name and the warnings, because the configuration page shows them separately.
+  const {file: _file, skipped, stateDir, timeZone, updates, warnings: _warnings, ...exports} = others
+  const {
+    approved: _approved,
+    clusterExport: _service,
+    deploy,
+    esxiHosts,
+    hasSystemFiles,
+    isExportEnabled,
+    logFile,
+    summarySchedule,
+    ...rest
+  } = exports
+  assertComplete(rest)
+  const checks = new Map(monitoring.services.map((service) => [service.name, service]))
+  return {
+    hypervisor: login === undefined ? {context: context ?? 'current'} : loginOf(login),
+    esxi_hosts: esxiHosts?.map((host) => esxiHostOf(host)),
+    timezone: timeZone,
+    environment,
+    program_timeout: time(programMs),
+    state_dir: stateDir,
+    log_file: logFile,
+    backup: {
+      ...storageOf(backup),
+      export_cluster: monitoring.cluster ? isExportEnabled : undefined,
+      system_files: hasSystemFiles,
+      copies: copies.map((copy) => copyOf(copy)),
+      restore_testing: restoreTestsOf(restoreTests),
+    },
+    monitoring: {...monitoringOf(monitoring), alert_cooldown: time(cooldownMs)},
+    // Hide the path of the heartbeat URL, because the path is a secret token.
+    heartbeat: heartbeat && `${URL.parse(heartbeat)?.origin ?? ''}/${HIDDEN}`,
+    dashboard: dashboardUrl && {url: withoutLogin(dashboardUrl)},
+    deploy,
+    updates: updatesOf(updates),
+    summary: {enabled: summarySchedule !== undefined, schedule: summarySchedule},
+    notifications: channels.map((channel) => channelOf(channel)),
+    guests: guests && 'all',
+    except,
+    services: [
+      ...services.map((service) => serviceOf(service, checks.get(service.name))),
+      ...skipped.map(({name, type, vmid}) => ({name, type, vmid, enabled: false})),
+    ],
+    drills: drills.map((drill) => drillOf(drill)),
+  }
+}
+
+function loginOf({endpoints, password, username, ...rest}: HypervisorLogin): object {
+  assertComplete(rest)
+  return {host: endpoints.map((endpoint) => withoutLogin(endpoint)).join(', '), username, password: hidden(password)}
+}
+
+function esxiHostOf({address, fingerprint, name, password, user, ...rest}: EsxiHost): object {
+  assertComplete(rest)
+  return {name, address, user, password: hidden(password), fingerprint}
+}
+
+function esxiVmOf({backupMode, host, restoreDatastore, uuid, vm, ...rest}: EsxiVmSettings): object {
+  assertComplete(rest)
+  return {esxi_host: host.name, vm, uuid, backup_mode: backupMode, restore_datastore: restoreDatastore}
+}
+
+function storageOf(backup: BackupSettings): object {
+  const {backend, compression, compressionLevel, nodePaths, path, repository, repositoryPassword, ...more} = backup
+  const {
+    fallbackCompression: _fallback,
+    maxAgeMs,
+    readBack,
+    retention,
+    root,
+    schedule,
+    server,
+    storage,
+    variables,
+    ...rest
+  } = more
+  assertComplete(rest)
+  const isDirect = path !== undefined || Object.keys(nodePaths).length > 0
+  return {
+    schedule,
+    storage,
+    root,
+    backend,
+    // The address of a remote repository can contain credentials anywhere, so only its protocol is shown.
+    repository: repository?.replace(/:.*/s, `:${HIDDEN}`),
+    repository_password: hidden(repositoryPassword),
+    environment_file: hidden(variables),
+    compression,
+    compression_level: compressionLevel,
+    max_age: maxAgeMs && time(maxAgeMs),
+    read_back:
+      readBack && ('share' in readBack ? `${Number((readBack.share * 100).toFixed(4))}%` : formatSize(readBack.bytes)),
+    proxmox_backup_server: server,
+    direct_storage: isDirect ? {path, node_paths: nodePaths} : undefined,
+    retention: Object.fromEntries(Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count])),
+  }
+}
+
+function copyOf(copy: DestinationSettings): object {
+  const {
+    backup,
+    bytesPerSecond,
+    isImmutable: immutable,
+    isPrimary: _isPrimary,
+    isSynced,
+    location,
+    name,
+    prune,
+    schedule,
+    services,
+    ...rest
+  } = copy
+  assertComplete(rest)
+  const rate = bytesPerSecond && formatSize(bytesPerSecond)
+  return {name, services, ...storageOf(backup), schedule, rate, prune, immutable, place: location, sync_job: isSynced}
+}
+
+function restoreTestsOf(tests: RestoreTestSettings): object {
+  const {delayMs, keep, onFailure, onSuccess, perRound, schedule, storage, targetMs, vmids, ...rest} = tests
+  assertComplete(rest)
+  return {
+    schedule,
+    random_services: perRound,
+    vmid_range: `${vmids.first}-${vmids.last}`,
+    storage,
+    rto_target_minutes: targetMs && targetMs / MINUTE_MS,
+    cleanup_after_test: !keep,
+    cleanup_delay_minutes: delayMs / MINUTE_MS,
+    notifications: {on_success: onSuccess, on_failure: onFailure},
+  }
+}
+
+function monitoringOf(monitoring: MonitoringSettings): object {
+  // Leave two fields out of the displayed monitoring settings: `cluster` cannot be set in the config file, and
+  // `services` is shown elsewhere on the page.
+  const {cluster: _cluster, services: _services, ...shown} = monitoring
+  const {failureThreshold, intervalMs, maintenance, successThreshold, uplink, ...rest} = shown
+  assertComplete(rest)
+  return {
+    interval: time(intervalMs),
+    failure_threshold: failureThreshold,
+    success_threshold: successThreshold,
+    uplink: uplink.map((check) => targetOf(check)),
+    maintenance: maintenance.map(({durationMs, ...window}) => ({...window, duration: time(durationMs)})),
+  }
+}
+
+function updatesOf({keepMs, minAgeMs, mode, schedule, securityMinAgeMs, windowMs, ...rest}: UpdateSchedule): object {
+  assertComplete(rest)
+  return {mode, schedule, window: time(windowMs), keep_snapshot: time(keepMs), ...minAgesOf(minAgeMs, securityMinAgeMs)}
+}
+
+function minAgesOf(minAgeMs: number | undefined, securityMinAgeMs: number | undefined): object {
+  return {
+    min_age: minAgeMs === undefined ? undefined : time(minAgeMs),
+    security_min_age: securityMinAgeMs === undefined ? undefined : time(securityMinAgeMs),
+  }
+}
+
+function channelOf({name, on, plugin, type}: Channel): object {
+  return {name, type, plugin: plugin?.name, on: groupOf(on) ?? eventList(on)}
+}
+
+function drillOf({name, steps, targetMs, ...rest}: Drill): object {
+  assertComplete(rest)
+  return {name, target: targetMs && time(targetMs), steps}
+}
+
+/**
+ * Returns the name of the event group (`failure`, `success` or `all`) that consists of exactly the given notification
+ * events.
+ */
+function groupOf(events: ReadonlySet<NotificationEvent>): string | undefined {
+  return Object.keys(EVENT_GROUPS).find((name) => {
+    const group = EVENT_GROUPS[name] ?? []
+    return group.length === events.size && group.every((event) => events.has(event))
+  })
+}
+
+/**
+ * Lists the events that a notification channel subscribes to. The default selection is abbreviated to `failure` and
+ * `summary`, instead of listing 18 events.
+ */
+function eventList(events: ReadonlySet<NotificationEvent>): string[] {
+  const others = [...events].filter((event) => event !== 'summary')
+  return groupOf(new Set(others)) === 'failure' ? ['failure', 'summary'] : [...events]
+}
+
+function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined): object {
+  const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, volatile, ...more} = service
+  // Do not show `guestName` and `isGone` as settings, because they come from the cluster and not from the config file.
+  const {
+    consistency,
+    databases,
+    esxi,
+    excludedMounts,
+    platform: _platform,
+    guestName: _name,
+    isGone: _isGone,
+    container,
+    guest,
+    maxAgeMs,
+    project,
+    primary: _primary,
+    restorePaths,
+    restoreTest,
+    runsOn,
+    sqlite,
+    storage,
+    type,
+    unit,
+    update,
+    vmid,
+    ...rest
+  } = more
+  assertComplete(rest)
+  return {
+    name,
+    type,
+    vmid,
+    backup,
+    storage,
+    max_age: maxAgeMs && time(maxAgeMs),
+    host: host && destinationOf(host),
+    compose,
+    project,
+    container,
+    domain,
+    ...(esxi && esxiVmOf(esxi)),
+    guest,
+    runs_on: runsOn,
+    unit,
+    plugin: plugin?.name,
+    backup_paths: restorePaths ?? paths,
+    exclude,
+    exclude_mounts: excludedMounts,
+    volatile,
+    sqlite,
+    databases: databases?.map(({engine, path, server}) => ({engine, path, server})),
+    consistency,
+    pre: hidden(pre),
+    post: hidden(post),
+    command_timeout: commandMs && time(commandMs),
+    depends_on: health?.dependsOn,
+    update: update && updateOf(update),
+    health_checks: health?.checks.map((check) => checkOf(check)),
+    external_url: health?.external && targetOf(health.external),
+    restore_testing:
+      restoreTest === undefined
+        ? {enabled: false}
+        : {priority: restoreTest.priority, health_checks: restoreTest.checks?.map((check) => checkOf(check))},
+  }
+}
+
+function updateOf(update: UpdateSettings): object {
+  const {backup, host, minAgeMs, restart, securityMinAgeMs, snapshot, strategy} = update
+  return {
+    strategy,
+    ...(strategy === 'script' && {command: update.command[0], check: update.check?.[0], undo: update.undo?.[0]}),
+    ...(strategy === 'helper-script' && {check: update.check?.[0]}),
+    ...(strategy === 'plugin' && {plugin: update.plugin.name}),
+    host: host && destinationOf(host),
+    snapshot,
+    restart,
+    backup,
+    ...minAgesOf(minAgeMs, securityMinAgeMs),
+  }
+}
+
+const targetOf = (check: HealthCheck): string | undefined => kindOf(check).targetOf(check)
+
+const checkOf = (check: HealthCheck): object => ({
+  type: check.type,
+  target: targetOf(check),
+  timeout: time(check.timeoutMs),
+})
+
+const destinationOf = ({destination, port}: RemoteHost): string =>
+  port === undefined ? destination : `${destination}:${port}`

@@ -1,0 +1,322 @@
+import {err, ok, type Result} from 'neverthrow'
+import {dictionary} from '../../../../domain/dictionary.js'
+import {DAY_MS} from '../../../../domain/time/duration.js'
+import type {CheckedHour} from '../../../core/state/health-records.js'
+import {defined} from '../../../../domain/defined.js'
+import {failure, type Failure} from '../../../../domain/failure.js'
+import {nextScheduled} from '../../../../domain/time/schedule.js'
+import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
+import {lastScreenshot} from '../../../restore/restore-tests/screenshots.js'
+import {Transfers} from '../../../core/runs/transfers.js'
+import type {TransferStatus} from '../../../core/settings/transfer.js'
+import {currentHealth} from '../../../monitoring/current-health.js'
+import type {Health} from '../../../core/settings/health.js'
+import {healthRows, type HealthRow} from '../../../monitoring/health-rows.js'
+import {isOfService, monitored} from '../../../core/settings/monitored.js'
+import {knownBackups} from '../../../backup/lookup.js'
+import {primaryTarget, targetsOf} from '../../../core/settings/target.js'
+import {
+  clusterFindings,
+  failedStep,
+  needsAttention,
+  serviceStatus,
+  type ServiceStatus,
+} from '../../../backup/catalog/status.js'
+import type {ServiceStep} from '../../../core/state/state.js'
+import type {Autopilot} from '../../../core/autopilot.js'
+import type {Condition} from '../../../backup/catalog/verdict.js'
+
+const MINUTE_MS = 60_000
+const HOUR_MS = 60 * MINUTE_MS
+const MONTH_MS = 30 * DAY_MS
+
+/** The state of a service, as printed by `autopilot status` and `autopilot check`. */
+export interface ServiceRow extends ServiceStatus, Pick<HealthRow, 'cause' | 'responseMs' | 'uptime'> {
+  /** When the service entered its current health state, as an ISO 8601 time. */
+  readonly since?: string
+  /** ID of the run that is currently working on the service. */
+  readonly run?: string
+  /** The service's latest backup, update or restore test, if that run failed. */
+  readonly failure?: LastFailure
+}
+
+export interface LastFailure {
+  readonly kind: string
+  readonly at: string
+  readonly message: string
+}
+
+export interface BackupRow {
+  readonly id: string
+  readonly run: string
+  readonly time: string
+  readonly sizeBytes: number
+  readonly state: Condition
+  readonly reason?: string
+  /**
+   * The reasons why the backup must not be pruned: the IDs of unresolved problems, or `baseline` if newer backups are
+   * compared with it to detect lost files.
+   */
+  readonly heldBy?: readonly string[]
+}
+
+/** The time ranges that the health charts offer. `cellMs` is the time that one bar covers. */
+export const RANGES = {
+  '48h': {label: '48 hours', ms: 48 * HOUR_MS, cellMs: HOUR_MS},
+  '90d': {label: '90 days', ms: 90 * DAY_MS, cellMs: DAY_MS},
+} as const
+export type Range = keyof typeof RANGES
+
+export interface ServiceHistory {
+  readonly range: Range
+  readonly from: string
+  readonly to: string
+  /** Number of health checks and failures per hour. */
+  readonly checks: readonly CheckedHour[]
+  /**
+   * The most recent health checks. Failed checks have no response time. The list is empty if no check has a response
+   * time.
+   */
+  readonly last: readonly {readonly time: number; readonly responseMs?: number}[]
+  /** Average response time for each interval of the chart. */
+  readonly responses: readonly {readonly time: number; readonly responseMs: number}[]
+}
+
+export interface ServiceDetails extends ServiceRow {
+  readonly backups: readonly BackupRow[]
+  readonly runs: readonly (StepRow & Pick<RunRow, 'kind' | 'run'>)[]
+  readonly history: ServiceHistory
+  /** The passed restore tests of the last year, oldest first. `time` is in ms since 1970. */
+  readonly restoreTimes: readonly {readonly time: number; readonly seconds: number}[]
+  /** The run of the last restore test, if it took a screenshot. */
+  readonly screenshotRun?: string
+  /**
+   * Set if the service's alerts are muted. Holds the end of the mute as an ISO 8601 time, or an empty string for "until
+   * the service is healthy again".
+   */
+  readonly muted?: string
+}
+
+export interface RunDetails extends RunRow {
+  /** True if a process is working on the run. */
+  readonly active: boolean
+  readonly steps: readonly StepRow[]
+}
+
+/** The next run of a scheduled job, such as a backup or a restore test. */
+export interface ScheduledJob {
+  readonly name: string
+  /** When the job is due, in ms since 1970. */
+  readonly at: number
+}
+
+const MAX_RUNS = 50
+const SERVICE_RUNS = 5
+const RESTORE_HISTORY_MS = 365 * DAY_MS
+const MAX_RESTORE_TESTS = 400
+/** Number of individual health checks in the chart: three hours at the default interval. */
+const LAST_CHECKS = 180
+const RESPONSE_STEP_MS = 5 * MINUTE_MS
+
+/**
+ * Reads the recorded state for the pages, the API and the metrics, in the same format as the JSON output of the
+ * commands.
+ */
+export class Facts {
+  constructor(private readonly autopilot: Autopilot) {}
+
+  /**
+   * Returns the status of the services, those that need attention first.
+   * @param name return only this service
+   */
+  services(name?: string): ServiceRow[] {
+    const {catalog, state, timing} = this.autopilot
+    const services = this.autopilot.settings.services.filter((service) => name === undefined || service.name === name)
+    const settings = {...this.autopilot.settings, services}
+    const checked = this.health()
+    const rows = new Map(healthRows([...checked.values()], this.uptime()).map((row) => [row.name, row]))
+    const busy = state.busy()
+    return serviceStatus({catalog, settings, state}, timing.now(), checked)
+      .map((status): ServiceRow => {
+        const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
+        const run = busy.get(status.name)
+        const outside = rows.get(monitored('external', status.name).name)
+        // While a job is working on a service, show only problems from health checks. The job may be about to fix other
+        // problems, such as an overdue backup.
+        const own = run === undefined ? status.problem : checked.get(status.name)?.problem
+        const problem =
+          own ?? (outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined)
+        const {problem: _, ...rest} = status
+        const service = services.find((candidate) => candidate.name === status.name)
+        const failed = status.problem !== undefined && run === undefined && service && failedStep(state, service)
+        const failure = failed ? failureOf(failed) : undefined
+        return {...rest, ...defined({problem, failure, since, responseMs, uptime, cause, run})}
+      })
+      .sort((a, b) => urgency(b) - urgency(a))
+  }
+
+  /** Returns the health of nodes, storages, connections and notification channels. */
+  infrastructure(): HealthRow[] {
+    const {state} = this.autopilot
+    const others = [...this.health().values()].filter((item) => !isOfService(item))
+    // Health checks do not cover broken notification channels or problems found by `homelab doctor`. Get those from the
+    // open alerts.
+    const found = (['channel', 'finding'] as const).flatMap((topic) => state.messages.open(topic))
+    const problems = found.map(({name, turns}): HealthRow => {
+      const {at = 0, text} = turns.at(-1) ?? {}
+      return {name, state: 'warning', since: new Date(at).toISOString(), ...defined({problem: text})}
+    })
+    const audited = clusterFindings(this.autopilot, this.autopilot.timing.now()).map(
+      ({code, message, openedAt}): HealthRow => ({
+        name: `backup audit: ${code}`,
+        state: 'warning',
+        since: openedAt,
+        problem: message,
+      }),
+    )
+    return [...problems, ...audited, ...healthRows(others, this.uptime())]
+  }
+
+  /** Returns the status, backups, runs and health history of a service. Fails with `not-found` if there is no such service. */
+  service(name: string, range: Range): Result<ServiceDetails, Failure> {
+    const [row] = this.services(name)
+    if (row === undefined) return err(failure('not-found', `service "${name}" not found`))
+    const {health, settings, state, timing} = this.autopilot
+    const backups = settings.services
+      .filter((service) => service.name === name)
+      .flatMap((service) => knownBackups(this.autopilot, primaryTarget(settings, service)))
+    const to = timing.now()
+    const {ms} = RANGES[range]
+    const until = state.messages.mutes().get(name)
+    const from = to - ms
+    const checks = health.hours(name, from - (from % HOUR_MS))
+    const responses =
+      range === '48h'
+        ? health.responses(name, from, RESPONSE_STEP_MS)
+        : checks.flatMap(({responseMs, time}) => (responseMs === undefined ? [] : [{time, responseMs}]))
+    return ok({
+      ...row,
+      ...(until !== undefined && {muted: until === Infinity ? '' : new Date(until).toISOString()}),
+      backups: backups.map(({heldBy, id, reason, run, sizeBytes, state, time}) => ({
+        id,
+        run,
+        time: new Date(time).toISOString(),
+        sizeBytes,
+        state,
+        ...defined({reason, heldBy}),
+      })),
+      runs: state.stepsOf(name, SERVICE_RUNS).map((step) => ({run: step.run, kind: step.kind, ...stepRow(step)})),
+      restoreTimes: this.restoreTimes(name),
+      ...defined({screenshotRun: lastScreenshot(this.autopilot, name)?.run}),
+      history: {
+        range,
+        from: new Date(from).toISOString(),
+        to: new Date(to).toISOString(),
+        checks,
+        responses,
+        last: responses.length === 0 ? [] : health.checks(name, LAST_CHECKS),
+      },
+    })
+  }
+
+  private restoreTimes(service: string): ServiceDetails['restoreTimes'] {
+    const {state, timing} = this.autopilot
+    return state
+      .stepsOf(service, MAX_RESTORE_TESTS, ['restore-test'])
+      .filter(({outcome}) => outcome === 'ok')
+      .flatMap(({result, startedAt = 0}) =>
+        result?.seconds === undefined ? [] : {time: startedAt, seconds: result.seconds},
+      )
+      .filter(({time}) => time >= timing.now() - RESTORE_HISTORY_MS)
+      .sort((a, b) => a.time - b.time)
+  }
+
+  /** Returns the next run of each scheduled job, the earliest first. */
+  nextJobs(): ScheduledJob[] {
+    const {backup, copies, restoreTests, services, timeZone, updates} = this.autopilot.settings
+    const now = this.autopilot.timing.now()
+    const hasBackups = services.some((service) => service.backup)
+    const jobs = [
+      hasBackups && {name: 'backup', schedule: backup.schedule},
+      hasBackups && restoreTests.schedule !== undefined && {name: 'restore test', schedule: restoreTests.schedule},
+      services.some(({update}) => update !== undefined) && {
+        name: updates.mode === 'apply' ? 'update' : 'update check',
+        schedule: updates.schedule,
+      },
+      // A copy destination without its own schedule receives each backup right after the backup is made.
+      ...copies.map(({backup: {schedule}, name, schedule: own}) => ({
+        name: `copy to ${name}`,
+        schedule: own ?? schedule,
+      })),
+    ]
+    return jobs
+      .flatMap((job) => {
+        const at = job === false ? undefined : nextScheduled(job.schedule, now / 1000, timeZone)
+        return job === false || at === undefined ? [] : [{name: job.name, at: at * 1000}]
+      })
+      .sort((a, b) => a.at - b.at)
+  }
+
+  runs(limit = MAX_RUNS): (RunRow & {readonly active: boolean})[] {
+    const active = this.autopilot.state.activeRuns()
+    return runHistory(this.autopilot.state, limit).map((row) => ({...row, active: active.has(row.run)}))
+  }
+
+  /** Returns a run with its steps. Fails with `not-found` if there is no such run. */
+  run(id: string): Result<RunDetails, Failure> {
+    const {state} = this.autopilot
+    return runSteps(state, id).andThen((steps) => {
+      const [run] = state.runs(1, id)
+      if (run === undefined) return err(failure('not-found', `run "${id}" not found`))
+      return ok({...runRow(run), active: state.activeRuns().has(id), steps})
+    })
+  }
+
+  /** Returns the creation time of each backup that a job run may mention, by backup ID, in ms since 1970. */
+  backupTimes({steps}: RunDetails): Map<string, number> {
+    const {catalog, settings} = this.autopilot
+    const names = new Set(steps.map(({service}) => service.split('@')[0]))
+    const targets = settings.services
+      .filter(({name}) => names.has(name))
+      .flatMap((service) => targetsOf(settings, service))
+    return new Map(targets.flatMap((target) => catalog.replicas(target)).map(({receipt}) => [receipt.id, receipt.time]))
+  }
+
+  /**
+   * Returns the progress of the transfers in all processes.
+   * @param service return only the transfers of this service, including its copies
+   */
+  transfers(service?: string): TransferStatus[] {
+    const all = this.autopilot.part(Transfers).all()
+    return all.filter(({name}) => service === undefined || name.split('@')[0] === service)
+  }
+
+  private health(): Map<string, Health> {
+    const {fileProblem, health, settings, timing} = this.autopilot
+    const now = timing.now()
+    const current = currentHealth(health.last().values(), settings.monitoring, now)
+    if (!fileProblem) return current
+    // Show a broken config file as down immediately, so that the dashboard agrees with `autopilot status`.
+    const file = monitored('file', settings.file)
+    const recorded = current.get(file.name)
+    const since = recorded?.problem === undefined ? now : recorded.since
+    return current.set(file.name, {...file, state: 'down', problem: fileProblem, since, checkedAt: now, count: 0})
+  }
+
+  /** Returns the uptime of each monitored item in the last 30 days, as a fraction from 0 to 1. */
+  private uptime(): Map<string, number> {
+    const now = this.autopilot.timing.now()
+    return this.autopilot.health.uptime(now - MONTH_MS, now)
+  }
+}
+
+function failureOf({endedAt, kind, result, run, startedAt = 0, state}: ServiceStep): LastFailure {
+  const message = state === 'done' ? String(result?.message) : `run ${run} has not finished`
+  return {kind, at: new Date(endedAt ?? startedAt).toISOString(), message}
+}
+
+const URGENCY = dictionary<number>({down: 4, failing: 3, unreachable: 2})
+
+export function urgency(row: ServiceRow): number {
+  return (needsAttention(row) ? 1 : 0) + (URGENCY[row.health ?? ''] ?? 0)
+}

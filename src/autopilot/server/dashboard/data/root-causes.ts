@@ -1,0 +1,111 @@
+import {dictionary} from '../../../../domain/dictionary.js'
+import type {HealthRow} from '../../../monitoring/health-rows.js'
+import {monitored} from '../../../core/settings/monitored.js'
+import type {ServiceRow} from './facts.js'
+
+/** An outage of the infrastructure, or a problem that several services share. */
+export interface RootCause {
+  readonly title: string
+  readonly detail?: string | undefined
+  /** When the outage began, as an ISO 8601 time. */
+  readonly since?: string | undefined
+  /** True if health checks have confirmed that a service, node, storage or connection is down. */
+  readonly isDown: boolean
+  /** Names of the affected services. */
+  readonly affected: readonly string[]
+  /** Names of the services whose most urgent problem is explained by this root cause. */
+  readonly explained: readonly string[]
+}
+
+/** The text to show for a missing or outdated backup if there is no more specific message. */
+const BACKUP_PROBLEMS = dictionary<string>({missing: 'no backup yet', stale: 'the last backup is too old'})
+
+/**
+ * Returns the root causes of the current problems: outages first, and then the problems that several services share.
+ * @param infrastructure the health of nodes, storages and connections
+ * @param offline the error of each offline copy destination, by destination name
+ */
+export function rootCauses(
+  services: readonly ServiceRow[],
+  infrastructure: readonly HealthRow[],
+  offline: ReadonlyMap<string, string>,
+): RootCause[] {
+  const causes = [...outages(services, infrastructure), ...offlineCopies(services, offline)]
+  const explained = new Set(causes.flatMap((cause) => cause.explained))
+  return [...causes, ...sharedProblems(services.filter(({name}) => !explained.has(name)))]
+}
+
+/**
+ * Returns the failed infrastructure, and the failed services that other services depend on. The outage that affects the
+ * most services comes first.
+ */
+function outages(services: readonly ServiceRow[], infrastructure: readonly HealthRow[]): RootCause[] {
+  const blamed = new Set(services.flatMap(({cause}) => cause ?? []))
+  const failed = [
+    ...infrastructure.filter(({cause, name, state}) => blamed.has(name) || (state === 'down' && cause === undefined)),
+    ...services.filter(({name}) => blamed.has(name)).map((row) => ({...row, state: row.health})),
+  ]
+  const causes = failed.map(({name, problem, since, state}) => {
+    const affected = services.filter(({cause}) => cause === name).map((row) => row.name)
+    return {
+      title: outageTitle(name, state),
+      detail: problem,
+      since,
+      isDown: state === 'down',
+      affected,
+      explained: affected,
+    }
+  })
+  return causes.sort((a, b) => b.affected.length - a.affected.length)
+}
+
+function outageTitle(name: string, state: string | undefined): string {
+  if (name.startsWith(monitored('file').name)) return 'The daemon cannot use the changed config file'
+  // Capitalize infrastructure names such as `node pve1` for the title, but leave service names unchanged. Only
+  // infrastructure names contain a space.
+  const subject = name.includes(' ') ? name.charAt(0).toUpperCase() + name.slice(1) : name
+  if (state === 'up') return `${subject} has just recovered`
+  return `${subject} is ${state === 'down' ? 'down' : 'failing'}`
+}
+
+/**
+ * Returns the copy destinations that are offline and have a problem, such as an overdue copy. Being offline is not
+ * enough, because a disk may be unplugged on purpose.
+ */
+function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<string, string>): RootCause[] {
+  return [...offline].flatMap(([destination, detail]) => {
+    const copyOf = ({copies}: ServiceRow) => copies?.find(({place, state}) => place === destination && state !== 'ok')
+    const affected = services.filter((row) => copyOf(row) !== undefined)
+    if (affected.length === 0) return []
+    return {
+      title: `Copy destination ${destination} is offline`,
+      detail,
+      isDown: false,
+      affected: affected.map(({name}) => name),
+      explained: affected.filter((row) => row.problem === copyOf(row)?.problem).map(({name}) => name),
+    }
+  })
+}
+
+function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
+  const byProblem = new Map<string, ServiceRow[]>()
+  for (const row of services) {
+    const problem = problemOf(row)
+    if (problem !== undefined) byProblem.set(problem, [...(byProblem.get(problem) ?? []), row])
+  }
+
+  return [...byProblem].flatMap(([problem, rows]) => {
+    if (rows.length === 1) return []
+    const affected = rows.map(({name}) => name)
+    const isDown = rows.some(({health}) => health === 'down')
+    return {title: `${rows.length} services: ${problem}`, isDown, affected, explained: affected}
+  })
+}
+
+function problemOf({backup, cause, failure, findings = [], problem, run}: ServiceRow): string | undefined {
+  if (cause !== undefined) return `unreachable because of ${cause}`
+  // Skip a problem that the page already shows in its list of backup problems, where it comes with a suggested fix.
+  if (findings.some(({message}) => message === problem)) return undefined
+  if (failure !== undefined && failure.message === problem) return `last ${failure.kind} failed: ${problem}`
+  return problem ?? (run === undefined ? BACKUP_PROBLEMS[backup] : undefined)
+}

@@ -1,0 +1,56 @@
+import type {Autopilot} from '../../../core/autopilot.js'
+import type {Site} from '../site.js'
+import type {ServiceView} from './service-views.js'
+
+/** A button on the page of a service. */
+export interface OfferedAction {
+  /** The name of the dashboard action, which is also the last segment of its URL. */
+  readonly name: string
+  readonly label: string
+  readonly query?: Readonly<Record<string, string>>
+  readonly style: 'danger' | 'primary' | 'secondary'
+}
+
+/** Returns the actions that apply to a service in its current state, the primary action first. */
+export function offeredActions(autopilot: Autopilot, actions: Site['actions'], view: ServiceView): OfferedAction[] {
+  const service = autopilot.settings.services.find(({name}) => name === view.name)
+  if (service === undefined) return []
+  const applies = applicability(autopilot, view)
+  const offered = Object.entries(actions).filter(([name, action]) => action.fits(service) && (applies[name] ?? true))
+  // If data loss is suspected, the warning about it has its own highlighted restore button. Do not highlight a second
+  // button.
+  const preferred = view.held.size > 0 ? [] : view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
+  const primary = preferred.find((name) => offered.some(([other]) => other === name))
+  const buttons = offered.map(([name, action]): OfferedAction => {
+    const label = action.labelFor?.(service) ?? action.label
+    if (name === 'mute' && view.mutedUntil !== undefined)
+      return {name, label: 'Unmute', query: {for: 'off'}, style: 'secondary'}
+    return {name, label, style: name === primary ? 'primary' : action.isDestructive ? 'danger' : 'secondary'}
+  })
+  const order = ['primary', 'secondary', 'danger']
+  return buttons.sort((a, b) => order.indexOf(a.style) - order.indexOf(b.style))
+}
+
+/**
+ * Returns whether each dashboard action, such as a backup or restore, is possible for a service right now. Actions that
+ * are not in the result are always possible.
+ */
+function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<string, boolean>> {
+  const {backupTime, copies = [], isNodeOffline, name, power, run, updates} = view
+  const isIdle = run === undefined
+  const isAvailable = isIdle && !isNodeOffline && view.backup !== 'gone'
+  const hasBackup = backupTime !== undefined || copies.some(({time}) => time !== undefined)
+  const lastUpdate = state.lastStep(name, 'update')
+  return {
+    // Offer no general Acknowledge button for the service, because each listed problem has its own.
+    acknowledge: false,
+    backup: isAvailable,
+    restore: isIdle && hasBackup,
+    'restore-in-place': isIdle && hasBackup,
+    'restore-test': isIdle && hasBackup,
+    rollback: isAvailable && lastUpdate !== undefined,
+    start: isAvailable && power !== 'running',
+    stop: isAvailable && power !== 'stopped',
+    update: isAvailable && power !== 'stopped' && updates !== 0,
+  }
+}

@@ -1,0 +1,136 @@
+import {findGuestsByName, type Guest} from '../../../../domain/guest.js'
+import type {Autopilot} from '../../../core/autopilot.js'
+import {heldBackups} from '../../../backup/lookup.js'
+import type {KnownGuest} from '../../../core/settings/known-guest.js'
+import {serviceHost} from '../../../core/settings/location.js'
+import {guestSelector, type ServiceSettings} from '../../../core/settings/settings.js'
+import {withConfigFile} from '../../../core/settings/suggested-commands.js'
+import {isInCluster, primaryTarget} from '../../../core/settings/target.js'
+import type {RestoredFiles} from '../../../platforms/files/restore-files.js'
+import type {ClusterSnapshot} from './cluster-cache.js'
+import type {ServiceRow} from './facts.js'
+import type {Backup} from '../../../core/state/catalog-records.js'
+
+export const THIS_MACHINE = 'this machine'
+/**
+ * How far Proxmox VE's guest list can lag behind a guest's start or stop. The list is refreshed only every 10 seconds.
+ */
+const GUEST_LIST_LAG_MS = 15_000
+
+/** The data that pages show about a service in addition to its status. */
+export interface ServiceContext {
+  /** The node or host that runs the service. Undefined if the service's guest was not found in the cluster. */
+  readonly node: string | undefined
+  readonly isNodeOffline: boolean
+  /**
+   * The Proxmox VE guest that runs the service. Undefined if it was not found, or the service is outside the cluster.
+   */
+  readonly clusterGuest: Guest | undefined
+  readonly power: 'running' | 'stopped' | undefined
+  /**
+   * When alerts about a muted service resume, in ms since 1970. Infinity means that they resume once the service is
+   * healthy again.
+   */
+  readonly mutedUntil: number | undefined
+  /** When the primary destination was last scanned successfully, in ms since 1970. */
+  readonly scannedAt: number | undefined
+  /**
+   * For each unresolved backup problem, by ID: the backup from which the affected data can be restored. That backup is
+   * protected from deletion.
+   */
+  readonly held: ReadonlyMap<string, Backup>
+  /**
+   * The last complete restore of the service's files: the ID of the backup, and the target folder (`/` for a restore in
+   * place). Undefined if there was none since the service's last backup.
+   */
+  readonly restored: Pick<RestoredFiles, 'backup' | 'target'> | undefined
+}
+
+export type ServiceView<Row extends ServiceRow = ServiceRow> = Row & ServiceContext
+
+/**
+ * Adds display details to each service: its node, whether it is running or muted, and the backups that are kept from
+ * deletion. Sends no requests.
+ */
+export function serviceViews<Row extends ServiceRow>(
+  autopilot: Autopilot,
+  rows: readonly Row[],
+  cluster: ClusterSnapshot,
+): ServiceView<Row>[] {
+  const {catalog, installation, settings, state} = autopilot
+  const services = new Map(settings.services.map((service) => [service.name, service]))
+  const knownGuests = state.guests()
+  const mutes = state.messages.mutes()
+  return rows.flatMap((row) => {
+    const service = services.get(row.name)
+    if (service === undefined) return []
+    const known = knownGuests.find((guest) => !guest.isGone && (guest.listedAs ?? guest.service) === row.name)
+    const clusterGuest = findGuest(service, cluster.facts?.guests ?? [], known)
+    const node = isInCluster(service) ? (clusterGuest ?? known)?.node : (serviceHost(service) ?? THIS_MACHINE)
+    const hasHolds = row.findings?.some(({heldRuns}) => heldRuns !== undefined) === true
+    const held = hasHolds ? heldBackups(autopilot, service) : []
+    return {
+      ...row,
+      findings: row.findings?.map((finding) => ({
+        ...finding,
+        nextSteps: finding.nextSteps.map((step) => withConfigFile(step, installation.customFile)),
+      })),
+      node,
+      isNodeOffline: cluster.facts?.nodes.some((other) => other.node === node && other.status === 'offline') === true,
+      clusterGuest,
+      power: powerOf(autopilot, row, clusterGuest, cluster.readAt ?? 0),
+      mutedUntil: mutes.get(row.name),
+      scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
+      held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
+      restored: hasHolds ? lastRestore(autopilot, row.name) : undefined,
+    }
+  })
+}
+
+function lastRestore({state}: Autopilot, service: string): ServiceContext['restored'] {
+  const {endedAt = 0, outcome, result = {}} = state.lastStep(service, 'restore') ?? {}
+  const {backup, path, target, undone} = result
+  if (backup === undefined || target === undefined) return undefined
+  const isFullRestore = outcome === 'ok' && path === undefined && undone === undefined
+  const lastBackup = state.lastStep(service, 'backup')
+  const isBackedUp = lastBackup?.outcome === 'ok' && (lastBackup.startedAt ?? 0) > endedAt
+  return isFullRestore && !isBackedUp ? {backup, target} : undefined
+}
+
+function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {
+  if (!isInCluster(service)) return undefined
+  const [type, selector] = guestSelector(service)
+  // Find the guest by name. Fall back to its recorded VMID, because the cluster does not list the names of guests on an
+  // offline node.
+  const named = findGuestsByName(guests, selector).find((guest) => guest.type === type)
+  return named ?? guests.find(({vmid}) => vmid === known?.vmid)
+}
+
+/**
+ * Returns whether a service is running or stopped. Uses the most recent of three sources: the cluster's guest list, a
+ * passed health check, and the last start or stop command.
+ */
+function powerOf(
+  {state}: Autopilot,
+  {checkedAt, health, name}: ServiceRow,
+  guest: Guest | undefined,
+  clusterReadAt: number,
+): ServiceContext['power'] {
+  const evidence: {readonly power: ServiceContext['power']; readonly at: number}[] = []
+  if (guest !== undefined) {
+    const power = guest.status === 'running' || guest.status === 'stopped' ? guest.status : undefined
+    evidence.push({power, at: clusterReadAt - GUEST_LIST_LAG_MS})
+  } else if (health === 'up' && checkedAt !== undefined) {
+    evidence.push({power: 'running', at: Date.parse(checkedAt)})
+  }
+
+  for (const kind of ['start', 'stop'] as const) {
+    const {endedAt = 0, outcome} = state.lastStep(name, kind) ?? {}
+    if (outcome === 'ok') evidence.push({power: kind === 'start' ? 'running' : 'stopped', at: endedAt})
+  }
+
+  const power = evidence.sort((a, b) => b.at - a.at)[0]?.power
+  // Do not show a service as running if its health checks fail and the cluster cannot confirm its state. It may have
+  // crashed since it was started.
+  return power === 'running' && guest === undefined && health === 'down' ? undefined : power
+}

@@ -1,0 +1,79 @@
+import type {Guest} from '../../../../domain/guest.js'
+import {DAY_MS} from '../../../../domain/time/duration.js'
+import type {Autopilot} from '../../../core/autopilot.js'
+import {verdict} from '../../../backup/catalog/verdict.js'
+import {StorageEstimates, type StorageEstimate} from '../../../destinations/estimate/storage.js'
+import {forecastDestinations, type DestinationForecast} from '../../../backup/forecast.js'
+import {guestAddresses} from '../../../monitoring/guest-addresses.js'
+import type {Scenario} from '../../../restore/survival/survival.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {targetsOf} from '../../../core/settings/target.js'
+import {BackgroundValue, type BackgroundOptions} from './background-value.js'
+
+const MAX_AGE_MS = 5 * 60_000
+
+/** The dashboard data that is too slow to compute during a request. */
+export class SlowFacts {
+  /**
+   * The storage space that each backup method would need. Measuring this lists all files, so it is done only
+   * once a day and after the settings change.
+   */
+  readonly estimate: BackgroundValue<StorageEstimate>
+  readonly forecasts: BackgroundValue<readonly DestinationForecast[]>
+  /** For each disaster scenario, the backups that would survive it. Computing this takes one API request per guest. */
+  readonly survival: BackgroundValue<readonly Scenario[]>
+  readonly #addresses = new Map<string, BackgroundValue<readonly string[]>>()
+
+  constructor(
+    private readonly autopilot: Autopilot,
+    private readonly onError: (error: Error) => void,
+  ) {
+    const inputs = () => [autopilot.settings, this.#backupsVersion()]
+    this.estimate = this.#cached(() => this.#measure(), {maxAgeMs: DAY_MS})
+    this.forecasts = this.#cached(() => forecastDestinations(autopilot.fresh()), {inputs})
+    this.survival = this.#cached(() => this.#scenarios(), {inputs})
+  }
+
+  /** Returns the IP addresses of a guest, or undefined until the first lookup has finished. */
+  addresses(guest: Guest): readonly string[] | undefined {
+    // Include the guest's node and status in the cache key, because starting or migrating it can change its IP
+    // addresses.
+    const key = [guest.vmid, guest.node, guest.status].join(' ')
+    const cached = this.#addresses.get(key) ?? this.#cached(() => guestAddresses(this.autopilot, guest))
+    this.#addresses.set(key, cached)
+    return cached.latest()
+  }
+
+  #cached<T>(compute: () => Promise<T>, options: Partial<BackgroundOptions> = {}): BackgroundValue<T> {
+    const {autopilot, onError} = this
+    const inputs = () => [autopilot.settings]
+    return new BackgroundValue(compute, {clock: autopilot.timing, maxAgeMs: MAX_AGE_MS, inputs, onError, ...options})
+  }
+
+  /**
+   * Returns a cache key that changes whenever a backup, a backup copy or a reported problem is added, removed or
+   * changes state.
+   */
+  #backupsVersion(): string {
+    const {catalog, settings, timing} = this.autopilot
+    const targets = this.#backedUpServices().flatMap((service) => targetsOf(settings, service))
+    const replicas = targets.map((target) =>
+      catalog.replicas(target).map((replica) => [replica.receipt.id, verdict(replica, timing.now()).condition]),
+    )
+    return JSON.stringify([replicas, catalog.openFindings().map(({id}) => id)])
+  }
+
+  #measure(): Promise<StorageEstimate> {
+    return this.autopilot.fresh().part(StorageEstimates).all(this.#backedUpServices(), {signal: this.autopilot.signal})
+  }
+
+  async #scenarios(): Promise<readonly Scenario[]> {
+    const {Survival} = await import('../../../restore/survival/survival.js')
+    const services = this.#backedUpServices()
+    return services.length === 0 ? [] : new Survival(this.autopilot.fresh()).scenarios(services)
+  }
+
+  #backedUpServices(): ServiceSettings[] {
+    return this.autopilot.settings.services.filter(({backup}) => backup)
+  }
+}

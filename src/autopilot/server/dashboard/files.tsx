@@ -1,0 +1,81 @@
+import {Readable} from 'node:stream'
+import type {HttpBindings} from '@hono/node-server'
+import type {Context, Hono} from 'hono'
+
+import {defined} from '../../../domain/defined.js'
+import {failAsync} from '../../../domain/failure.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {download} from '../../restore/browse/download.js'
+import {FolderBrowser} from '../../restore/browse/folders.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {chooseBackup} from '../../backup/lookup.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Pages} from './actions.js'
+import {FilesPage} from './pages/files.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+
+/** Adds the routes for browsing and downloading the files in a backup. */
+export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {
+  const browser = new FolderBrowser()
+  const chosen = (
+    c: Context,
+    fresh: Autopilot,
+  ): Async<{readonly service: ServiceSettings; readonly backup: Backup}> => {
+    const name = c.req.param('name')
+    const service = autopilot.settings.services.find((candidate) => candidate.name === name)
+    if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
+    if (!hasFiles(autopilot, service.name))
+      return failAsync('not-supported', `cannot browse the backups of ${name}: they contain disk images, not files`, {
+        hint: 'To access the files, restore the backup as a new guest',
+      })
+    const choice = defined({id: c.req.query('backup')})
+    return chooseBackup(fresh, service, choice).map((backup) => ({service, backup}))
+  }
+
+  app.get('/services/:name/files', async (c) => {
+    const fresh = autopilot.fresh()
+    const found = await chosen(c, fresh)
+    if (found.isErr()) return showError(c, found.error)
+    const {backup, service} = found.value
+    const opened = await browser.open(fresh, service, backup, c.req.query('path'))
+    return opened.match(
+      (folder) => show(c, <FilesPage service={service.name} backup={backup} folder={folder} clock={clock()} />),
+      (failed) => showError(c, failed),
+    )
+  })
+
+  app.get('/services/:name/download', async (c) => {
+    const fresh = autopilot.fresh()
+    const prepared = await chosen(c, fresh).andThen(({backup, service}) =>
+      download(fresh, service, backup, c.req.query('path') ?? ''),
+    )
+    return prepared.match(
+      ({content, name, sizeBytes}) => {
+        // Abort the connection on a read error. Otherwise the response would end normally, and a truncated download
+        // would look complete.
+        content.once('error', () => (c.env as Partial<HttpBindings> | undefined)?.outgoing?.destroy())
+        c.header('Content-Type', 'application/octet-stream')
+        c.header('Content-Disposition', attachment(name))
+        if (sizeBytes !== undefined) c.header('Content-Length', String(sizeBytes))
+        return c.body(Readable.toWeb(content) as ReadableStream)
+      },
+      (failed) => showError(c, failed),
+    )
+  })
+}
+
+/** True if the files in the backups of a service can be listed. */
+export function hasFiles({drivers, settings}: Autopilot, name: string): boolean {
+  const service = settings.services.find((candidate) => candidate.name === name)
+  return service !== undefined && drivers.source(service).capabilities.hasFiles
+}
+
+/** Returns the Content-Disposition header for a download. The ASCII file name is a fallback for old browsers. */
+export function attachment(name: string): string {
+  const plain = name.replaceAll(/[^\w. -]/g, '_')
+  const encoded = encodeURIComponent(name).replaceAll(
+    /['()*]/g,
+    (character) => `%${character.charCodeAt(0).toString(16)}`,
+  )
+  return `attachment; filename="${plain}"; filename*=UTF-8''${encoded}`
+}

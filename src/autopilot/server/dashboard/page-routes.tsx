@@ -1,0 +1,147 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import type {Hono} from 'hono'
+
+import type {Autopilot} from '../../core/autopilot.js'
+import {lastScreenshot} from '../../restore/restore-tests/screenshots.js'
+import type {Pages} from './actions.js'
+import type {DataSources} from '../api.js'
+import {openFindings} from './components/findings.js'
+import {backupCalendar} from './data/calendar.js'
+import {configurationText} from './data/configuration.js'
+import {destinationSummaries, offlineDestinations} from './data/destinations.js'
+import {offeredActions} from './data/service-actions.js'
+import {serviceViews, THIS_MACHINE, type ServiceView} from './data/service-views.js'
+import {hasFiles} from './files.js'
+import {AlertsPage} from './pages/alerts.js'
+import {BackupsPage} from './pages/backups.js'
+import {ConfigurationPage} from './pages/configuration.js'
+import {OverviewPage} from './pages/overview.js'
+import {RunPage, RunsPage} from './pages/runs.js'
+import {ServicePage} from './pages/service.js'
+import {StoragePage} from './pages/storage.js'
+import {rangeOf} from './request.js'
+
+const MAX_SENT_ALERTS = 200
+
+/** Adds the dashboard's routes: one for each page in the menu, and the detail pages for services and runs. */
+export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources: DataSources): void {
+  const {clock, show, showError, site} = pages
+  const {cluster, facts, pushUrl, slow} = sources
+
+  app.get('/', async (c) => {
+    const snapshot = await cluster.latest()
+    const {group, q: text = '', show: shown = ''} = c.req.query()
+    return show(
+      c,
+      <OverviewPage
+        services={serviceViews(autopilot, facts.services(), snapshot)}
+        hoursOf={(name, since) => autopilot.health.hours(name, since)}
+        offline={offlineDestinations(autopilot)}
+        infrastructure={facts.infrastructure()}
+        cluster={snapshot}
+        next={facts.nextJobs()}
+        transfers={facts.transfers()}
+        filter={{text, show: shown, isGrouped: group === 'node'}}
+        clock={clock()}
+      />,
+    )
+  })
+
+  app.get('/services/:name', async (c) => {
+    const snapshot = await cluster.latest()
+    const found = facts.service(c.req.param('name'), rangeOf(c))
+    if (found.isErr()) return showError(c, found.error)
+    const service = serviceViews(autopilot, [found.value], snapshot)[0]!
+    return show(
+      c,
+      <ServicePage
+        service={service}
+        actions={offeredActions(autopilot, site.actions, service)}
+        addresses={service.clusterGuest === undefined ? hostNames(service) : slow.addresses(service.clusterGuest)}
+        hasFiles={hasFiles(autopilot, service.name)}
+        pushUrl={pushUrl(c)}
+        transfers={facts.transfers(service.name)}
+        clock={clock()}
+      />,
+    )
+  })
+
+  app.get('/services/:name/screenshot', (c) => {
+    const screenshot = lastScreenshot(autopilot, c.req.param('name'))
+    if (screenshot === undefined || site.access.isReadOnly) return c.notFound()
+    return c.body(fs.readFileSync(screenshot.file), 200, {'Content-Type': 'image/png'})
+  })
+
+  app.get('/backups', async (c) =>
+    show(
+      c,
+      <BackupsPage
+        storages={(await cluster.latest()).facts?.storages ?? []}
+        calendar={backupCalendar(autopilot)}
+        destinations={destinationSummaries(autopilot)}
+        forecasts={slow.forecasts.latest()}
+        scenarios={slow.survival.latest()}
+        clock={clock()}
+      />,
+    ),
+  )
+  app.get('/storage', async (c) =>
+    show(c, <StoragePage cluster={await cluster.latest()} estimate={slow.estimate.latest()} clock={clock()} />),
+  )
+
+  app.get('/runs', (c) => show(c, <RunsPage runs={facts.runs()} next={facts.nextJobs()} clock={clock()} />))
+  // This form can only start backups, because every other kind of job must be previewed and confirmed first.
+  app.post('/runs', (c) => {
+    const started = site.start('backup', [])
+    return started.isOk() ? c.redirect(`/runs/${started.value}`, 303) : showError(c, started.error)
+  })
+  app.get('/runs/:run', async (c) => {
+    const found = facts.run(c.req.param('run'))
+    if (found.isErr()) return showError(c, found.error)
+    const {kind, steps} = found.value
+    const restored = steps
+      .filter(({outcome}) => kind === 'restore' && outcome === 'ok')
+      .flatMap(({service}) => facts.service(service, rangeOf(c)).unwrapOr([]))
+    const services = restored.length === 0 ? [] : serviceViews(autopilot, restored, await cluster.latest())
+    return show(
+      c,
+      <RunPage
+        run={found.value}
+        findings={openFindings(services)}
+        backupTimes={facts.backupTimes(found.value)}
+        transfers={facts.transfers()}
+        clock={clock()}
+      />,
+    )
+  })
+
+  app.get('/alerts', (c) => {
+    const {settings, state} = autopilot
+    return show(
+      c,
+      <AlertsPage
+        channels={settings.channels.map(({name}) => name)}
+        services={new Set(settings.services.map(({name}) => name))}
+        notifications={[...state.messages.waiting(0).toReversed(), ...state.messages.sent(MAX_SENT_ALERTS)]}
+        clock={clock()}
+      />,
+    )
+  })
+  app.get('/configuration', (c) => {
+    const {settings} = autopilot
+    return show(
+      c,
+      <ConfigurationPage file={settings.file} warnings={settings.warnings} text={configurationText(settings)} />,
+    )
+  })
+}
+
+/**
+ * Returns the host name to show as the address of a service. Returns nothing for VMs and LXC containers, whose address
+ * differs from that of their host.
+ */
+function hostNames({node, type}: ServiceView): string[] {
+  if (node === undefined || ['esxi', 'libvirt', 'lxc', 'plugin-guest', 'vm'].includes(type)) return []
+  return [node === THIS_MACHINE ? os.hostname() : node]
+}

@@ -1,0 +1,19 @@
+import type {Failure} from '../../../../domain/failure.js'
+import {capitalized, TextWithCommands} from '../components/indicators.js'
+import {Page} from '../components/layout.js'
+
+export function ErrorPage({failed: {hint, message}}: {readonly failed: Failure}) {
+  return (
+    <Page title="Error">
+      <h1 data-problem>{capitalized(message)}</h1>
+      {hint !== undefined && (
+        <p data-problem>
+          <TextWithCommands text={hint} />
+        </p>
+      )}
+      <p>
+        <a href="/">Back to the overview</a>
+      </p>
+    </Page>
+  )
+}

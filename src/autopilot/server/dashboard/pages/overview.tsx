@@ -1,0 +1,140 @@
+import {counted} from '../../../../domain/text/lines.js'
+import {backupVerdict, copyVerdict, hasBackups, needsAttention} from '../../../backup/catalog/status.js'
+import type {HealthRow} from '../../../monitoring/health-rows.js'
+import type {TransferStatus} from '../../../core/settings/transfer.js'
+import {FilterForm, filterServices, type Filter} from '../components/filter.js'
+import {Findings, openFindings} from '../components/findings.js'
+import {BackUpAllButton} from '../components/form.js'
+import {Ago, Icon, NextJobs, type Tone} from '../components/indicators.js'
+import {Infrastructure} from '../components/infrastructure.js'
+import {Page} from '../components/layout.js'
+import {RootCauses} from '../components/root-causes.js'
+import {ServiceTable, type ServiceTableProps} from '../components/service-table.js'
+import {TransferList} from '../components/transfers.js'
+import type {ClusterSnapshot} from '../data/cluster-cache.js'
+import type {ScheduledJob} from '../data/facts.js'
+import {rootCauses, type RootCause} from '../data/root-causes.js'
+import type {ServiceView} from '../data/service-views.js'
+
+interface OverviewProps extends Pick<ServiceTableProps, 'clock' | 'hoursOf' | 'offline' | 'services'> {
+  readonly infrastructure: readonly HealthRow[]
+  readonly cluster: ClusterSnapshot
+  readonly next: readonly ScheduledJob[]
+  readonly transfers: readonly TransferStatus[]
+  readonly filter: Filter
+}
+
+export function OverviewPage(props: OverviewProps) {
+  const {clock, cluster, filter, infrastructure, next, services, transfers} = props
+  const causes = rootCauses(services, infrastructure, props.offline)
+  const findings = openFindings(services)
+  const shown = filterServices(filter, services)
+  const [tone, title] = headline(services, causes, findings.length)
+  const hasWarnings = infrastructure.some(({state}) => state === 'warning')
+  return (
+    <Page title="Overview" section="/">
+      <h1 class="headline">
+        <Icon tone={tone} />
+        {title}
+      </h1>
+      <p class="lead">
+        {services.length === 0 ? (
+          <>
+            To create a config file, run <code>homelab autopilot init</code>. Then reload this page.
+          </>
+        ) : (
+          protectionSummary(services)
+        )}
+        {hasWarnings && (
+          <>
+            {' · '}
+            <a href="#infrastructure">See infrastructure warnings</a>
+          </>
+        )}
+      </p>
+      {/* This wrapper keeps the search form at the same position, so that a refresh does not take its focus away. */}
+      <div>
+        <RootCauses causes={causes} clock={clock} />
+        <Findings findings={findings} isOverview clock={clock} />
+        {services.some(({backup, run}) => backup === 'missing' && run === undefined) && <BackUpAllButton />}
+        <TransferList transfers={transfers} />
+      </div>
+      <FilterForm filter={filter} services={services} />
+      {shown.length > 0 && (
+        <ServiceTable
+          {...props}
+          services={shown}
+          isGrouped={filter.isGrouped}
+          nodes={cluster.facts?.nodes ?? []}
+          explained={new Set(causes.flatMap(({explained}) => explained))}
+        />
+      )}
+      {shown.length === 0 && services.length > 0 && <p class="quiet">No service matches the search.</p>}
+      <p class="footnote">
+        <Freshness services={services} clock={clock} />
+        <NextJobs jobs={next} clock={clock} />
+      </p>
+      <Infrastructure cluster={cluster} rows={infrastructure} />
+    </Page>
+  )
+}
+
+/**
+ * Returns the overview's headline, which tells users whether their data is safe. It is shown as `good` only if
+ * `autopilot status` would succeed and no problem is waiting for the user's review.
+ */
+function headline(services: readonly ServiceView[], causes: readonly RootCause[], findings: number): [Tone, string] {
+  const count = services.length
+  const troubled = services.filter((service) => needsAttention(service) || service.problem !== undefined).length
+  const unchecked = services.filter(({health}) => health === 'unknown').length
+  const backedUp = services.filter((service) => hasBackups(service)).length
+  const isDown =
+    causes.some((cause) => cause.isDown) || services.some(({health, power}) => health === 'down' && power !== 'stopped')
+  if (count === 0) return ['idle', 'The config file has no services']
+  if (troubled > 0)
+    return [
+      isDown ? 'bad' : 'warn',
+      `${troubled} of ${counted(count, 'service')} ${troubled === 1 ? 'needs' : 'need'} attention`,
+    ]
+  if (causes.length > 0) return [isDown ? 'bad' : 'warn', 'Your infrastructure needs attention']
+  if (findings > 0) return ['warn', `${counted(findings, 'finding')} to review`]
+  if (unchecked > 0) return ['warn', `No recent health check for ${counted(unchecked, 'service')}`]
+  if (backedUp === 0) return ['idle', 'No problems, but backups are turned off']
+  if (backedUp < count) return ['good', `${backedUp} of ${count} services ${backedUp === 1 ? 'is' : 'are'} backed up`]
+  return ['good', count === 1 ? 'Your service is backed up' : `All ${count} services are backed up`]
+}
+
+/** Counts the services with a current backup, with current copies, and with a passed restore test. */
+function protectionSummary(services: readonly ServiceView[]): string {
+  const backedUp = services.filter((service) => hasBackups(service))
+  if (backedUp.length === 0) return 'No service has backups enabled'
+  const copies = backedUp.flatMap((service) => (service.copies ?? []).map((copy) => copyVerdict(service, copy)))
+  const current = backedUp.filter((service) => backupVerdict(service) === 'ok').length
+  const tested = backedUp.filter(({restoreTest}) => restoreTest === 'ok').length
+  const currentCopies = copies.filter((verdict) => verdict === 'ok').length
+  return [
+    `Backups ${current}/${backedUp.length}`,
+    copies.length === 0 ? 'No copies' : `Copies ${currentCopies}/${copies.length}`,
+    `Restore tests ${tested}/${backedUp.length}`,
+  ].join(' · ')
+}
+
+/** Shows how long ago the health checks ran and the backup destinations were scanned. */
+function Freshness({clock, services}: Pick<OverviewProps, 'clock' | 'services'>) {
+  const checks = services.flatMap(({checkedAt}) => (checkedAt === undefined ? [] : Date.parse(checkedAt)))
+  const scans = services.flatMap(({scannedAt}) => scannedAt ?? [])
+  return (
+    <>
+      {checks.length > 0 && (
+        <>
+          Health checked <Ago at={Math.max(...checks)} clock={clock} />.{' '}
+        </>
+      )}
+      {scans.length > 0 && (
+        <>
+          Backups scanned <Ago at={Math.min(...scans)} clock={clock} />.{' '}
+        </>
+      )}
+    </>
+  )
+}

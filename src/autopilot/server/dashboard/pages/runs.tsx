@@ -1,0 +1,185 @@
+import {formatDuration} from '../../../../domain/time/duration.js'
+import type {StepRow} from '../../../core/runs/history.js'
+import type {TransferStatus} from '../../../core/settings/transfer.js'
+import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
+import {Findings, type OpenFinding} from '../components/findings.js'
+import {BackUpAllButton} from '../components/form.js'
+import {Page} from '../components/layout.js'
+import {
+  Ago,
+  capitalized,
+  Meter,
+  NextJobs,
+  runState,
+  State,
+  stepState,
+  TextWithCommands,
+} from '../components/indicators.js'
+import {TransferList} from '../components/transfers.js'
+import {servicePath} from '../components/links.js'
+import type {PageClock} from '../data/page-clock.js'
+
+interface RunsProps {
+  readonly runs: ReturnType<Facts['runs']>
+  readonly next: readonly ScheduledJob[]
+  readonly clock: PageClock
+}
+
+export function RunsPage({clock, next, runs}: RunsProps) {
+  return (
+    <Page title="Runs" section="/runs">
+      <div class="title">
+        <h1>Runs</h1>
+        <BackUpAllButton />
+      </div>
+      <p class="quiet">
+        {runs.length === 0 && 'No runs yet. '}
+        <NextJobs jobs={next} clock={clock} />
+      </p>
+      {runs.length > 0 && (
+        <table>
+          <thead>
+            <tr>
+              <th scope="col">Started</th>
+              <td class="wide" />
+              <th scope="col">Kind</th>
+              <th scope="col">Outcome</th>
+              <th scope="col">Services</th>
+            </tr>
+          </thead>
+          <tbody>
+            {runs.map((run) => {
+              const [tone, word] = runState(run)
+              return (
+                <tr>
+                  <td>
+                    <a href={`/runs/${run.run}`}>{clock.text(Date.parse(run.startedAt))}</a>
+                  </td>
+                  <td class="wide quiet">
+                    <Ago at={run.startedAt} clock={clock} />
+                  </td>
+                  <td>{run.kind}</td>
+                  <td>
+                    <State tone={tone}>{word}</State>
+                  </td>
+                  <td>{counts(run)}</td>
+                </tr>
+              )
+            })}
+          </tbody>
+        </table>
+      )}
+    </Page>
+  )
+}
+
+/** Returns the results of a run as text: `11 ok, 1 failed`. */
+function counts({failed, ok, open}: Pick<RunDetails, 'failed' | 'ok' | 'open'>): string {
+  const texts = [ok > 0 && `${ok} ok`, failed > 0 && `${failed} failed`, open > 0 && `${open} open`]
+  return texts.filter((text) => text !== false).join(', ')
+}
+
+interface RunProps {
+  readonly run: RunDetails
+  /** The time of each stored backup by its ID, in ms since 1970. */
+  readonly backupTimes: ReadonlyMap<string, number>
+  /** The unresolved problems of a service that was just restored. They tell the user what to do next. */
+  readonly findings: readonly OpenFinding[]
+  readonly transfers: readonly TransferStatus[]
+  readonly clock: PageClock
+}
+
+export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps) {
+  const [tone, word] = runState(run)
+  const ended = run.ok + run.failed
+  const own = transfers.filter(({name}) => run.active && run.steps.some(({service}) => service === name))
+  return (
+    <Page title={`Run ${run.run}`} section="/runs">
+      <div class="title">
+        <h1>{capitalized(run.kind)}</h1>
+        <p role="status" data-busy={run.active ? '' : undefined}>
+          <State tone={tone}>{word}</State> <span class="quiet">· {counts(run)}</span>
+        </p>
+      </div>
+      <p class="quiet">
+        Started {clock.text(Date.parse(run.startedAt))} · <code>{run.run}</code>
+      </p>
+      {run.active && <Meter fraction={ended / run.steps.length} tone="busy" />}
+      <TransferList transfers={own} />
+      {run.open > 0 && !run.active && (
+        <p class="detail">
+          This run was interrupted. To continue it: <code>homelab autopilot resume {run.run}</code>
+        </p>
+      )}
+      <table class="steps">
+        <thead>
+          <tr>
+            <th scope="col">Service</th>
+            <th scope="col">Outcome</th>
+            <th scope="col" class="number">
+              Duration
+            </th>
+            <th scope="col">Result</th>
+          </tr>
+        </thead>
+        <tbody>
+          {run.steps.map((step) => {
+            const [stepTone, outcome] = stepState(step)
+            const backupTime = backupTimes.get(step.summary ?? '')
+            const hint = step.result?.hint
+            return (
+              <tr>
+                <th scope="row">
+                  {/* Only services have a page to link to. A name with a space is a node or a manual task. */}
+                  {step.service.includes(' ') ? step.service : <a href={servicePath(step.service)}>{step.service}</a>}
+                </th>
+                <td>
+                  <State tone={stepTone}>{outcome}</State>
+                </td>
+                <td class="number">{durationOf(step, clock.now)}</td>
+                <td class="text">
+                  {backupTime === undefined ? (
+                    step.summary
+                  ) : (
+                    <span title={step.summary}>Backup from {clock.dateAndAge(backupTime)}</span>
+                  )}
+                  {[hint, ...restoreLocation(step), ...undoLines(step)].map(
+                    (text) =>
+                      typeof text === 'string' && (
+                        <small>
+                          <TextWithCommands text={text} />
+                        </small>
+                      ),
+                  )}
+                </td>
+              </tr>
+            )
+          })}
+        </tbody>
+      </table>
+      <Findings findings={findings} clock={clock} />
+    </Page>
+  )
+}
+
+/** Returns the lines that describe the guest or folder that a restore has created. */
+function restoreLocation({result = {}}: StepRow): string[] {
+  const {name, node, summary, target, vmid} = result
+  if (typeof vmid === 'number') return [`${String(name)} (${vmid}) on ${String(node)}`]
+  if (typeof target !== 'string' || target === '/') return []
+  // Prefer the restore's summary, which names the exact folder. For example, restoring /srv/photos to /tmp/out creates
+  // /tmp/out/srv/photos.
+  return typeof summary === 'string' ? summary.split('\n') : [`The restored files are in ${target}`]
+}
+
+/** Returns the lines that say where an in-place restore moved the previous files, and how to undo the restore. */
+function undoLines({result = {}}: StepRow): string[] {
+  const {summary, undoCommand} = result
+  return undoCommand !== undefined && typeof summary === 'string' ? summary.split('\n').slice(1) : []
+}
+
+function durationOf({endedAt, outcome, startedAt}: StepRow, now: number): string {
+  if (startedAt === undefined) return ''
+  const end = endedAt === undefined ? (outcome === 'started' ? now : undefined) : Date.parse(endedAt)
+  return end === undefined ? '' : formatDuration((end - Date.parse(startedAt)) / 1000)
+}

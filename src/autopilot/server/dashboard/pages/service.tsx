@@ -1,0 +1,206 @@
+import type {Child} from 'hono/jsx'
+import {guestNoun, type Guest} from '../../../../domain/guest.js'
+import {counted} from '../../../../domain/text/lines.js'
+import {formatSize} from '../../../../domain/text/size.js'
+import {formatDuration} from '../../../../domain/time/duration.js'
+import type {TransferStatus} from '../../../core/settings/transfer.js'
+import {BackupList} from '../components/backup-list.js'
+import {BackupGaps, Findings, openFindings} from '../components/findings.js'
+import {canAct} from '../components/form.js'
+import {HealthHistory} from '../components/health-history.js'
+import {Ago, percent, State, stepState} from '../components/indicators.js'
+import {Page} from '../components/layout.js'
+import {actionUrl} from '../components/links.js'
+import {RestoreHistory} from '../components/restore-history.js'
+import {
+  BackupState,
+  CopyState,
+  HealthState,
+  overallTone,
+  problemLines,
+  ProblemLines,
+  RestoreTestState,
+} from '../components/service-states.js'
+import {TransferList} from '../components/transfers.js'
+import type {ServiceDetails} from '../data/facts.js'
+import type {PageClock} from '../data/page-clock.js'
+import type {OfferedAction} from '../data/service-actions.js'
+import type {ServiceView} from '../data/service-views.js'
+
+interface ServiceProps {
+  readonly service: ServiceView<ServiceDetails>
+  readonly actions: readonly OfferedAction[]
+  /** IP addresses or host names of the service. Undefined while they are being looked up. */
+  readonly addresses: readonly string[] | undefined
+  /** True if the files in the service's backups can be browsed. */
+  readonly hasFiles: boolean
+  /** The URL that a script calls to report success. Only for a service with a `push` health check. */
+  readonly pushUrl?: string | undefined
+  readonly transfers: readonly TransferStatus[]
+  readonly clock: PageClock
+}
+
+export function ServicePage(props: ServiceProps) {
+  const {clock, hasFiles, pushUrl, service, transfers} = props
+  const {health, history, mutedUntil, name, since, updates = 0} = service
+  const problems = problemLines(service, clock)
+  const tone = overallTone(service) === 'bad' ? 'bad' : 'warn'
+  return (
+    <Page title={name} section="/">
+      <div class="title">
+        <h1>{name}</h1>
+        <p>
+          <HealthState service={service} />
+          {since !== undefined && <span class="quiet"> since {clock.text(Date.parse(since))}</span>}{' '}
+          {updates > 0 && <span class="badge">{counted(updates, 'update')}</span>}
+          {mutedUntil !== undefined && (
+            <span class="badge">muted until {mutedUntil === Infinity ? 'it is healthy' : clock.text(mutedUntil)}</span>
+          )}
+        </p>
+      </div>
+      {problems.length > 0 && (
+        <ul class="issues" aria-label="Problems">
+          <li class={tone}>
+            <State tone={tone}>{problems[0]}</State>
+            <ProblemLines lines={problems.slice(1)} />
+          </li>
+        </ul>
+      )}
+      <Findings findings={openFindings([service])} hasFiles={hasFiles} clock={clock} />
+      <ActionBar {...props} />
+      <TransferList transfers={transfers} />
+      <Protection service={service} clock={clock} />
+      <Placement {...props} />
+      {pushUrl !== undefined && (
+        <p>
+          To report success, a script calls <code>{pushUrl}</code>. To report a failure, it appends <code>/fail</code>.
+        </p>
+      )}
+      <section aria-labelledby="backups">
+        <h2 id="backups">Backups</h2>
+        <BackupGaps service={service} />
+        <BackupList service={service} hasFiles={hasFiles} clock={clock} />
+      </section>
+      <RestoreHistory service={service} clock={clock} />
+      {(health !== undefined || history.checks.length > 0) && <HealthHistory service={service} clock={clock} />}
+      <RecentRuns service={service} clock={clock} />
+    </Page>
+  )
+}
+
+function ActionBar({actions, service: {name: service, run}}: ServiceProps) {
+  if (!canAct()) return <></>
+  return (
+    <nav class="actions" aria-label="Actions">
+      {run !== undefined && (
+        <a class="primary" href={`/runs/${run}`}>
+          Show progress
+        </a>
+      )}
+      {actions.map(({label, name, query, style}) => (
+        <a class={style} href={actionUrl(service, name, query)}>
+          {label}
+        </a>
+      ))}
+    </nav>
+  )
+}
+
+function Fact({children, label}: {readonly label: string; readonly children?: Child}) {
+  return (
+    <div>
+      <dt>{label}</dt>
+      <dd>{children}</dd>
+    </div>
+  )
+}
+
+function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
+  const {copies = [], notTestable, restoreSeconds} = service
+  return (
+    <dl class="facts">
+      <Fact label="Last backup">
+        <BackupState service={service} clock={clock} />
+      </Fact>
+      {copies.map((copy) => (
+        <Fact label={`Copy: ${copy.place}`}>
+          <CopyState service={service} copy={copy} clock={clock} />
+        </Fact>
+      ))}
+      <Fact label="Restore test">
+        <RestoreTestState service={service} clock={clock} />
+        {notTestable === undefined ? (
+          restoreSeconds !== undefined && <small>took {formatDuration(restoreSeconds)}</small>
+        ) : (
+          <small>{notTestable}</small>
+        )}
+      </Fact>
+    </dl>
+  )
+}
+
+function Placement({addresses, service: {clusterGuest: guest, isNodeOffline, node, power, type}}: ServiceProps) {
+  return (
+    <dl class="facts">
+      <Fact label={guest === undefined ? 'Runs on' : 'Node'}>
+        {node ?? 'unknown'}
+        {isNodeOffline && ' (offline)'}
+        <small>{guest === undefined ? type : `${guestNoun(guest.type)} ${guest.vmid}`}</small>
+      </Fact>
+      <Fact label="Address">
+        {addresses === undefined ? <span data-busy="">looking up…</span> : (addresses[0] ?? 'unknown')}
+        {addresses !== undefined && addresses.length > 1 && <small>{addresses.slice(1, 3).join(', ')}</small>}
+      </Fact>
+      {guest?.status === 'running' && power === 'running' && !isNodeOffline && <Load {...guest} />}
+    </dl>
+  )
+}
+
+function Load({cpus = 1, cpuUsage = 0, memoryBytes = 0, memoryUsedBytes = 0}: Guest) {
+  return (
+    <>
+      <Fact label="CPU">
+        {percent(cpuUsage, 0)}
+        <small>of {counted(cpus, 'core')}</small>
+      </Fact>
+      <Fact label="Memory">
+        {formatSize(memoryUsedBytes)}
+        <small>of {formatSize(memoryBytes)}</small>
+      </Fact>
+    </>
+  )
+}
+
+function RecentRuns({clock, service: {runs}}: Pick<ServiceProps, 'clock' | 'service'>) {
+  if (runs.length === 0) return <></>
+  return (
+    <section aria-labelledby="runs">
+      <h2 id="runs">Recent runs</h2>
+      <table class="steps">
+        <tbody>
+          {runs.map((step) => {
+            const [tone, outcome] = stepState(step)
+            // Hide a job's summary if it is just a backup ID, which means nothing to the reader. That is the case for
+            // successful backups and restores.
+            const isBackupId = step.summary === step.result?.backup
+            return (
+              <tr>
+                <td>
+                  <State tone={tone}>
+                    {step.kind} {outcome}
+                  </State>
+                </td>
+                <td>
+                  <a href={`/runs/${step.run}`}>
+                    {step.startedAt === undefined ? 'not started' : <Ago at={step.startedAt} clock={clock} />}
+                  </a>
+                </td>
+                <td class="text">{!isBackupId && step.summary}</td>
+              </tr>
+            )
+          })}
+        </tbody>
+      </table>
+    </section>
+  )
+}

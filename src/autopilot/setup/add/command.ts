@@ -1,0 +1,216 @@
+import {Flags} from '@oclif/core'
+import {ok, safeTry, type Result} from 'neverthrow'
+import {dryRunFlag} from '../../../cli/flags.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Secret} from '../../../domain/text/secret.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {inline} from '../../config/draft.js'
+import {definesService, insertSetting, type Insertion} from '../../config/insert.js'
+import {existingText, loadAutopilot, serviceFiles} from '../../config/load.js'
+import {changeConfig, checkEditable, overwriteConfig, unusedSecretFile, writeSecret} from '../../config/save.js'
+import type {Fields} from '../../platforms/service-kind.js'
+import type {KnownGuest} from '../../core/settings/known-guest.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {AutopilotCommand} from '../../cli/command.js'
+import {localZone} from '../../../config/process/time-zone.js'
+
+export const addFlags = {
+  ...dryRunFlag,
+  'skip-test': Flags.boolean({
+    description: 'Save the new entry without testing it, for example while a host is offline.',
+  }),
+}
+
+/** A new config entry, such as a folder or a notification channel, that `autopilot add` tests and saves. */
+export interface Addition {
+  /** What to call the new config entry in messages, such as `folder`. */
+  readonly noun: string
+  readonly name: string
+  /** The secrets of the new config entry, by config key. Each is saved in its own file in the secrets folder. */
+  readonly secrets?: Readonly<Record<string, Secret>>
+  /**
+   * Returns the settings to add to the config file. Fails with `already-exists` for a duplicate. This is called again
+   * just before saving, because another command may have changed the file in the meantime.
+   * @param secretKeys the config keys that refer to the entry's secrets, such as `url_file`
+   */
+  insertions(settings: AutopilotSettings, secretKeys: Fields): Result<readonly Insertion[], Failure>
+  /**
+   * Tests the new config entry before it is saved, and returns a sentence that says what worked. In a dry run, it must
+   * change nothing.
+   */
+  test(autopilot: Autopilot, isDryRun: boolean): PromiseLike<Result<string, Failure>>
+  /**
+   * The next step to suggest after `autopilot add` succeeds: a description, and the arguments for `homelab autopilot`.
+   */
+  readonly next: readonly [purpose: string, words: string]
+}
+
+/** The config file as it would be after `autopilot add` has inserted its entry. */
+interface Candidate {
+  readonly file: string
+  readonly text: string
+  readonly insertions: readonly Insertion[]
+  readonly settings: AutopilotSettings
+}
+
+/**
+ * Base class of the `autopilot add` commands. They always edit the config file on this machine, even if the autopilot
+ * is deployed to a container.
+ */
+export abstract class AddCommand extends AutopilotCommand {
+  protected override readonly needsCurrentFile = true
+  protected override readonly needsGuests: boolean | 'later' = 'later'
+  /** The files in which the secrets of the new config entry were saved, by config key. */
+  protected savedSecrets: Readonly<Record<string, string>> = {}
+
+  /** The name of the container in which the autopilot runs; undefined if it runs on this machine. */
+  protected get container(): string | undefined {
+    return (this.globals as {readonly local?: boolean}).local ? undefined : this.deploymentRecord()?.name
+  }
+
+  /**
+   * Refuses a folder on this machine if the autopilot is deployed to a container, because the container cannot access
+   * that folder.
+   */
+  protected refuseIfDeployed(folder: string, hint: string): void {
+    const {container} = this
+    if (container === undefined) return
+    this.fail(
+      'refused',
+      `the autopilot runs in the container ${container}, so it cannot access ${folder} on this machine`,
+      {hint},
+    )
+  }
+
+  /** Returns the settings as they would be after adding a config entry. The entry's secrets are not written to disk. */
+  protected async settingsWith(addition: Addition): Promise<AutopilotSettings> {
+    const variables: Record<string, string> = {}
+    const secretKeys: Record<string, string> = {}
+    for (const [key, secret] of Object.entries(addition.secrets ?? {})) {
+      const variable = `HOMELAB_NEW_${key.toUpperCase()}`
+      variables[variable] = secret.reveal()
+      secretKeys[`${key}_env`] = variable
+    }
+
+    const guests = await this.knownGuests()
+    return (await this.unwrap(this.candidate(addition, secretKeys, guests, variables))).settings
+  }
+
+  /** Tests a new config entry, saves it, and suggests which command to run next. */
+  protected async add(addition: Addition, flags: {'dry-run': boolean; 'skip-test': boolean}): Promise<object> {
+    const {name, noun} = addition
+    const dryRun = flags['dry-run']
+    const settings = await this.settingsWith(addition)
+    this.unwrap(checkEditable(settings.file, this.environment))
+    const tested = flags['skip-test'] ? [] : [await this.test(addition, settings, dryRun)]
+    const guests = await this.knownGuests()
+    const {file, insertions} = await this.unwrap(
+      dryRun
+        ? this.candidate(addition, fileKeys(this.secretFiles(addition)), guests)
+        : changeConfig(settings.file, this.environment, () => this.save(addition, guests)),
+    )
+
+    const added = insertions.map(({keys, value}) => ({key: keys.join('.'), value}))
+    const result = {file, name, added, tested: tested.length > 0, changed: !dryRun}
+    if (dryRun) {
+      const lines = added.map(({key, value}) => `  ${key}: ${inline(value)}`)
+      const text = [...tested, `would add ${noun} ${name} to ${file}:`, ...lines].join('\n')
+      return this.present({...result, dryRun}, {text, verbatim: true})
+    }
+
+    const [purpose, words] =
+      this.container === undefined ? addition.next : ['apply the change to the deployed autopilot', 'deploy']
+    const next = `homelab autopilot ${words}${this.fileWords}`
+    const text = [...tested, `added ${noun} ${name} to ${file}`, `To ${purpose}: ${next}`].join('\n')
+    return this.present({...result, next}, {text})
+  }
+
+  private async test(addition: Addition, settings: AutopilotSettings, isDryRun: boolean): Promise<string> {
+    const autopilot = await this.openWith(settings, isDryRun ? 'read' : 'create')
+    this.progress.start(`test ${addition.noun} ${addition.name}`)
+    const tested = await addition.test(autopilot, isDryRun)
+    this.progress.stop()
+    if (this.signal.aborted) this.fail('interrupted', 'interrupted; nothing was added')
+    if (tested.isOk()) return tested.value
+    const {hint = 'Fix the cause and try again, or add --skip-test'} = tested.error
+    return this.fail({...tested.error, hint: `Nothing was added. ${hint}`})
+  }
+
+  private save(addition: Addition, guests: readonly KnownGuest[]): Async<Candidate> {
+    const {environment} = this
+    const files = this.secretFiles(addition)
+    return this.candidate(addition, fileKeys(files), guests).map((candidate) => {
+      for (const [key, secret] of Object.entries(addition.secrets ?? {}))
+        writeSecret(files[key]!, secret.reveal(), environment)
+      overwriteConfig(candidate.file, candidate.text, environment)
+      this.savedSecrets = files
+      return candidate
+    })
+  }
+
+  private secretFiles({name, secrets = {}}: Addition): Record<string, string> {
+    const fileFor = (key: string): string => unusedSecretFile(`autopilot-${name}-${key}`, this.environment)
+    return Object.fromEntries(Object.keys(secrets).map((key) => [key, fileFor(key)]))
+  }
+
+  private async knownGuests(): Promise<readonly KnownGuest[]> {
+    const {guests} = await this.settingsWithGuests()
+    return guests === undefined ? [] : (await this.open()).state.guests()
+  }
+
+  /** Reads the config file again, adds the new entry to its text, and validates the result. */
+  private candidate(
+    addition: Addition,
+    secretKeys: Fields,
+    guests: readonly KnownGuest[],
+    variables: Readonly<Record<string, string>> = {},
+  ): Async<Candidate> {
+    const environment = {...this.environment, env: {...this.environment.env, ...variables}}
+    const options = {timeZone: localZone(), signal: this.signal, guests, onUnapproved() {}}
+    const loaded = this.load(options)
+    return safeTry(async function* () {
+      const current = yield* loaded
+      const insertions = yield* addition.insertions(current, secretKeys)
+      const file = fileWithService(current.file, insertions[0]?.service) ?? current.file
+      let text = existingText(file) ?? ''
+      for (const insertion of insertions) text = yield* insertSetting(text, insertion)
+      const changed = file === current.file ? {text} : {serviceTexts: new Map([[file, text]])}
+      const settings = yield* loadAutopilot(environment, {...options, ...changed, file: current.file}).mapErr(
+        (invalid): Failure => ({
+          ...invalid,
+          kind: 'usage',
+          message: `cannot add ${addition.noun} ${addition.name}: ${invalid.message}`,
+          hint: `Nothing was added; ${invalid.hint}`,
+        }),
+      )
+      return ok({file, text, insertions, settings})
+    })
+  }
+}
+
+/**
+ * Returns the file that defines a service: the config file, or a file in `services.d`. Returns undefined if the service
+ * is not defined.
+ */
+export function fileWithService(configFile: string, name: string | undefined): string | undefined {
+  if (name === undefined) return undefined
+  return [configFile, ...serviceFiles(configFile)].find((file) => definesService(existingText(file) ?? '', name))
+}
+
+/** Fails with `usage` if a name is invalid, and with `already-exists` if it is taken. */
+export function checkName(
+  noun: string,
+  name: string,
+  taken: readonly {readonly name: string}[],
+  hint = 'Choose another name with --name',
+): Result<void, Failure> {
+  if (!/^[A-Za-z0-9][\w.-]*$/.test(name))
+    return fail('usage', `invalid name "${name}"`, {hint: 'Use letters, digits, dots, dashes and underscores'})
+  if (taken.every((other) => other.name !== name)) return ok()
+  return fail('already-exists', `a ${noun} named ${name} already exists`, {hint})
+}
+
+function fileKeys(files: Readonly<Record<string, string>>): Fields {
+  return Object.fromEntries(Object.entries(files).map(([key, file]) => [`${key}_file`, file]))
+}

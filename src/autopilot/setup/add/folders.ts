@@ -1,0 +1,105 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {query, tagged} from '../../core/programs/paths.js'
+import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
+import {kindOf} from '../../platforms/service-kinds.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {excludedFolders, filesBesideBackups} from '../../platforms/files/backup-folders.js'
+import {isSameAddress} from '../../core/backup-folder.js'
+
+/**
+ * Shell script that checks that a folder exists and is readable. It searches only three levels deep, so that a large
+ * folder does not delay the command.
+ */
+const INSPECT = `if [ ! -e "$1" ]; then printf 'missing %s\\0' "$1"
+elif [ ! -r "$1" ] || { [ -d "$1" ] && [ ! -x "$1" ]; }; then printf 'denied %s\\0' "$1"
+else find -H "$1" -maxdepth 3 ! -type l ! -readable -printf 'unreadable %p\\0' -quit 2>/dev/null || true; fi`
+
+/**
+ * Converts a path entered by the user to an absolute path. Also expands `~`, because no shell does that for an answer
+ * to a prompt.
+ */
+export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
+  return path.resolve(
+    cwd,
+    typed.replace(/^~(?=\/|$)/, () => home),
+  )
+}
+
+/**
+ * Checks that a folder can be backed up, and returns warnings. Fails with `not-found` if the folder is missing, with `permission`
+ * if it cannot be read, and with the failure of SSH if its host is unreachable.
+ */
+export function checkReadable(folder: string, host: RemoteHost | undefined, programs: Programs): Async<string[]> {
+  const onHost = host === undefined ? '' : ` on ${addressOf(host)}`
+  return safeTry(async function* () {
+    const records = yield* query(INSPECT, ['sh', folder], host, programs)
+    if (tagged(records, 'missing').length > 0)
+      return fail('not-found', `${folder} does not exist${onHost}`, {
+        hint: 'Check that the path is correct and the disk is mounted',
+      })
+    if (tagged(records, 'denied').length > 0)
+      return fail('permission', `cannot read ${folder}${onHost}`, {hint: 'Log in as a user who can read the folder'})
+    return ok(tagged(records, 'unreadable').map((file) => `cannot read ${file}${onHost}, so it cannot be backed up`))
+  })
+}
+
+/**
+ * Fails with `usage` if a destination folder overlaps a service's files, so that its backups would fail or skip files.
+ * @param folders destination folders on this machine, from `backupFolders`
+ */
+export async function checkSeparate(
+  service: ServiceSettings,
+  folders: readonly string[],
+  {programs, settings}: Autopilot,
+): Promise<Result<void, Failure>> {
+  if (service.host !== undefined || !service.backup || folders.length === 0) return ok()
+  const paths = (await kindOf(service).layout?.paths(service, programs))?.unwrapOr(service.paths) ?? []
+  const hint = 'Store the backups in a new, empty folder'
+  for (const folder of folders) {
+    if (excludedFolders(service, paths, [folder]).isErr() || paths.some((own) => isSameAddress(folder, own))) {
+      const message = `the backups of ${service.name} cannot be stored in ${folder}, which overlaps the files to back up`
+      return fail('usage', message, {hint})
+    }
+
+    const [file] = filesBesideBackups(paths, [folder], settings.services)
+    if (file !== undefined)
+      return fail(
+        'usage',
+        `the backups of ${service.name} would skip ${file}, because that path is inside a backup folder`,
+        {
+          hint,
+        },
+      )
+  }
+
+  return ok()
+}
+
+/** Returns a folder if it exists, or else its closest parent that does. */
+export function closestExisting(folder: string): string {
+  return fs.existsSync(folder) ? folder : closestExisting(path.dirname(folder))
+}
+
+/** Fails with `permission` if backups cannot be stored in a folder on this machine. The folder need not exist yet. */
+export function checkWritable(folder: string): Result<void, Failure> {
+  try {
+    // The trailing slash makes the access check fail if the path is a regular file instead of a folder.
+    fs.accessSync(`${closestExisting(folder)}/`, fs.constants.W_OK | fs.constants.X_OK)
+    return ok()
+  } catch (error) {
+    return fail('permission', `cannot write to ${folder} (${(error as NodeJS.ErrnoException).code})`, {
+      hint: 'Choose another folder, or make this one writable for your user',
+    })
+  }
+}
+
+/** True if two folders on this machine are on the same filesystem, or would be once they are created. */
+export function isSameDisk(first: string, second: string): boolean {
+  return fs.statSync(closestExisting(first)).dev === fs.statSync(closestExisting(second)).dev
+}

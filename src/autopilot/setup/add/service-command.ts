@@ -1,0 +1,173 @@
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import type {Typed} from '../../../cli/ask-missing.js'
+import {textFlag, textsFlag} from '../../../cli/flags.js'
+import type {Question} from '../../../cli/terminal/questions.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {Insertion} from '../../config/insert.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {addressOf, hostOf} from '../../core/programs/program.js'
+import type {Fields} from '../../platforms/service-kind.js'
+import {sshAddress} from '../../core/settings/fields.js'
+import {validName} from '../../core/settings/known-guest.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {primaryTarget, storesFiles} from '../../core/settings/target.js'
+import {backupFolders} from '../../platforms/files/backup-folders.js'
+import {AddCommand, addFlags, checkName, type Addition} from './command.js'
+import {checkReadable, checkSeparate, checkWritable, localPath} from './folders.js'
+import {rootQuestion, typedAnswer, unanswered} from './questions.js'
+
+export const serviceFlags = {
+  name: textFlag('Name of the new service. Default: the name of the folder.', 'NAME'),
+  host: textFlag('SSH host that has the folder, e.g. root@nas. Default: this machine.', 'HOST'),
+  exclude: textsFlag('Exclude files by a name pattern such as *.tmp, or an absolute path. Can be repeated.', 'PATTERN'),
+  root: textFlag(
+    'Folder on this machine in which to store file backups. Required if the config file has no backup folder yet.',
+    'DIR',
+  ),
+  ...addFlags,
+}
+
+interface ServiceFlags {
+  readonly name?: string | undefined
+  readonly host?: string | undefined
+  readonly exclude?: readonly string[] | undefined
+  readonly root?: string | undefined
+}
+
+/** The properties of a new service that depend on whether it is a folder or a Compose project. */
+interface NewService {
+  readonly noun: string
+  readonly type: string
+  readonly folder: string
+  readonly name: string
+  readonly settings: Fields
+  /** True if a service on the same host already backs up the same data. */
+  isSame(service: ServiceSettings): boolean
+}
+
+/** Base class for the `autopilot add` commands that add a service with file backups. */
+export abstract class AddServiceCommand extends AddCommand {
+  /** Returns the prompt for the new service's path. Used only if the command line gives no path. */
+  protected abstract pathQuestion(host: string | undefined): Question
+
+  protected override async questions(typed: Typed): Promise<readonly Question[]> {
+    const {backup} = await this.fileSettings()
+    const name: Question = {
+      ...typedAnswer,
+      key: '--name',
+      ask: 'Service name:',
+      usual: (answers) => serviceName(localPath(answers['path']?.[0] ?? '', this.environment)),
+    }
+    const questions = [
+      ...(typed.args['path'] === undefined ? [this.pathQuestion(hostFlag(typed.flags)), name] : []),
+      ...(storesFiles(backup) ? [] : [rootQuestion(this.environment)]),
+    ]
+    return unanswered(questions, typed)
+  }
+
+  /** Returns the absolute path of the folder on its host. */
+  protected folderOf(typed: string, flags: ServiceFlags): string {
+    const host = hostFlag(flags)
+    if (host === undefined) {
+      const folder = localPath(typed, this.environment)
+      this.refuseIfDeployed(folder, 'To back up the folder over SSH, add --host USER@HOST')
+      return folder
+    }
+
+    if (!sshAddress.safeParse(host).success)
+      this.fail('usage', `--host: invalid value "${host}"`, {hint: 'Use an SSH address such as root@nas'})
+    if (!typed.startsWith('/')) this.fail('usage', `a path on ${host} must be absolute, but ${typed} is not`)
+    return path.posix.resolve(typed)
+  }
+
+  protected serviceAddition(service: NewService, flags: ServiceFlags): Addition {
+    const {folder, name, noun, settings, type} = service
+    const host = hostFlag(flags)
+    const address = addressOf(host === undefined ? undefined : hostOf(host))
+    const root = flags.root === undefined ? undefined : localPath(flags.root, this.environment)
+    const entry = {name, type, ...defined({host}), ...settings, ...defined({exclude: flags.exclude})}
+    return {
+      noun,
+      name,
+      insertions(current) {
+        const same = current.services.find((other) => addressOf(other.host) === address && service.isSame(other))
+        if (same !== undefined) {
+          return fail('already-exists', `${folder} already belongs to the service ${same.name}`, {
+            hint: 'To change that service: homelab autopilot edit',
+          })
+        }
+
+        return checkName('service', name, [...current.services, ...current.skipped])
+          .andThen(() => rootInsertions(current, root))
+          .map((insertions) => [...insertions, {keys: ['services'], value: [entry]}])
+      },
+      test: (autopilot) => this.testService(service, autopilot),
+      next: ['back it up now', `backup run ${name}`],
+    }
+  }
+
+  private testService({folder, name}: NewService, autopilot: Autopilot): Async<string> {
+    const {drivers, programs, settings} = autopilot
+    const service = settings.services.find((candidate) => candidate.name === name)!
+    const isDeployed = this.container !== undefined
+    const warn = (text: string): Promise<void> => this.warning(text)
+    return safeTry(async function* () {
+      if (!service.backup) {
+        return fail('conflict', `${name} would not be backed up on schedule, because backup.enabled is false`, {
+          hint: 'To turn backups on: homelab autopilot edit',
+        })
+      }
+
+      for (const warning of yield* checkReadable(folder, service.host, programs)) await warn(warning)
+      yield* drivers.source(service).check()
+      // If the autopilot runs in its own container, the backup folder is there too, and cannot be checked from this
+      // machine.
+      if (isDeployed) return ok(`${folder} is readable`)
+      const destination = yield* drivers.destination(primaryTarget(settings, service))
+      const address = yield* destination.describe()
+      const {root} = settings.backup
+      if (root !== undefined && service.host === undefined && isWithin(folder, root))
+        return fail('usage', `${folder} is inside the backup folder ${root}`, {
+          hint: 'Choose a folder outside the backup folder',
+        })
+      yield* await checkSeparate(service, await backupFolders(settings), autopilot)
+      if (destination.folder !== undefined) yield* checkWritable(destination.folder)
+      return ok(`${folder} is readable, and its backups will go to ${address}`)
+    })
+  }
+}
+
+/** Returns the default name of the service for a folder. */
+export function serviceName(folder: string): string {
+  return validName(path.basename(folder), 'folder')
+}
+
+/**
+ * Returns the SSH host from `--host`, or undefined for this machine. `localhost` also means this machine, as it does in
+ * `autopilot init`.
+ */
+function hostFlag({host}: {readonly host?: unknown}): string | undefined {
+  return typeof host === 'string' && host !== 'localhost' ? host : undefined
+}
+
+/**
+ * Sets the backup folder (`backup.root`) when the first file-based service is added. Fails with `conflict` on an
+ * attempt to change it later, because the existing backups would no longer be found.
+ */
+function rootInsertions({backup}: AutopilotSettings, root: string | undefined): Result<Insertion[], Failure> {
+  if (storesFiles(backup)) {
+    if (root === undefined || root === backup.root) return ok([])
+    return fail('conflict', 'cannot use --root: the config file already says where to store file backups', {
+      hint: 'Omit --root. To store backups in a second destination: homelab autopilot add copy',
+    })
+  }
+
+  if (root !== undefined) return ok([{keys: ['backup', 'root'], value: root}])
+  return fail('usage', 'the config file has no folder for file backups yet', {
+    hint: 'Choose one with --root, e.g. --root /mnt/backups',
+  })
+}

@@ -1,0 +1,103 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {errAsync, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+
+import {readContainerCreate} from '../../../cli/create/container.js'
+import type {GuestCreateInput} from '../../../cli/create/read.js'
+import {previewText} from '../../../cli/create/created-text.js'
+import type {ContextSettings} from '../../../config/configuration.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import {notSimulated} from '../../../domain/shell/simulation.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {ContainerCreateService} from '../../../services/clone/create.js'
+import {ExistingGuests} from '../../../services/create/existing.js'
+import type {ApplyOptions} from '../../../services/operation/plan.js'
+import {DEPLOYED_TAG} from '../../platforms/proxmox/deployed.js'
+import {creationNote, expectContainer, markContainer} from './identity.js'
+
+/** Default container template: the newest Debian template that the cluster has or can download. */
+const TEMPLATE = 'debian'
+const GIB = 1024 ** 3
+const WAIT_FOR = [{text: 'ip4', kind: 'ip4'}] as const
+
+/** The plan to create or start the autopilot's container. */
+export interface ContainerPlan {
+  readonly text: string
+  apply(options: ApplyOptions): ResultAsync<unknown, Failure>
+}
+
+/**
+ * Plans to create the autopilot's container, or to finish setting up and start an existing one. Fails if the cluster is
+ * a simulator. Can also fail for the same reasons as `lxc create`.
+ */
+export function planContainer(
+  pve: Pve,
+  existing: Guest | undefined,
+  {name, template = TEMPLATE, ...flags}: {readonly name: string; readonly template?: string | undefined},
+  context: ContextSettings,
+  input: GuestCreateInput,
+  options: ApplyOptions,
+): ResultAsync<ContainerPlan, Failure> {
+  if (pve.simulatesHosts)
+    return errAsync(
+      notSimulated('run the autopilot in a container', 'To try it on this machine: homelab autopilot serve'),
+    )
+  const usual = {
+    memory: GIB,
+    'on-boot': true,
+    start: true,
+    tag: [DEPLOYED_TAG],
+    download: true,
+    'wait-for': [...WAIT_FOR],
+  }
+  const creations = pve.service(ContainerCreateService)
+  return safeTry(async function* () {
+    const description = yield* creationNote(pve, name)
+    const chosen = {...usual, ...flags, description}
+    const [order] = (yield* readContainerCreate({name, template}, chosen, context, input)).orders
+    if (existing !== undefined) {
+      // The command-line flags only configure a new container, so do not require an existing container to match them.
+      const expected = {...creations.expected(order!.request), settings: undefined}
+      const start = yield* pve.service(ExistingGuests).plan('lxc', expected, options)
+      return ok<ContainerPlan>({
+        text: start === undefined ? '' : previewText(start.preview),
+        apply: (apply) => markContainer(pve, name, existing, apply).andThen(() => start?.apply(apply) ?? okAsync()),
+      })
+    }
+
+    const [plan] = yield* creations.plan([order!])
+    return ok<ContainerPlan>({
+      text: previewText(plan!.preview),
+      apply: (apply) =>
+        expectContainer(pve, name, description, apply)
+          .andThen(() => plan!.apply(apply))
+          .andThen(({vmid}) => markContainer(pve, name, {vmid}, apply)),
+    })
+  })
+}
+
+/**
+ * Returns the path of the standalone Linux binary to deploy: the value of `--program`, or else the running binary.
+ * Fails with `usage` if there is none or it is not for Linux x86-64, and with `not-found` if it cannot be read.
+ */
+export function programFor(named: string | undefined, root: string, cwd: string): Result<string, Failure> {
+  const hint =
+    'Use homelab-linux-amd64 of the same version (npm run release builds it): homelab autopilot deploy --program FILE'
+  if (named === undefined && !root.startsWith('/$bunfs/'))
+    return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
+  const file = named === undefined ? process.execPath : path.resolve(cwd, named)
+  const start = Buffer.alloc(20)
+  try {
+    const descriptor = fs.openSync(file, 'r')
+    fs.readSync(descriptor, start, 0, start.length, 0)
+    fs.closeSync(descriptor)
+  } catch (error) {
+    return fail('not-found', `${file} cannot be read (${(error as NodeJS.ErrnoException).code})`, {hint})
+  }
+
+  // The ELF header stores the CPU architecture at byte 18; 62 means x86-64.
+  return start.toString('latin1', 0, 4) === '\u007FELF' && start.readUInt16LE(18) === 62
+    ? ok(file)
+    : fail('usage', `${file} is not a program for Linux on x86-64`, {hint})
+}

@@ -1,0 +1,358 @@
+import {createHash, X509Certificate} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, okAsync, Result, type ResultAsync} from 'neverthrow'
+
+import {localSink, localSource} from '../../../cli/process/local-file.js'
+import type {Runtime} from '../../../cli/process/runtime.js'
+import {Ssh} from '../../../cli/shell/ssh.js'
+import {pullFromContainer, pushToContainer} from '../../../cli/shell/container-files.js'
+import {digestOf} from '../../../config/autopilot-files.js'
+import type {ContextSettings} from '../../../config/configuration.js'
+import {stateFolder, type AppEnvironment} from '../../../config/locations.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {until} from '../../../domain/time/until.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {AddressService} from '../../../services/guest/addresses.js'
+import {DeleteService} from '../../../services/guest/delete.js'
+import {NodeSshService} from '../../../services/node/ssh.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {tokenOf} from '../../platforms/proxmox/deployed.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {forgetDeployment, identityOf, recordDeployment, type DeploymentRecord} from '../../cli/remote/records.js'
+import {resumeJobs, waitForJobs} from './running-jobs.js'
+import {shareSigningKey} from './signing-key.js'
+import {DeployedAccess} from './access.js'
+import {CERTIFICATE_FILE} from '../../cli/serve.js'
+import {DeployedContainer, PROGRAM} from './container.js'
+import {filesToDeploy, loginFiles} from './files.js'
+import {aclOf, apiGrants} from './grants.js'
+import {readNeeds} from './read-needs.js'
+import {DeployedKey} from './key.js'
+
+const PORT = 8417
+const ANSWER_MS = 90_000
+const STATE = '/root/.local/share/homelab'
+const PACKED = '/var/tmp/homelab-state.tgz'
+
+export interface DeployParts {
+  readonly pve: Pve
+  /** The settings with which this machine connects to the cluster. */
+  readonly context: ContextSettings
+  readonly environment: AppEnvironment
+  readonly runtime: Runtime
+  readonly signal: AbortSignal
+  /** If true, SSH never prompts for passwords or host keys. */
+  readonly batch: boolean
+  readonly options: WaitOptions
+  /** False if the dashboard is served over plain HTTP. */
+  readonly tls: boolean
+}
+
+export interface Deployed {
+  readonly url: string
+  /** The dashboard token of the deployed autopilot. */
+  readonly token: string
+  /** SHA-256 of the dashboard's certificate. */
+  readonly fingerprint?: string
+  readonly version: string
+  /** Problems found inside the container, such as missing files or unreachable hosts. */
+  readonly problems: readonly string[]
+}
+
+type Step = readonly [text: string, work: () => Promise<Result<unknown, Failure>> | ResultAsync<unknown, Failure>]
+
+/**
+ * Installs the autopilot in a container, or removes it. Each step checks the current state first, so repeating the
+ * command resumes an interrupted deployment or upgrades homelab.
+ */
+export class Deployment {
+  readonly #access: DeployedAccess
+  readonly #ssh: Ssh
+  readonly #key: DeployedKey
+
+  constructor(
+    private readonly parts: DeployParts,
+    private readonly settings: AutopilotSettings,
+    private readonly container: Guest,
+  ) {
+    this.#access = parts.pve.service(DeployedAccess)
+    this.#ssh = new Ssh(parts.runtime, parts.pve)
+    this.#key = new DeployedKey(parts, settings, container.name ?? '')
+  }
+
+  /**
+   * Installs and starts the autopilot in the container.
+   * @param program path of the standalone Linux binary
+   */
+  async install(program: string): Promise<Result<Deployed, Failure>> {
+    const {container, parts, settings} = this
+    const {context, environment, options, signal} = parts
+    const name = container.name ?? ''
+    const opened = await this.open()
+    const address = await parts.pve.service(AddressService).first(container, {family: 4})
+    if (opened.isErr()) return err(opened.error)
+    if (address.isErr()) return err(address.error)
+    const needs = await readNeeds(parts.pve, settings, 'deployed-token')
+    if (needs.isErr()) return err(needs.error)
+    const [inside, ip] = [opened.value, address.value.address.address]
+    const digest = digestOf(settings.file)
+    const problems: string[] = []
+    let secret: string | undefined
+    const done = await this.carryOut([
+      this.waitStep(inside),
+      ['install packages', () => inside.installPackages()],
+      ['copy the homelab binary', () => copyProgram(inside, program)],
+      ['restore the autopilot state', () => this.restoreState(inside)],
+      this.keyStep(inside),
+      [
+        'create an API token',
+        async () => {
+          const works = await inside.run(
+            'test the API token',
+            `[ -s ~/.config/homelab/secrets/cluster ] && ${PROGRAM} proxmox node list >/dev/null 2>&1 && echo yes || true`,
+          )
+          if (works.isErr() || works.value === 'yes') return works
+          return (await this.#access.newToken(name, options)).map((value) => (secret = value))
+        },
+      ],
+      ['grant privileges to the API token', () => this.#access.grant(name, aclOf(apiGrants(needs.value)), options)],
+      [
+        'copy the configuration',
+        async () => {
+          const files = await filesToDeploy(settings, environment, signal)
+          return files.asyncAndThen((all) =>
+            inside.pushFiles([...all, ...loginFiles(context, tokenOf(name), secret, environment)]),
+          )
+        },
+      ],
+      [
+        'authorize the SSH key of the container',
+        () => this.#key.authorize(inside, container, needs.value).map((found) => problems.push(...found)),
+      ],
+      ['record the deployment', async () => recordDeployment(environment, {...this.identity, digest})],
+      // Wait for running jobs again before the restart, because old autopilot versions keep starting new jobs during a
+      // deployment.
+      this.waitStep(inside),
+      [
+        'start the autopilot',
+        () =>
+          inside.run(
+            'start the autopilot',
+            `${PROGRAM} autopilot install --listen 0.0.0.0:${PORT} ${parts.tls ? '--tls' : '--no-tls'} --host "$1" --host "$2" && systemctl daemon-reload && systemctl enable -q homelab-autopilot && systemctl restart homelab-autopilot`,
+            {words: [ip, name]},
+          ),
+      ],
+      ['wait for the dashboard', () => this.answers(inside)],
+    ])
+    await resumeJobs(inside)
+    if (done.isErr()) return err(done.error)
+    const checked = await inside.run(
+      'validate the config file',
+      `${PROGRAM} autopilot validate --online --json || true`,
+    )
+    const token = await inside.run('read the dashboard token', `cat ${STATE}/autopilot/dashboard-token`)
+    const certificate = parts.tls ? await certificateOf(inside) : {}
+    const version = await inside.run('read the homelab version', `${PROGRAM} --version`)
+    return token.andThen((text) =>
+      checked.map((report) => ({
+        url: `${parts.tls ? 'https' : 'http'}://${ip}:${PORT}/`,
+        ...certificate,
+        token: text,
+        version: version.unwrapOr('').split(' ')[0] ?? '',
+        problems: [...problems, ...problemsIn(report).map(withAddressHint)],
+      })),
+    )
+  }
+
+  /** Saves the deployed autopilot's state to a file on this machine, then deletes its container and API token. */
+  async remove(): Promise<Result<string | undefined, Failure>> {
+    const {container, parts} = this
+    const {options, pve} = parts
+    const name = container.name ?? ''
+    const opened = await this.open()
+    if (opened.isErr()) return err(opened.error)
+    const inside = opened.value
+    const deletion = pve.service(DeleteService)
+    const done = await this.carryOut([
+      this.waitStep(inside),
+      this.keyStep(inside),
+      ['save the autopilot state', () => this.saveState(inside)],
+      [
+        'delete the container',
+        async () => {
+          const jobs = await deletion.guestJobs()
+          return deletion
+            .plan(container, {stopFirst: true, purge: true, unreferencedDisks: false}, jobs)
+            .andThen((plan) => plan.apply(options))
+        },
+      ],
+      ['delete the deployment record', async () => forgetDeployment(parts.environment, this.identity)],
+      ['delete the API token', () => this.#access.forget(name, options)],
+    ])
+    if (done.isErr()) await resumeJobs(inside)
+    return done.map(() => (fs.existsSync(this.savedStateFile) ? this.savedStateFile : undefined))
+  }
+
+  private get identity(): Omit<DeploymentRecord, 'digest'> {
+    return identityOf(this.settings, this.parts.context.name, this.container.name ?? '')
+  }
+
+  private waitStep(inside: DeployedContainer): Step {
+    return ['check for running jobs', () => waitForJobs(inside, this.parts.options, this.parts.pve.clock)]
+  }
+
+  private keyStep(inside: DeployedContainer): Step {
+    return [
+      'share the signing key with the container',
+      () => shareSigningKey(inside, this.parts.environment, this.parts.options.onWarning),
+    ]
+  }
+
+  private get savedStateFile(): string {
+    return path.join(stateFolder(this.parts.environment), 'deployed', `${this.container.name ?? ''}.tgz`)
+  }
+
+  private async open(): Promise<Result<DeployedContainer, Failure>> {
+    const {batch, context, pve, signal} = this.parts
+    const target = await new NodeSshService(pve, context.ssh).target(this.container.node)
+    return target.map(
+      (found) => new DeployedContainer({ssh: this.#ssh, container: this.container, target: found, batch, signal}),
+    )
+  }
+
+  private async carryOut(steps: readonly Step[]): Promise<Result<void, Failure>> {
+    const {options, signal} = this.parts
+    for (const [index, [text, work]] of steps.entries()) {
+      if (signal.aborted)
+        return fail('interrupted', `interrupted before the step "${text}"`, {
+          hint: 'Run the same command again to continue',
+        })
+      options.onStep?.({text, fraction: index / steps.length})
+      const done = await work()
+      if (done.isErr()) return err(done.error)
+    }
+
+    return ok(undefined)
+  }
+
+  private answers(inside: DeployedContainer): Promise<Result<void, Failure>> {
+    const {pve, signal} = this.parts
+    const ask = `bash -c 'exec 3<>/dev/tcp/127.0.0.1/${PORT} && printf "GET /login HTTP/1.0\\r\\n\\r\\n" >&3 && read -r answer <&3'`
+    return until<Result<void, Failure>>(
+      async () => ((await inside.run('connect to the dashboard', ask)).isOk() ? ok(undefined) : undefined),
+      {
+        clock: pve.clock,
+        signal,
+        pauseMs: 1000,
+        deadline: pve.clock.now() + ANSWER_MS,
+        late: (why) =>
+          fail(why, `the autopilot in ${guestLabel(this.container)} does not respond`, {
+            hint: `To read its log: homelab proxmox lxc exec ${this.container.vmid} -- journalctl -u homelab-autopilot -n 50`,
+          }),
+      },
+    )
+  }
+
+  /**
+   * Fails with `refused` if backups are stored inside the autopilot's container, because deleting the container would
+   * delete them too.
+   */
+  async checkBackups(): Promise<Result<void, Failure>> {
+    const {backup, copies} = this.settings
+    const folders = [backup, ...copies.map((copy) => copy.backup)].flatMap(({root}) => root ?? [])
+    const opened = await this.open()
+    const look = `for folder do [ ! -d "$folder" ] || [ -z "$(find "$folder" -type f -print -quit)" ] || echo "$folder"; done`
+    const found = await opened.asyncAndThen((inside) => inside.run('check for stored backups', look, {words: folders}))
+    return found.andThen((text) =>
+      text === ''
+        ? ok(undefined)
+        : fail('refused', `${guestLabel(this.container)} holds backups in ${text.split('\n').join(', ')}`, {
+            hint: 'Copy the backups elsewhere first, or add --delete-backups to delete them with the container. Backups on a storage of the node are kept',
+          }),
+    )
+  }
+
+  private saveState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
+    const {runtime} = this.parts
+    const key = './root/.config/homelab/secrets/backup-key'
+    const pack = `[ -e ${STATE}/autopilot ] || exit 0
+systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACKED} .${STATE} $(ls ${key} 2>/dev/null) && echo packed`
+    return inside.run('archive the autopilot state', pack).andThen((text) => {
+      // The container may have no state to download, for example after an interrupted deployment. Do not overwrite an
+      // earlier download in that case.
+      if (text !== 'packed') return okAsync(undefined)
+      fs.mkdirSync(path.dirname(this.savedStateFile), {recursive: true, mode: 0o700})
+      return localSink(runtime, this.savedStateFile, '').andThen(({sink}) =>
+        pullFromContainer(inside.place, PACKED, sink).andThen(() => sink.commit()),
+      )
+    })
+  }
+
+  /** Restores the state that `deploy --remove` saved for a container with this name. */
+  private restoreState(inside: DeployedContainer): ResultAsync<unknown, Failure> {
+    if (!fs.existsSync(this.savedStateFile)) return okAsync(undefined)
+    // Unpack the saved autopilot state into a temporary folder, and then rename that folder. That way, a partly
+    // unpacked state is never used.
+    const unpack = `new=${STATE}.new; rm -rf $new; mkdir -p $new && tar -C $new -xzf ${PACKED} || exit 1
+mkdir -p -m 700 ~/.config/homelab/secrets; cp -p $new/root/.config/homelab/secrets/backup-key ~/.config/homelab/secrets/ 2>/dev/null
+mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
+    return inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`).andThen((isThere) =>
+      isThere === 'yes'
+        ? okAsync<unknown, Failure>(undefined)
+        : localSource(this.parts.runtime, this.savedStateFile)
+            .andThen(({bytes}) => pushToContainer(inside.place, PACKED, bytes))
+            .andThen(() => inside.run('restore the autopilot state', unpack)),
+    )
+  }
+}
+
+/**
+ * Reads the dashboard's TLS certificate over SSH and returns its fingerprint, so that the user can compare it with the
+ * one in the browser.
+ */
+async function certificateOf(inside: DeployedContainer): Promise<Pick<Deployed, 'fingerprint'>> {
+  const pem = await inside.run('read the certificate', `cat ${STATE}/autopilot/${CERTIFICATE_FILE}`)
+  const parse = Result.fromThrowable((text: string) => ({fingerprint: new X509Certificate(text).fingerprint256}))
+  return pem.andThen(parse).unwrapOr({})
+}
+
+async function copyProgram(inside: DeployedContainer, file: string): Promise<Result<unknown, Failure>> {
+  const hash = createHash('sha256')
+  for await (const chunk of fs.createReadStream(file)) hash.update(chunk as Uint8Array)
+  const sum = hash.digest('hex')
+  return inside
+    .programSum()
+    .andThen((known) => (known === sum ? ok(undefined) : inside.pushProgram(fs.createReadStream(file), sum)))
+}
+
+/**
+ * Adds a hint to an SSH login failure. The likely cause is that the autopilot's container connects from an IP address
+ * that its SSH key's `from=` restriction does not allow.
+ */
+function withAddressHint(problem: string): string {
+  return problem.includes('Permission denied (publickey')
+    ? `${problem}. If the host sees the container under a different IP address, for example because of NAT, add that address to deploy.ssh_from`
+    : problem
+}
+
+/** Extracts the problems from the output of `autopilot validate --online --json`. */
+function problemsIn(report: string): readonly string[] {
+  try {
+    const {databases = [], error, results = []} = JSON.parse(report) as ValidationReport
+    return [
+      ...(error === undefined ? [] : [error.message]),
+      ...results.flatMap((result) => (result.error === undefined ? [] : `${result.target}: ${result.error.message}`)),
+      ...databases.flatMap(({problem, service}) => (problem === undefined ? [] : `${service}: ${problem}`)),
+    ]
+  } catch {
+    return ['the deployed autopilot could not validate its config file']
+  }
+}
+
+interface ValidationReport {
+  readonly databases?: readonly {readonly service: string; readonly problem?: string}[]
+  readonly error?: {readonly message: string}
+  readonly results?: readonly {readonly target: string; readonly error?: {readonly message: string}}[]
+}

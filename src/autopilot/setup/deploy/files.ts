@@ -1,0 +1,141 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {err, ok, type Result} from 'neverthrow'
+import {isScalar, parseAllDocuments, stringify, visit, type Document, type Pair} from 'yaml'
+
+import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
+import type {ContextSettings} from '../../../config/configuration.js'
+import {sourceOf} from '../../../config/format/settings-of.js'
+import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
+import {resolveSecret} from '../../../config/resolve-secret.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {secretCommandEnvironment} from '../../core/programs/environment.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {replaceMachineSettings} from '../../config/hypervisor.js'
+
+/** The config folder inside the container. */
+export const FOLDER = '/root/.config/homelab'
+/** The name of the saved cluster connection (context) in the autopilot's container, which has only one. */
+export const CONTEXT = 'cluster'
+/** Matches config keys that read a secret from a file, an environment variable or a command on this machine. */
+const SOURCE = /^(\w+)_(command|env|file)$/
+
+/** A file that `deploy` copies into the container. */
+export interface DeployedFile {
+  /** Path relative to the container's config folder. */
+  readonly path: string
+  readonly content: Uint8Array
+  readonly isProgram?: boolean
+}
+
+/**
+ * Returns the files to deploy: the config file, its services and plugins, and all secrets and files that they refer to.
+ * Each secret is written to a file, because the environment variables and commands that supply it here do not exist in
+ * the container. Fails with `config-invalid` if a secret cannot be read, and `refused` if a file name contains a line
+ * break.
+ */
+export async function filesToDeploy(
+  {approved, environment: passed, file}: Pick<AutopilotSettings, 'approved' | 'environment' | 'file'>,
+  environment: AppEnvironment,
+  signal: AbortSignal,
+): Promise<Result<readonly DeployedFile[], Failure>> {
+  const files: DeployedFile[] = []
+  const located = approved?.locate() ?? ok(file)
+  if (located.isErr()) return err(located.error)
+  const main = located.value
+  const folder = path.dirname(main)
+  const reading = {file, env: environment.env, home: environment.home, uid: environment.uid, signal}
+  const commandEnv = secretCommandEnvironment(environment.env, passed)
+  for (const configFile of filesOf(main)) {
+    const name = configFile === main ? AUTOPILOT_FILE : path.relative(folder, configFile)
+    if (/[\n\r]/.test(name))
+      return fail('refused', `cannot deploy ${JSON.stringify(name)}: its name contains a line break`, {
+        hint: 'Rename the file',
+      })
+    const isSettings = configFile === main || /^services\.d[/\\][^.].*\.ya?ml$/.test(name)
+    if (!isSettings) {
+      const isProgram = (fs.statSync(configFile).mode & 0o100) !== 0
+      files.push({path: name, content: fs.readFileSync(configFile), isProgram})
+      continue
+    }
+
+    const documents = parseAllDocuments(fs.readFileSync(configFile, 'utf8')) as Document.Parsed[]
+    for (const {pair, base, kind} of documents.flatMap((document) => sources(document))) {
+      const value = (pair.value as {toJSON(): string[] | string}).toJSON()
+      const source = sourceOf(
+        {value: undefined, file: undefined, env: undefined, command: undefined, [kind]: value},
+        {...reading, file: configFile === main ? file : path.join(path.dirname(file), name)},
+      )
+      const content =
+        source?.kind === 'file'
+          ? readFile(source.path, base)
+          : await resolveSecret(source!, kind === 'command' ? {...reading, env: commandEnv} : reading).map((secret) =>
+              Buffer.from(`${secret.reveal()}\n`),
+            )
+      if (content.isErr()) return err(content.error)
+      const target = `secrets/autopilot/${files.length}-${base}`
+      files.push({path: target, content: content.value})
+      ;(pair.key as {value: string}).value = `${base}_file`
+      pair.value = documents[0]!.createNode(`${FOLDER}/${target}`)
+    }
+
+    if (configFile === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
+    files.push({
+      path: name,
+      content: Buffer.from(
+        documents.map((document) => document.toString({lineWidth: 0, flowCollectionPadding: false})).join('---\n'),
+      ),
+    })
+  }
+
+  return ok(files)
+}
+
+/**
+ * Returns the credential files for the autopilot's container: its login to the cluster, and the key that signs backups.
+ */
+export function loginFiles(
+  {auditIgnore = [], endpoints, ssh, trust}: ContextSettings,
+  token: string,
+  secret: string | undefined,
+  environment: AppEnvironment,
+): readonly DeployedFile[] {
+  const {identityFile: _, ...hosts} = ssh ?? {}
+  const ignore = auditIgnore.map(({code, guest}) => (guest === undefined ? code : `${code}:${guest}`))
+  const context = {
+    endpoints: [...endpoints],
+    ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
+    ...(trust.kind === 'ca' && {caFile: 'ca.pem'}),
+    token: {id: token, secretFile: `secrets/${CONTEXT}`},
+    ...(Object.keys(hosts).length > 0 && {ssh: hosts}),
+    ...(ignore.length > 0 && {audit: {ignore}}),
+  }
+  const key = path.join(secretsFolder(environment), 'backup-key')
+  return [
+    {path: 'config.yaml', content: Buffer.from(stringify({currentContext: CONTEXT, contexts: {[CONTEXT]: context}}))},
+    ...(trust.kind === 'ca' ? [{path: 'ca.pem', content: fs.readFileSync(trust.file)}] : []),
+    ...(secret === undefined ? [] : [{path: `secrets/${CONTEXT}`, content: Buffer.from(`${secret}\n`)}]),
+    ...(fs.existsSync(key) ? [{path: 'secrets/backup-key', content: fs.readFileSync(key)}] : []),
+  ]
+}
+
+function sources(document: Document): {readonly pair: Pair; readonly base: string; readonly kind: string}[] {
+  const found: {pair: Pair; base: string; kind: string}[] = []
+  visit(document, {
+    Pair(_, pair) {
+      const [, base, kind] = (isScalar(pair.key) && SOURCE.exec(String(pair.key.value))) || []
+      if (base !== undefined && kind !== undefined) found.push({pair, base, kind})
+    },
+  })
+  return found
+}
+
+function readFile(file: string, name: string): Result<Uint8Array, Failure> {
+  try {
+    return ok(fs.readFileSync(file))
+  } catch (error) {
+    return fail('config-invalid', `${name}_file: ${file} cannot be read (${(error as NodeJS.ErrnoException).code})`, {
+      hint: 'check the path and permissions of the file',
+    })
+  }
+}

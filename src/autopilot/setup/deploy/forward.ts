@@ -1,0 +1,171 @@
+import {randomUUID} from 'node:crypto'
+import {once} from 'node:events'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+
+import type {BaseCommand} from '../../../cli/base-command.js'
+import type {ContainerConnection} from '../../../cli/shell/container-files.js'
+import {runInContainer, type ContainerRun} from '../../../cli/shell/container-shell.js'
+import {Ssh} from '../../../cli/shell/ssh.js'
+import {digestOf} from '../../../config/autopilot-files.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {SshSettings} from '../../../domain/shell/ssh-command.js'
+import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {NodeSshService} from '../../../services/node/ssh.js'
+import {ENVIRONMENT, PROGRAM} from './container.js'
+import {deployedContainer} from './identity.js'
+import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from '../../cli/remote/command-line.js'
+import type {DeploymentRecord} from '../../cli/remote/records.js'
+
+/** The CLI commands that start the daemon. They are refused if the autopilot already runs in its own container. */
+const DAEMONS = new Set(['autopilot:install', 'autopilot:serve'])
+
+/**
+ * Wrapper script that passes signals to a remote command, because SSH does not do that without a terminal. It reads the
+ * signal name from stdin. End of input means that ssh was killed, usually by Ctrl-C.
+ */
+const WITH_SIGNALS = `exec 3<&0
+{ read -r name <&3; kill -s "\${name:-INT}" $$; } >/dev/null 2>&1 &
+exec "$@" </dev/null 3<&-`
+/**
+ * Wrapper script that redirects a remote command's stdout to a file, because the terminal would mix it with prompts and
+ * progress. The file is private and kept in memory, because the output can be a recovery kit with passwords.
+ */
+const TO_FILE = `trap 'rm -f "$0"' HUP; trap : INT; (umask 077; : >"$0") && "$@" >"$0"`
+const FROM_FILE = 'cat "$0" && rm "$0"'
+
+export interface Forwarding {
+  readonly command: BaseCommand
+  readonly typed: TypedCommand
+  readonly record: DeploymentRecord
+  /**
+   * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
+   */
+  readonly fileWords: string
+  connect(): Promise<Result<{readonly pve: Pve; readonly ssh: SshSettings | undefined}, Failure>>
+}
+
+/**
+ * Runs a command in the container of a deployed autopilot, and returns its exit code. Fails with `refused` if the command would
+ * start a second daemon or use a path on this machine, and with the failure of the connection if the container cannot be reached.
+ */
+export async function forward(forwarding: Forwarding): Promise<Result<number, Failure>> {
+  const {command, fileWords, record, typed} = forwarding
+  const refusal = checkForwardable(forwarding)
+  if (refusal.isErr()) return err(refusal.error)
+  command.note(`running this command in the container ${record.name}, where the autopilot is deployed`)
+  if (digestOf(record.file) !== record.digest) {
+    await command.warning(
+      `${record.file} has changed since it was deployed, and the container uses the earlier version. To apply it: homelab autopilot deploy${fileWords}`,
+    )
+  }
+
+  // Make a redirected output file private, because the recovery kit contains passwords.
+  if (typed.id === 'autopilot:recovery-kit') (await import('../../restore/kit/kit.js')).protectOutput()
+  const ended = await findContainer(forwarding).andThen((place) => run(forwarding, place))
+  if (ended.isOk()) return ended
+  if (command.signal.aborted)
+    return fail('interrupted', 'interrupted', {
+      hint: `To see which steps have finished: homelab autopilot runs${fileWords}`,
+    })
+  const {hint, message} = ended.error
+  const fallback = 'If the container no longer exists, add --local to run the command on this machine'
+  return err({
+    ...ended.error,
+    message: `cannot reach the autopilot in the container ${record.name}: ${message}`,
+    hint: hint === undefined ? fallback : `${hint}. ${fallback}`,
+  })
+}
+
+function checkForwardable({fileWords, record: {file, name}, typed}: Forwarding): Result<void, Failure> {
+  const details = {container: name}
+  if (DAEMONS.has(typed.id)) {
+    return fail(
+      'refused',
+      `${file} is deployed to the container ${name}, so a second daemon would run every job twice`,
+      {
+        hint: `To move the autopilot to this machine, first run: homelab autopilot deploy --remove${fileWords}. If the container no longer exists, add --local`,
+        details,
+      },
+    )
+  }
+
+  const flag = localPathFlag(typed)
+  if (flag === undefined) return ok(undefined)
+  const containerCommand = `homelab proxmox lxc exec ${shellWord(name)} -- ${shellLine(['env', 'HOME=/root', PROGRAM, ...remoteArguments(typed)])}`
+  // For `recovery-kit`, suggest redirecting the output instead of using `--local`. A kit made from this machine's data
+  // could be out of date.
+  const kit =
+    typed.id === 'autopilot:recovery-kit' && remoteArguments(typed).filter((word) => !word.startsWith('--to='))
+  const hint = kit
+    ? `To save the recovery kit on this machine, redirect the output: homelab ${shellLine(kit)}${fileWords} > ${shellWord(String(typed.flags['to']))}`
+    : `To use the path on this machine, add --local. To use it in the container: ${containerCommand}`
+  return fail('refused', `${flag} uses a path on this machine, but the autopilot runs in the container ${name}`, {
+    hint,
+    details,
+  })
+}
+
+function findContainer({
+  command,
+  connect,
+  fileWords,
+  record,
+  typed,
+}: Forwarding): ResultAsync<ContainerConnection, Failure> {
+  return safeTry(async function* () {
+    const {pve, ssh} = yield* await connect()
+    const container = yield* deployedContainer(pve, record.name)
+    if (container === undefined) {
+      return fail('not-found', 'the container does not exist', {
+        hint: `To recreate the container: homelab autopilot deploy${fileWords}. To remove the deployment: homelab autopilot deploy --remove${fileWords}`,
+      })
+    }
+
+    const target = yield* new NodeSshService(pve, ssh).target(container.node)
+    const batch = typed.flags['no-input'] === true
+    return ok({ssh: new Ssh(command.runtime, pve), container, target, batch, signal: command.signal})
+  })
+}
+
+function run(
+  {command, typed}: Forwarding,
+  {batch, container, ssh, target}: ContainerConnection,
+): ResultAsync<number, Failure> {
+  const {interruption, runtime, signal} = command
+  const environment = ['/usr/bin/env', ...ENVIRONMENT, ...remoteVariables(typed, runtime.env)]
+  const program = [PROGRAM, ...remoteArguments(typed)]
+  const start = (words: readonly string[], options: Partial<ContainerRun>): ResultAsync<number, Failure> =>
+    runInContainer(ssh, container, target, {
+      command: [...environment, ...words],
+      tty: false,
+      isQuiet: true,
+      batch,
+      stdin: 'none',
+      stdout: 'pass',
+      stderr: 'pass',
+      ...options,
+    }).map(({exitCode}) => exitCode)
+
+  command.progress.stop()
+  const canPrompt = runtime.stdin.isTTY && runtime.stderr.isTTY && !batch
+  if (canPrompt && runtime.stdout.isTTY) return start(program, {tty: true, stdin: 'pass', signal})
+  if (canPrompt && typed.flags['yes'] === false) {
+    const file = `/dev/shm/homelab-${randomUUID()}`
+    const stdout = async (bytes: Uint8Array): Promise<void> => runtime.stderr.write(bytes)
+    return start(['/bin/sh', '-c', TO_FILE, file, ...program], {tty: true, stdin: 'pass', stdout, signal}).andThen(
+      (exitCode) => start(['/bin/sh', '-c', FROM_FILE, file], {}).map((printed) => exitCode || printed),
+    )
+  }
+
+  async function* signals(): AsyncGenerator<Uint8Array> {
+    if (!signal.aborted) await once(signal, 'abort')
+    yield Buffer.from(interruption.stopped === 'terminated' ? 'TERM\n' : 'INT\n')
+  }
+
+  const running = start(['/bin/sh', '-c', WITH_SIGNALS, 'sh', ...program], {stdin: signals()})
+  // After Ctrl-C or SIGTERM, wait for the command in the autopilot's container to exit. It still has to clean up and
+  // tell the user how to resume.
+  interruption.lastWork = async () => void (await running)
+  return running
+}

@@ -1,0 +1,190 @@
+import {randomUUID} from 'node:crypto'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+
+import type {Grant} from '../../../domain/access/grant.js'
+import {defined} from '../../../domain/defined.js'
+import {GROUP} from '../../../domain/entry/access.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {GrantRepository} from '../../../repositories/access/grants.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {EntryService} from '../../../services/entry/entries.js'
+import {GuestService} from '../../../services/lookup/guests.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {DEPLOYED_USER, isDeployedLogin} from '../../platforms/proxmox/deployed.js'
+import {changeEntry, CLUSTER, ensureEntry, removeEntry} from './entries.js'
+import {shortList} from './grant-text.js'
+
+/**
+ * The role in the ACL entry that marks a container as the autopilot's own. The entry is for an empty group, so it
+ * grants nothing. A name or tag would be easy to fake, but adding an ACL entry requires Permissions.Modify
+ * (`update_acl` in pve-access-control).
+ */
+const MARK_ROLE = 'NoAccess'
+const HARMLESS_ROLES: ReadonlySet<string> = new Set([MARK_ROLE, 'PVEAuditor'])
+
+const COMMENT = 'This group identifies the homelab autopilot container. Do not add users to it'
+/**
+ * Matches the marker by which `deploy` recognizes a container that it created but has not finished setting up. The same
+ * marker must be in the container's notes and in the comment of the autopilot's Proxmox group.
+ */
+const PENDING = /Created for deployment [\da-f-]{36}/
+
+export const groupOf = (name: string): string => `homelab-autopilot-${name}`
+
+/**
+ * Finds the container that `deploy` created under the given name. Fails with `refused` if a container has that name but
+ * was not created by `deploy`.
+ */
+export function deployedContainer(pve: Pve, name: string): Async<Guest | undefined> {
+  return safeTry(async function* () {
+    for (const {path} of yield* marksOf(pve, name)) {
+      const marked = yield* findContainer(pve, `vmid=${path.slice('/vms/'.length)}`)
+      if (marked !== undefined) return checkName(marked, name)
+    }
+
+    const other = yield* findContainer(pve, name)
+    if (other === undefined) return ok(undefined)
+    yield* checkNotShared(pve, other)
+    const pending = yield* pendingNote(pve, name)
+    const notes = pending === undefined ? '' : (yield* pve.repository(GuestRepository).config(other))['description']
+    if (pending !== undefined && String(notes).includes(pending)) return ok(other)
+    return fail(
+      'refused',
+      `${guestLabel(other)} already exists, and there is no record that "autopilot deploy" created it`,
+      {
+        hint: `If you restored this container from a backup, run: homelab autopilot deploy ${shellWord(name)} --adopt ${other.vmid}. Otherwise choose another name`,
+        details: {reason: 'unrecorded-container', vmid: other.vmid},
+      },
+    )
+  })
+}
+
+/**
+ * Finds the existing container that the user wants to reuse for the autopilot (`--adopt`). Fails with `refused` if it
+ * has a different name, or if other users control it.
+ */
+export function adoptedContainer(pve: Pve, name: string, vmid: number): Async<Guest> {
+  return pve
+    .service(GuestService)
+    .find('lxc', `vmid=${vmid}`)
+    .andThen((guest) => checkName(guest, name))
+    .andThrough((guest) => checkNotShared(pve, guest))
+}
+
+/**
+ * Returns a unique text to put in a new container's notes, so that the container can be found later. A resumed
+ * deployment reuses its earlier text, because the container may already carry it.
+ */
+export function creationNote(pve: Pve, name: string): Async<string> {
+  return pendingNote(pve, name).map((pending) => pending ?? `Created for deployment ${randomUUID()}`)
+}
+
+/**
+ * Saves the unique text that will be written into a new container's notes. If the deployment is interrupted, the next
+ * attempt recognizes the container by this text.
+ */
+export function expectContainer(pve: Pve, name: string, note: string, options: WaitOptions): Async<unknown> {
+  return setComment(pve, name, `${COMMENT}. ${note}`, options)
+}
+
+/**
+ * Adds a Proxmox ACL entry to the autopilot's container. Later commands recognize the container by this entry. Fails
+ * with `refused` if other users have permissions on the container.
+ */
+export function markContainer(
+  pve: Pve,
+  name: string,
+  guest: Pick<Guest, 'pool' | 'vmid'>,
+  options: WaitOptions,
+): Async<void> {
+  const grants = pve.repository(GrantRepository)
+  const [path, subject] = [`/vms/${guest.vmid}`, groupOf(name)]
+  return safeTry(async function* () {
+    // Always check that no other user controls the container, even if `deploy` created it. A user with VM.Allocate on
+    // its pool could since have overwritten it with their own backup.
+    yield* checkNotShared(pve, {...guest, name})
+    const marks = yield* marksOf(pve, name)
+    if (!marks.some((mark) => mark.path === path)) {
+      yield* ensureEntry(pve, GROUP, subject, {comment: COMMENT}, options)
+      yield* grants.change({path, type: 'group', subject, role: MARK_ROLE, propagates: true}, false)
+    }
+
+    for (const mark of marks) if (mark.path !== path) yield* grants.change(mark, true)
+    if ((yield* pendingNote(pve, name)) !== undefined) yield* setComment(pve, name, COMMENT, options)
+    return ok()
+  })
+}
+
+/** True if `deploy` once created an autopilot container with this name, and that container has since been deleted. */
+export function isGone(pve: Pve, name: string): Async<boolean> {
+  return safeTry(async function* () {
+    const groups = yield* pve.repository(GrantRepository).subjects('group')
+    return ok(groups.includes(groupOf(name)) && (yield* marksOf(pve, name)).length === 0)
+  })
+}
+
+export function forgetContainer(pve: Pve, name: string, options: WaitOptions): Async<void> {
+  return removeEntry(pve, GROUP, groupOf(name), options)
+}
+
+function pendingNote(pve: Pve, name: string): Async<string | undefined> {
+  const groups = pve.service(EntryService).list(GROUP, CLUSTER)
+  return groups.map((all) => PENDING.exec(String(all.find(({id}) => id === groupOf(name))?.['comment']))?.[0])
+}
+
+function setComment(pve: Pve, name: string, comment: string, options: WaitOptions): Async<unknown> {
+  const created = ensureEntry(pve, GROUP, groupOf(name), {comment}, options)
+  return created.andThen(() => changeEntry(pve, GROUP, groupOf(name), {comment}, options))
+}
+
+function marksOf(pve: Pve, name: string): Async<Grant[]> {
+  const isMark = ({path, role, subject, type}: Grant): boolean =>
+    type === 'group' && subject === groupOf(name) && role === MARK_ROLE && /^\/vms\/\d+$/.test(path)
+  return pve
+    .repository(GrantRepository)
+    .list()
+    .map((acl) => acl.filter((entry) => isMark(entry)))
+}
+
+function findContainer(pve: Pve, selector: string): Async<Guest | undefined> {
+  return pve
+    .service(GuestService)
+    .find('lxc', selector)
+    .orElse((failed) => (failed.kind === 'not-found' ? ok(undefined) : err(failed)))
+}
+
+function checkName(guest: Guest, name: string): Result<Guest, Failure> {
+  if (guest.name === name) return ok(guest)
+  return fail('refused', `${guestLabel(guest)} must be named "${name}" to match the name of the autopilot deployment`, {
+    hint: `To rename the container: homelab proxmox lxc config set ${guest.vmid} ${shellWord(`hostname=${name}`)}`,
+  })
+}
+
+/**
+ * Refuses to deploy the autopilot to a container that other users control, because they would get all its secrets. Such
+ * users might have had permissions on the VMID before the container was created.
+ */
+function checkNotShared(pve: Pve, {name, pool, vmid}: Pick<Guest, 'name' | 'pool' | 'vmid'>): Async<void> {
+  const isOnGuest = ({path}: Grant): boolean =>
+    path === `/vms/${vmid}` || (pool !== undefined && path !== '/' && `/pool/${pool}/`.startsWith(`${path}/`))
+  const isOurs = ({subject}: Grant): boolean => subject === DEPLOYED_USER || isDeployedLogin(subject)
+  return safeTry(async function* () {
+    const acl = yield* pve.repository(GrantRepository).list()
+    const foreign = acl.filter((entry) => isOnGuest(entry) && !isOurs(entry) && !HARMLESS_ROLES.has(entry.role))
+    if (foreign.length === 0) return ok()
+    const label = guestLabel({type: 'lxc', vmid, ...defined({name})})
+    const holders = shortList(foreign.map(({path, subject}) => `${subject} on ${path}`))
+    return fail(
+      'refused',
+      `the autopilot's secrets would not be safe in ${label}, because other users have permissions on it: ${holders}`,
+      {
+        hint: 'Remove the permissions that other users have on the container, or deploy to a new container: homelab autopilot deploy NAME --vmid VMID',
+        details: {reason: 'shared-container', vmid},
+      },
+    )
+  })
+}

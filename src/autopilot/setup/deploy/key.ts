@@ -1,0 +1,226 @@
+import {createHash} from 'node:crypto'
+import {err, ok, safeTry, type Result} from 'neverthrow'
+
+import type {Runtime} from '../../../cli/process/runtime.js'
+import {Ssh} from '../../../cli/shell/ssh.js'
+import type {ContextSettings} from '../../../config/configuration.js'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {identityOf} from '../../cli/remote/records.js'
+import type {DeployedContainer} from './container.js'
+import {KeyHosts} from './gate/key-hosts.js'
+import {keyLine, parsePublicKey, sourceAddresses} from './gate/key-line.js'
+import {gateRules, nodeGrants} from './gate/policy.js'
+import {gateProgram} from './gate/program.js'
+import {namedHosts, type AccessNeeds} from './needs.js'
+import {
+  authorizeKeyOn,
+  distinctHosts,
+  revokeKeyOn,
+  isSameHost,
+  manualRemoval,
+  nodeHost,
+  reachedHost,
+  sshGrants,
+  type Acceptance,
+  type GrantedHost,
+  type KeyNames,
+  type KnownHost,
+  type ReachedHost,
+} from './ssh.js'
+
+const CREATE = `mkdir -p -m 700 ~/.ssh; [ -f ~/.ssh/id_ed25519 ] || ssh-keygen -q -t ed25519 -N '' -C "$1" -f ~/.ssh/id_ed25519; cat ~/.ssh/id_ed25519.pub`
+const CONFIGURE = `umask 077; printf %s "$1" >~/.ssh/config; printf %s "$2" >~/.ssh/known_hosts`
+/**
+ * Matches valid names for the autopilot's container. The name must be safe to use in an `authorized_keys` line and in a
+ * path.
+ */
+const NAME = /^[a-z\d][a-z\d.-]*$/i
+/** Matches the errors that ssh prints when it fails before logging in. */
+const NO_LOGIN = /ssh: (?:connect to|Could not resolve)|Permission denied \(|Host key verification failed/
+
+interface KeyParts {
+  readonly pve: Pve
+  readonly context: Pick<ContextSettings, 'name' | 'ssh'>
+  readonly environment: AppEnvironment
+  readonly runtime: Runtime
+  /** If true, SSH never prompts for passwords or host keys. */
+  readonly batch: boolean
+  readonly options: Pick<WaitOptions, 'onWarning'>
+}
+
+/** Manages the SSH key of a deployed autopilot on the hosts that accept it. */
+export class DeployedKey {
+  readonly #hosts: KeyHosts
+  readonly #names: KeyNames
+  readonly #ssh: Ssh
+
+  constructor(
+    private readonly parts: KeyParts,
+    private readonly settings: AutopilotSettings,
+    private readonly name: string,
+  ) {
+    this.#ssh = new Ssh(parts.runtime, parts.pve)
+    this.#hosts = new KeyHosts(parts.environment, identityOf(settings, parts.context.name, name))
+    this.#names = {comment: `homelab-autopilot@${name}`, folder: `homelab-gate/${name}`}
+  }
+
+  /**
+   * Authorizes the autopilot's SSH key on the hosts that need it, revokes it on the others, and pins the host keys in
+   * the container. Returns a problem for each host that could not be set up. Fails with `refused` if the key is
+   * invalid.
+   */
+  authorize(inside: Pick<DeployedContainer, 'run'>, container: Guest, needs: AccessNeeds): Async<readonly string[]> {
+    return safeTry(() => this.authorizeSteps(inside, container, needs))
+  }
+
+  private async *authorizeSteps(inside: Pick<DeployedContainer, 'run'>, container: Guest, needs: AccessNeeds) {
+    const {context, options, pve} = this.parts
+    const {hosts, problems} = yield* sshGrants(pve, needs, context.ssh)
+    const members = await this.members()
+    const recorded = yield* this.recorded()
+    // If any cluster node needs the SSH key, keep it on all of them, even offline ones. They share one
+    // `authorized_keys` file, so removing it from one node would remove it from all.
+    const isNeeded = (host: ReachedHost): boolean =>
+      hosts.some((needed) => isSameHost(needed, host)) || (needs.nodes.length > 0 && members.includes(host.node ?? ''))
+    // A deployment from another machine leaves no record here, so a node may have the key without being listed.
+    const isShared = (context.ssh?.user ?? 'root') === 'root'
+    const unlisted = needs.nodes.length === 0 ? await this.nodeHosts(isShared ? [container.node] : members) : []
+    const unneeded = [...recorded.filter((host) => !isNeeded(host)), ...unlisted]
+    const left = await this.removeFrom(unneeded, members)
+    for (const {warning} of left) options.onWarning?.(warning)
+    const kept = [...recorded.filter(isNeeded), ...left.map(({host}) => host)]
+    // Record which hosts get the SSH key before installing it. The key can then be revoked everywhere, even if the
+    // deployment is interrupted.
+    yield* this.#hosts.replace(distinctHosts([...kept, ...hosts]))
+    if (hosts.length === 0) return ok(problems)
+
+    const text = yield* inside.run('create an SSH key', CREATE, {words: [this.#names.comment]})
+    const key = yield* parsePublicKey(text)
+    const from = [...(yield* sourceAddresses(pve, container)), ...(this.settings.deploy?.ssh_from ?? [])]
+    const {failures, known, touched} = await this.install(hosts, this.acceptances(key, from, needs))
+    yield* this.#hosts.replace(distinctHosts([...kept, ...touched]))
+    const words = [known.map(({config}) => config).join(''), known.map(({keys}) => keys).join('')]
+    yield* inside.run('write the SSH configuration', CONFIGURE, {words})
+    return ok([...problems, ...failures])
+  }
+
+  /**
+   * Removes the autopilot's SSH key from all recorded hosts, the nodes, and the hosts in the config file. Returns a
+   * problem for each host that may still accept the key. Those hosts stay in the list, so the next call retries them.
+   */
+  async revoke(): Promise<Result<readonly string[], Failure>> {
+    const recorded = this.recorded()
+    if (recorded.isErr()) return err(recorded.error)
+    const members = await this.members()
+    const {hosts, sftpHosts} = namedHosts(this.settings)
+    const named = [...hosts, ...sftpHosts].map((host) => reachedHost(host))
+    const known = [...recorded.value, ...named]
+    const failed = await this.removeFrom([...known, ...(await this.nodeHosts(members))], members)
+    // If removing the SSH key from a host failed, remember the host for a retry. For a node that is not known to have
+    // the key, a warning is enough.
+    const left = failed.filter(({host}) => known.includes(host))
+    for (const {warning} of failed.filter((entry) => !left.includes(entry))) this.parts.options.onWarning?.(warning)
+    return this.#hosts.replace(left.map(({host}) => host)).map(() => left.map(({warning}) => warning))
+  }
+
+  /** The recorded hosts that may still accept the autopilot's SSH key. */
+  get listedHosts(): string[] {
+    return this.#hosts
+      .list()
+      .unwrapOr([])
+      .map(({label}) => label)
+  }
+
+  private recorded(): Result<ReachedHost[], Failure> {
+    const {name} = this
+    return NAME.test(name) ? this.#hosts.list() : fail('usage', `invalid container name: ${JSON.stringify(name)}`)
+  }
+
+  private acceptances(
+    key: string,
+    from: readonly string[],
+    needs: AccessNeeds,
+  ): Record<GrantedHost['access'], Acceptance> {
+    const {comment, folder} = this.#names
+    const program = gateProgram(gateRules(nodeGrants(this.settings, needs)))
+    // This script restricts what the SSH key may run. Name it after its hash, so that the cluster-wide
+    // `authorized_keys` refers to this exact version. A node that only has an outdated script then refuses all
+    // commands.
+    const file = `${createHash('sha256').update(program).digest('hex').slice(0, 16)}.pl`
+    const shell = keyLine(key, comment, from)
+    return {
+      gate: {line: keyLine(key, comment, from, `perl ~/.ssh/${folder}/${file}`), gate: {file, program}},
+      sftp: {line: keyLine(key, comment, from, 'internal-sftp'), lineOnNode: shell},
+      shell: {line: shell},
+    }
+  }
+
+  private async install(
+    hosts: readonly GrantedHost[],
+    acceptances: Record<GrantedHost['access'], Acceptance>,
+  ): Promise<{known: KnownHost[]; touched: ReachedHost[]; failures: string[]}> {
+    const {batch, options} = this.parts
+    const [known, touched, failures]: [KnownHost[], ReachedHost[], string[]] = [[], [], []]
+    // Set up one host at a time, because ssh may prompt, and because the nodes of a cluster share one authorized_keys
+    // file.
+    for (const {access, ...host} of hosts) {
+      const accepted = await authorizeKeyOn(host, this.#names, acceptances[access], this.#ssh, batch)
+      if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
+      if (accepted.isErr()) {
+        const hostAndReason = accepted.error.message
+        failures.push(`cannot authorize the autopilot's SSH key on ${hostAndReason}`)
+        continue
+      }
+
+      known.push(accepted.value)
+      if (access !== 'gate' && accepted.value.isNode)
+        options.onWarning?.(`${host.label} is a cluster node, so the autopilot's SSH key has full access to all nodes`)
+    }
+
+    return {known, touched, failures}
+  }
+
+  /** Removes the autopilot's SSH key from hosts, and returns those that may still accept it. */
+  private async removeFrom(
+    hosts: readonly ReachedHost[],
+    members: readonly string[],
+  ): Promise<{host: ReachedHost; warning: string}[]> {
+    // Root's authorized_keys is a link into the cluster file system, so removing the key on one node removes it on all.
+    const isShared = ({label, node = ''}: ReachedHost): boolean => members.includes(node) && label.startsWith('root@')
+    const left: {host: ReachedHost; warning: string}[] = []
+    let isClusterDone = false
+    for (const host of distinctHosts(hosts)) {
+      const removed = await revokeKeyOn(host, this.#names, this.#ssh, this.parts.batch)
+      if (removed.isOk()) {
+        isClusterDone ||= isShared(host)
+        continue
+      }
+
+      const warning =
+        `${host.label} may still accept the autopilot's SSH key: ${removed.error.message}. ` +
+        `Repeat this command later, or run: ${manualRemoval(host, this.#names)}. ` +
+        `If the host no longer exists, delete it from ${this.#hosts.file}`
+      left.push({host, warning})
+    }
+
+    return left.filter(({host}) => !isClusterDone || !isShared(host))
+  }
+
+  private members(): Promise<string[]> {
+    const status = this.parts.pve.repository(Inventory).status()
+    return status.map(({members}) => members.map(({node}) => node)).unwrapOr([])
+  }
+
+  /** Returns the SSH addresses of the given nodes, skipping offline nodes. */
+  private async nodeHosts(nodes: readonly string[]): Promise<ReachedHost[]> {
+    const {context, pve} = this.parts
+    return (await Promise.all(nodes.map((node) => nodeHost(pve, node, context.ssh).unwrapOr([])))).flat()
+  }
+}

@@ -1,0 +1,89 @@
+import {err, ok, safeTry} from 'neverthrow'
+
+import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.js'
+import type {Guest} from '../../../domain/guest.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {ReleaseGate} from '../../../services/access/release.js'
+import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
+import {fanOut} from '../../../services/operation/fan-out.js'
+import {Readers} from '../../../services/resource/read.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {isProxmoxStorage, storageOf} from '../../destinations/proxmox/volumes.js'
+import {ClusterReads} from '../../platforms/proxmox/reads.js'
+import {ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {isInCluster, primaryTarget, targetsOf} from '../../core/settings/target.js'
+import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
+
+/**
+ * The failure kinds of a guest lookup when the guest was deleted, the login cannot see it, or its name is ambiguous.
+ */
+const NOT_IDENTIFIED: ReadonlySet<string> = new Set(['ambiguous-name', 'not-found', 'permission'])
+
+/**
+ * Works out which permissions the autopilot needs for the configured guests. Queries the cluster, and fails with the
+ * API's error, such as `unreachable`.
+ * @param login whether the autopilot will use its own API token or the current user's login
+ */
+export function readNeeds(
+  pve: Pve,
+  settings: AutopilotSettings,
+  login: 'deployed-token' | 'this-login',
+  batch: object = {},
+): Async<AccessNeeds> {
+  const reads = ClusterReads.of(pve, batch)
+  const storagesOf = async (service: ServiceSettings, guest?: Guest): Promise<string[]> => {
+    const targets = service.backup ? targetsOf(settings, service).filter((target) => isProxmoxStorage(target)) : []
+    // Skip a backup destination whose Proxmox storage cannot be determined, so that the remaining required privileges
+    // are still listed. The next scan of the backups reports the problem.
+    const found = await Promise.all(targets.map((target) => storageOf({...target, reads}, guest).unwrapOr([])))
+    return found.flat()
+  }
+
+  const factsOf = (service: ServiceSettings, vmids: readonly number[]): Async<GuestFacts | undefined> =>
+    safeTry(async function* () {
+      const guest = yield* reads
+        .guest(service)
+        .orElse((failed) => (NOT_IDENTIFIED.has(failed.kind) ? ok(undefined) : err(failed)))
+      // The autopilot still needs privileges on a deleted guest's VMID, or Proxmox VE would hide that guest's backups.
+      // Drop them only when another guest reuses the VMID.
+      const vmid = guest?.vmid ?? (vmids.includes(service.vmid ?? 0) ? undefined : service.vmid)
+      if (vmid === undefined) return ok(undefined)
+      const backupStorages = await storagesOf(service, guest)
+      const config = guest && (await pve.repository(GuestRepository).config(guest).unwrapOr(undefined))
+      if (guest === undefined || config === undefined) return ok({vmid, backupStorages, needsRoot: false})
+
+      const removedInTests = Object.keys(config).filter((key) => service.restoreTest && ROOT_ONLY.test(key))
+      const lines = [...rootSettings(guest.type, asSavedValues(config)), ...removedInTests]
+      const rootOnly = login === 'this-login' ? yield* settingsNeedingRoot(pve, lines) : lines
+      return ok({vmid, config, backupStorages, needsRoot: rootOnly.length > 0})
+    })
+
+  return safeTry(async function* () {
+    const release = Number.parseInt(yield* pve.service(ReleaseGate).release())
+    const vmids = (yield* reads.resources()).guests.map(({vmid}) => vmid)
+    const services = settings.services.filter((service) => isInCluster(service) && !service.isGone)
+    const read = (service: ServiceSettings): Async<GuestFacts | undefined> => factsOf(service, vmids)
+    const guests = new Map<string, GuestFacts>()
+    for (const result of await fanOut(services, ({name}) => name, read, {parallel: 4})) {
+      if (!result.ok) return err(result.error)
+      if (result.value !== undefined) guests.set(result.target, result.value)
+    }
+
+    const jobs = yield* reads.scheduledJobs()
+    const future = futureService('vm')
+    // Without a configured storage, a new guest uses the storage of whichever job will include it.
+    const followsJobs = (await storageOf({...primaryTarget(settings, future), reads}, undefined)).isErr()
+    const jobStorages = followsJobs ? jobs.flatMap(({storage}) => storage ?? []) : []
+    const defaultStorages = settings.guests === undefined ? [] : [...(await storagesOf(future)), ...jobStorages]
+    // Listing VNets may fail, because SDN is an optional package in Proxmox VE 7.
+    const vnets = await pve
+      .service(Readers)
+      .open()
+      .andThen((reader) => reader.rows('/cluster/sdn/vnets'))
+      .unwrapOr([])
+    const zones = new Map(vnets.map(({vnet, zone}) => [String(vnet), String(zone)]))
+    return ok(accessNeeds(settings, {release, guests, vmids, defaultStorages, zones}))
+  })
+}

@@ -1,0 +1,70 @@
+import {err, ok, type Result} from 'neverthrow'
+
+import {fail, type Failure} from '../../../domain/failure.js'
+import {guestLabel} from '../../../domain/guest.js'
+import type {Clock} from '../../../domain/time/clock.js'
+import {until} from '../../../domain/time/until.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {PAUSE_FILE} from '../../core/state/pause.js'
+import type {DeployedContainer} from './container.js'
+
+const FOLDER = '/root/.local/share/homelab/autopilot'
+const POLL_MS = 5000
+const UNREADABLE = 'unreadable'
+
+/**
+ * Shell script that keeps the deployed autopilot from starting new jobs, and prints the jobs that are still running. It
+ * queries SQLite directly, because the container may have an older version of homelab.
+ */
+const PAUSE_AND_LIST = `cd ${FOLDER} 2>/dev/null && [ -f autopilot.db ] || exit 0
+touch ${PAUSE_FILE}
+locks=$(sqlite3 -cmd '.timeout 10000' -separator ' ' autopilot.db "select distinct holder, coalesce(kind, 'job'), run from locks left join runs on id = run") || { echo ${UNREADABLE}; exit 0; }
+echo "$locks" | while read -r pid started boot run; do
+  [ "$boot" = "$(cat /proc/sys/kernel/random/boot_id)" ] || continue
+  [ "$started" != "$(sed 's/.*) //' "/proc/$pid/stat" 2>/dev/null | cut -d ' ' -f 20)" ] || echo "$run"
+done`
+
+/**
+ * Stops a deployed autopilot from starting jobs, and waits for its running jobs to end. Always call `resumeJobs`
+ * afterwards. Fails with `timeout` at the deadline in `options`, or with `interrupted`.
+ */
+export function waitForJobs(
+  inside: DeployedContainer,
+  {deadline, onStep, onWarning, pollIntervalMs = POLL_MS, signal}: WaitOptions,
+  clock: Clock,
+): Promise<Result<void, Failure>> {
+  const {container} = inside.place
+  let running = ''
+  const check = async (): Promise<Result<void, Failure> | undefined> => {
+    const listed = await inside.run('list the running jobs', PAUSE_AND_LIST)
+    if (listed.isErr()) return err(listed.error)
+    // A damaged state database must not block the deployment, which may repair it.
+    if (listed.value === UNREADABLE)
+      onWarning?.(
+        `cannot read the state database in ${guestLabel(container)} to check for running jobs; continuing, which may interrupt a job`,
+      )
+    if (listed.value === '' || listed.value === UNREADABLE) return ok(undefined)
+    running = listed.value.split('\n').join(', ')
+    onStep?.({text: `wait for ${running}`})
+    return undefined
+  }
+
+  return until(check, {
+    clock,
+    deadline,
+    signal,
+    pauseMs: pollIntervalMs,
+    late: (why) =>
+      fail(why, `the autopilot in ${guestLabel(container)} is still running ${running}`, {
+        hint: `Try again later, or with a longer --timeout. To interrupt the job: homelab proxmox lxc exec ${container.vmid} -- systemctl stop homelab-autopilot`,
+      }),
+  })
+}
+
+/**
+ * Lets a deployed autopilot start jobs again. A failure is ignored, because the block on new jobs also expires by
+ * itself.
+ */
+export async function resumeJobs(inside: DeployedContainer): Promise<void> {
+  await inside.run('resume the jobs', `rm -f ${FOLDER}/${PAUSE_FILE}`)
+}

@@ -1,0 +1,207 @@
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+
+import {nodeCommand} from '../../../domain/shell/node-commands.js'
+import {grantCommands} from '../../../domain/access/grant-commands.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {AccessRepository} from '../../../repositories/access/access.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import {NodeSshService} from '../../../services/node/ssh.js'
+import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {FindingDraft} from '../../core/state/catalog-records.js'
+import {DEPLOY_AGAIN, isDeployedLogin} from '../../platforms/proxmox/deployed.js'
+import {asRoot} from '../../core/programs/guest-programs.js'
+import {addressOf} from '../../core/programs/program.js'
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {shortList} from './grant-text.js'
+import {sorted} from './grants.js'
+import {namedHosts, type AccessNeeds, type Need, type PrivilegeNeed} from './needs.js'
+import {readNeeds} from './read-needs.js'
+
+const PARALLEL = 4
+const MAX_OUTPUT_BYTES = 2 ** 16
+
+export interface AccessReport {
+  /** One test result for the API privileges, and one for SSH to each node and host. */
+  readonly results: readonly TargetResult<object>[]
+  /** Warnings about API or SSH access that could not be tested. */
+  readonly warnings: readonly string[]
+}
+
+interface Trial {
+  readonly name: string
+  readonly run: () => Async<unknown> | Promise<Result<unknown, Failure>>
+}
+
+/**
+ * Tests the API privileges and SSH logins that runs will use, without changing anything. Destinations are tested
+ * separately, by listing them.
+ * @param batch shares cluster reads with other checks
+ */
+export async function testAccess(autopilot: Autopilot, batch: object): Promise<AccessReport> {
+  const {programs, settings, signal} = autopilot
+  const login = settings.monitoring.cluster ? await autopilot.installation.login() : ''
+  const warnings: string[] = []
+  const onCluster = settings.monitoring.cluster ? await clusterTrials(autopilot, login, batch, warnings) : ok([])
+  const {hosts} = namedHosts(settings)
+  const trials: Trial[] = [
+    ...onCluster.match(
+      (found) => found,
+      (failed) => [{name: 'privileges', run: async () => err(failed)}],
+    ),
+    ...hosts.map((host) => ({
+      name: `SSH to ${addressOf(host)}`,
+      run: () => programs.run({command: 'true', args: [], host}, {mostBytes: MAX_OUTPUT_BYTES}),
+    })),
+  ]
+  const attempt = async ({run}: Trial): Promise<Result<object, Failure>> =>
+    (await run())
+      .map(() => ({}))
+      .mapErr((failed) => (isDeployedLogin(login) ? {...failed, hint: DEPLOY_AGAIN} : failed))
+  return {results: await fanOut(trials, ({name}) => name, attempt, {parallel: PARALLEL, signal}), warnings}
+}
+
+/**
+ * Reports a problem if a deployed autopilot's API token lacks privileges that the config file now needs. That happens
+ * when a guest is new, or has changed its VMID, storage or bridge. Returns undefined if the cluster is unreachable.
+ */
+export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[] | undefined> {
+  const found = await safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const needs = yield* readNeeds(pve, autopilot.settings, 'deployed-token')
+    const missing = yield* unmetNeeds(pve, needs)
+    // Unless the API token can see all guests, a guest that was not found may still exist under a new VMID.
+    const hidden = needs.privileges.some(({path}) => path === '/vms') ? [] : needs.notFound
+    const problems = [
+      ...(missing.length === 0
+        ? []
+        : [`lacks privileges on ${shortList(missing.map(({path}) => path))} for ${purposesOf(missing)}`]),
+      ...(hidden.length === 0
+        ? []
+        : [`cannot see ${shortList(hidden)} (if a guest gets a new VMID, the API token loses access to it)`]),
+    ]
+    const draft: FindingDraft = {
+      kind: 'access-missing',
+      subject: sorted([...missing.flatMap(({service}) => service ?? []), ...hidden]).join('\n'),
+      severity: 'problem',
+      message: `the deployed autopilot ${problems.join(', and ')}`,
+      nextStep: DEPLOY_AGAIN,
+    }
+    return ok(problems.length === 0 ? [] : [draft])
+  })
+  return found.unwrapOr(undefined)
+}
+
+/** Formats an access report: one line for everything that works, then each failure with its fix. */
+export function accessLines({results}: AccessReport): string[] {
+  const working = results.flatMap((result) => (result.ok ? result.target : []))
+  const failures = results.flatMap((result) =>
+    result.ok ? [] : [`${result.target}: ${result.error.message}`, result.error.hint ?? []].flat().join('\n  '),
+  )
+  return [...(working.length > 0 ? [`access works: ${working.join(', ')}`] : []), ...failures]
+}
+
+function clusterTrials(autopilot: Autopilot, login: string, batch: object, warnings: string[]): Async<Trial[]> {
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const needs = yield* isDeployedLogin(login)
+      ? readNeeds(pve, autopilot.settings, 'this-login', batch)
+      : needsOfOwnLogin(pve, autopilot.settings, batch)
+    const trials: Trial[] = [{name: 'privileges', run: () => checkPrivileges(pve, needs, login)}]
+    const reasons = needs.nodes.filter(({isAssumed}) => !isAssumed)
+    if (reasons.length === 0) return ok(trials)
+
+    const {nodes} = yield* pve.repository(Inventory).resources('node')
+    for (const {node, status} of nodes.toSorted((a, b) => a.node.localeCompare(b.node))) {
+      if (status === 'online') trials.push({name: `SSH to ${node}`, run: () => tryNode(autopilot, pve, node, reasons)})
+      else warnings.push(`SSH to ${node} was not tested, because the node is offline`)
+    }
+
+    return ok(trials)
+  })
+}
+
+/**
+ * Returns the privileges and SSH logins that the autopilot needs when it runs on this machine, with the user's own
+ * Proxmox login. The restrictions in the `deploy` settings do not apply here.
+ */
+function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): Async<AccessNeeds> {
+  const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
+  return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
+    const privileges = needs.privileges.flatMap((need) => {
+      // Skip privileges that are not essential. Finding guests without backups is optional, and VM.GuestAgent.Audit is
+      // covered by VM.GuestAgent.Unrestricted.
+      if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
+      const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
+      return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need
+    })
+    return {...needs, privileges}
+  })
+}
+
+/**
+ * Tests SSH to a node by running a command as root, as the autopilot's jobs do. For a non-root SSH user, this also
+ * tests sudo. Returns the failures of `NodeSshService.target` and `Programs.run`.
+ */
+export function tryNode(autopilot: Autopilot, pve: Pve, node: string, reasons: readonly Need[]): Async<unknown> {
+  return safeTry(async function* () {
+    const target = yield* new NodeSshService(pve, await autopilot.installation.ssh()).target(node)
+    const login = `${target.user}@${target.host}`
+    const port = target.port === undefined ? '' : `-p ${target.port} `
+    const sudo = target.user === 'root' ? '' : ', and allow sudo without a password'
+    const ran = await autopilot.programs.run(asRoot(target, nodeCommand('ping')), {mostBytes: MAX_OUTPUT_BYTES})
+    return ran.mapErr((failed) => ({
+      ...failed,
+      message: `${failed.message} (needed for ${purposesOf(reasons)})`,
+      hint: `Authorize this machine's SSH key with: ssh-copy-id ${port}${login}${sudo}`,
+    }))
+  })
+}
+
+function checkPrivileges(pve: Pve, needs: AccessNeeds, login: string): Async<void> {
+  return unmetNeeds(pve, needs).andThen((missing) => (missing.length === 0 ? ok() : missingPrivileges(missing, login)))
+}
+
+/**
+ * Returns the required privileges that the Proxmox login lacks. Each ACL path is queried separately, because
+ * permissions set on a guest, pool or storage replace the inherited ones.
+ */
+function unmetNeeds(pve: Pve, needs: AccessNeeds): Async<PrivilegeNeed[]> {
+  const certain = needs.privileges.filter(({isAssumed}) => !isAssumed)
+  const missingOn = (path: string): Async<PrivilegeNeed[]> =>
+    pve
+      .repository(AccessRepository)
+      .permissions(path)
+      .map((held) => certain.filter((need) => need.path === path && !(need.privilege in Object(held[path]))))
+  const paths = [...new Set(certain.map(({path}) => path))]
+  const checks = fanOut(paths, (path) => path, missingOn, {parallel: PARALLEL})
+  return ResultAsync.fromSafePromise(checks).andThen((results) => {
+    const failed = results.find((result) => !result.ok)
+    return failed === undefined ? ok(results.flatMap((result) => (result.ok ? result.value : []))) : err(failed.error)
+  })
+}
+
+function missingPrivileges(missing: readonly PrivilegeNeed[], login: string): Result<never, Failure> {
+  const privileges = [...new Set(missing.map(({privilege}) => privilege))].toSorted()
+  const lacks = privileges.map((privilege) => {
+    const needs = missing.filter((need) => need.privilege === privilege)
+    return `${privilege} on ${shortList(needs.map(({path}) => path))} (needed for ${purposesOf(needs)})`
+  })
+  const grantee = {kind: login.includes('!') ? 'token' : 'user', id: login} as const
+  const commands = grantCommands([{path: '/', privileges}], 'AutopilotExtra', grantee).join(' && ')
+  return fail('permission', `${login} lacks ${lacks.join('; ')}`, {
+    hint: `Run as an administrator: ${commands}. If your user or token already has an ACL entry on one of these paths, add the role to that entry instead`,
+    details: {missing: missing.map(({path, privilege, purpose}) => ({path, privilege, purpose}))},
+  })
+}
+
+/** Summarizes why access is needed, e.g. `updates of dns; restore tests of dns, proxy`. */
+function purposesOf(needs: readonly Need[]): string {
+  const purposes = [...new Set(needs.map(({purpose}) => purpose))].map((purpose) => {
+    const services = needs.flatMap((need) => (need.purpose === purpose ? (need.service ?? []) : []))
+    return services.length === 0 ? purpose : `${purpose} of ${shortList(services)}`
+  })
+  return purposes.join('; ')
+}

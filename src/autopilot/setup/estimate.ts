@@ -1,0 +1,70 @@
+import {ASSUMED_CHANGE, GUESTS_IN_RESTIC, type StorageUse} from '../backup/catalog/forecast.js'
+import {downloadLines} from '../backup/forecast.js'
+import {useText, type Methods} from '../destinations/estimate/recommendation.js'
+import type {ServiceEstimate, StorageEstimate} from '../destinations/estimate/storage.js'
+import type {Column} from '../../cli/output/columns.js'
+import {asBytes} from '../../cli/output/human.js'
+import {renderTable} from '../../cli/output/table.js'
+
+type Row = Methods & Partial<Pick<ServiceEstimate, 'backups' | 'sizeBytes'>> & {readonly service: string}
+
+const need = (first: keyof Methods, second: keyof Methods, header: string): Column<Row> => ({
+  key: 'service',
+  header,
+  align: 'right',
+  format: (_, row) => useText(row[first] ?? row[second]),
+})
+
+const columns: readonly Column<Row>[] = [
+  {key: 'service'},
+  {key: 'sizeBytes', header: 'DATA', align: 'right', format: asBytes},
+  {key: 'backups', align: 'right', format: (_, {backups}) => `${backups?.now} → ${backups?.full}`},
+  need('files', 'vzdump', 'ARCHIVES'),
+  need('restic', 'pbs', 'RESTIC OR PBS'),
+]
+
+/** Explains how the amount of data that changes between two backups was estimated. */
+const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
+  backups: 'The amount of changed data per backup was measured from earlier backups',
+  assumed: `The amount of changed data is assumed to be ${ASSUMED_CHANGE.guests * 100}% per backup for guests and ${ASSUMED_CHANGE.files * 100}% for files`,
+}
+
+/** Formats the estimate of the space that backups need as a table, with notes on its accuracy and a recommendation. */
+export function estimateText(
+  services: readonly ServiceEstimate[],
+  {advice, destinations = [], total}: Pick<StorageEstimate, 'advice' | 'destinations' | 'total'>,
+): string {
+  if (services.length === 0) return 'there are no backups whose size can be estimated'
+  const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
+    const names = services.filter(({changes}) => changes === basis).map(({service}) => service)
+    return names.length === 0 ? [] : `${text}: ${names.join(', ')}`
+  })
+  const sum = {
+    service: 'total',
+    files: added(total.files, total.vzdump),
+    restic: added(total.restic, total.pbs),
+  }
+  return [
+    renderTable<Row>(services.length === 1 ? services : [...services, sum], columns, {header: true}).trimEnd(),
+    '',
+    ...notes,
+    ...guestNotes(services),
+    ...downloadLines(destinations),
+    ...advice,
+  ].join('\n')
+}
+
+function guestNotes(services: readonly ServiceEstimate[]): string[] {
+  const copies = services.flatMap(({resticCopies}) => resticCopies ?? [])
+  if (copies.length === 0) return []
+  const total = copies.reduce((sum, use) => added(sum, use))
+  return [
+    `For guests, the last column applies to PBS. Copies in restic would need ${useText(total)}.`,
+    `${GUESTS_IN_RESTIC}.`,
+  ]
+}
+
+function added(one: StorageUse | undefined, other: StorageUse | undefined): StorageUse {
+  const [a, b] = [one ?? {nowBytes: 0, fullBytes: 0}, other ?? {nowBytes: 0, fullBytes: 0}]
+  return {nowBytes: a.nowBytes + b.nowBytes, fullBytes: a.fullBytes + b.fullBytes}
+}

@@ -1,0 +1,32 @@
+import type {AutopilotSettings} from '../../core/settings/settings.js'
+import type {Setup, StartPlan} from './start.js'
+
+/**
+ * Lists the commands that set up what a new config file still lacks, such as alerts or a second copy.
+ * @param fileWords the flag `--file FILE`, or an empty string
+ */
+export function nextSteps(
+  settings: AutopilotSettings,
+  plan: StartPlan & Pick<Setup, 'backupArgs'> & {readonly isRunning: boolean},
+  fileWords: string,
+): string[] {
+  const backsUpAll = plan.backupArgs?.length === 0
+  const steps = [
+    {words: 'backup run', purpose: 'back up everything now', isOpen: backsUpAll && !plan.firstBackup},
+    {words: 'status', purpose: 'show the existing backups', isOpen: !backsUpAll && settings.monitoring.cluster},
+    {
+      words: 'install --start',
+      purpose: 'run everything on schedule',
+      isOpen: plan.daemon === undefined && !plan.isRunning,
+    },
+    {words: 'add folder', purpose: 'back up a folder', isOpen: true},
+    {words: 'add compose', purpose: 'back up a Docker Compose project', isOpen: true},
+    {words: 'add copy', purpose: 'copy backups to a USB disk or server', isOpen: settings.copies.length === 0},
+    {words: 'add alert', purpose: 'get alerts when something fails', isOpen: settings.channels.length === 0},
+  ].filter(({isOpen}) => isOpen)
+  const width = Math.max(...steps.map(({words}) => words.length)) + fileWords.length
+  return [
+    'Next steps:',
+    ...steps.map(({purpose, words}) => `  homelab autopilot ${(words + fileWords).padEnd(width)}  # ${purpose}`),
+  ]
+}

@@ -1,0 +1,224 @@
+import type {Typed} from '../../../cli/ask-missing.js'
+import {asBytes} from '../../../cli/output/human.js'
+import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {guestLabel, guestArgumentFor, nameOf} from '../../../domain/guest.js'
+import {counted} from '../../../domain/text/lines.js'
+import {formatSize} from '../../../domain/text/size.js'
+import {storageLabel} from '../../destinations/estimate/capacity.js'
+import {exceptMatcher} from '../../config/guest-services.js'
+import {draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
+import {nameList} from '../../core/settings/notification.js'
+import {
+  destinationQuestion,
+  folderQuestion,
+  ntfyServerQuestion,
+  removableQuestion,
+  rootQuestion,
+  unanswered,
+} from '../add/questions.js'
+import {spaceFor, type ClusterFacts} from './space.js'
+
+/**
+ * Returns the questions for a new config file.
+ * @param cluster undefined for a setup without Proxmox VE
+ */
+export function initQuestions(
+  cluster: ClusterFacts | undefined,
+  typed: Typed,
+  environment: AppEnvironment,
+): Question[] {
+  const except = (typed.flags['except'] ?? []) as string[]
+  const isReadOnly = cluster?.coverage?.isReadOnly === true
+  const questions = [
+    ...(cluster === undefined || isReadOnly || typed.flags['jobs-only'] === true
+      ? []
+      : clusterQuestions(cluster, except)),
+    ...folderQuestions(cluster !== undefined || typed.flags['host'] !== undefined, environment),
+    ...alertQuestions(),
+    ...(cluster === undefined || isReadOnly ? [] : [updates]),
+    ...copyQuestions(cluster, environment),
+  ]
+  return unanswered(questions, typed)
+}
+
+/**
+ * Returns the setup wizard's prompts for backing up a folder.
+ * @param hasOtherServices false if there is nothing else to back up, which makes "yes" the default answer
+ */
+function folderQuestions(hasOtherServices: boolean, environment: AppEnvironment): readonly Question[] {
+  const yes = {value: 'yes', text: 'Yes', details: 'you can add more folders later'}
+  const no = {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add folder'}
+  return [
+    {
+      key: '?folder',
+      ask: 'Back up a folder on this machine?',
+      when: (answers) => answers['--folder'] === undefined,
+      choices: () => (hasOtherServices ? [no, yes] : [yes, no]),
+    },
+    {...folderQuestion('--folder', environment), when: (answers) => answers['?folder']?.[0] === 'yes'},
+    {...rootQuestion(environment), when: (answers) => (answers['--folder'] ?? answers['--host']) !== undefined},
+  ]
+}
+
+function alertQuestions(): readonly Question[] {
+  const isMail = (answers: Answers): boolean => answers['--notify']?.[0] === 'mail'
+  return [
+    {
+      key: '--notify',
+      ask: 'How do you want to get alerts?',
+      when: (answers) => answers['--ntfy-server'] === undefined,
+      choices: () => [
+        {value: 'phone', text: 'On my phone', details: 'with the free ntfy app; no account is needed'},
+        {value: 'mail', text: 'By email', details: 'needs an SMTP server and its login'},
+        {value: '', text: 'Not now', details: 'for Telegram, Discord and others: homelab autopilot add alert'},
+      ],
+    },
+    {...ntfyServerQuestion('--ntfy-server'), when: (answers) => answers['--notify']?.[0] === 'phone'},
+    {
+      key: '--mail-to',
+      ask: 'Your email address:',
+      when: isMail,
+      check: (text) => (/^[^\s@]+@[^\s@]+$/.test(text) ? undefined : 'enter an address such as ann@example.org'),
+    },
+    {
+      key: '--mail-server',
+      ask: 'Mail server, e.g. smtp.example.org:587:',
+      when: isMail,
+      usual: () => undefined,
+      check: (text) => (/^[^\s@:/]+(?::\d+)?$/.test(text) ? undefined : 'enter a name such as smtp.example.org'),
+    },
+    {
+      key: '--mail-user',
+      ask: 'User name for the mail server (the password is asked later):',
+      when: isMail,
+      usual: (answers) => answers['--mail-to']?.[0],
+    },
+  ]
+}
+
+const updates: Question = {
+  key: '--updates',
+  ask: 'Update the packages in your containers?',
+  choices: () => [
+    {value: '', text: 'No'},
+    {value: 'report', text: 'Report available updates', details: 'needs root SSH to the nodes'},
+    {
+      value: 'apply',
+      text: 'Install updates at night',
+      details: 'rolls back to a snapshot on failure; needs root SSH to the nodes',
+    },
+  ],
+}
+
+function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): readonly Question[] {
+  const {best, coverage, storages} = cluster
+  const isExcluded = exceptMatcher([...except])
+  const missed = draftOf(cluster, best, []).services.filter((service) => needsOwnBackup(service))
+  const guests = cluster.guests.filter((guest) => missed.some(({vmid}) => vmid === guest.vmid) && !isExcluded(guest))
+  if (coverage !== undefined && guests.length === 0) return []
+  const backsUp = (answers: Answers): boolean => (answers['--jobs-only'] ?? []).length === 0
+  const hasChoice = guests.length > (coverage === undefined ? 0 : 1)
+  return [
+    {
+      key: '--jobs-only',
+      ask: `No job backs up ${nameList(guests.map((guest) => nameOf(guest)))}. Should the autopilot do that?`,
+      when: (answers) => coverage !== undefined && answers['--storage'] === undefined,
+      choices: () => [
+        {value: '', text: 'Yes', details: 'also for future guests that are in no job'},
+        {value: 'yes', text: 'No', details: 'a guest without a job is reported as a problem'},
+      ],
+    },
+    {
+      key: '?guests',
+      ask: 'Which guests do you want to back up?',
+      when: (answers) => hasChoice && backsUp(answers) && answers['--except'] === undefined,
+      choices: () => [
+        {
+          value: '',
+          text: coverage === undefined ? 'All VMs and containers' : 'All that are in no job',
+          details: `${counted(guests.length, 'existing guest')}, and any that you create later`,
+        },
+        {value: 'except', text: 'All except some'},
+      ],
+    },
+    {
+      key: '--except',
+      ask: 'Guests to exclude:',
+      when: (answers) => answers['?guests']?.[0] === 'except',
+      isMany: true,
+      choices: () =>
+        guests.map((guest) => ({
+          value: guestArgumentFor(guest, cluster.guests),
+          text: guestLabel(guest),
+          details: `${asBytes(guest.diskBytes ?? 0)} on ${guest.node}`,
+        })),
+    },
+    {
+      key: '--storage',
+      ask: `Storage for the backups of ${coverage === undefined ? 'VMs and containers' : 'guests without a job'}:`,
+      when: (answers) => storages.length > 0 && backsUp(answers),
+      usual: () => best,
+      choices: (answers) =>
+        [...new Set(storages.map(({storage}) => storage))].map((name) =>
+          storageChoice(name, cluster, answers['--except'] ?? except),
+        ),
+    },
+  ]
+}
+
+/** Describes a storage in the setup wizard, including whether it has enough space for all backups. */
+function storageChoice(name: string, cluster: ClusterFacts, except: readonly string[]): Choice {
+  const own = cluster.storages.filter(({storage}) => storage === name)
+  const [first] = own
+  const {rooms, unknown} = spaceFor(cluster, name, except)
+  const problems = [
+    ...rooms.flatMap((room) =>
+      room.missingBytes === undefined ? [] : `needs ${formatSize(room.missingBytes)} more on ${storageLabel(room)}`,
+    ),
+    ...(unknown.length === 0 ? [] : [`no size estimate for ${counted(unknown.length, 'guest')}`]),
+  ]
+  const others = rooms.filter(({storage}) => storage !== name).map((room) => storageLabel(room))
+  const otherStoragesNote =
+    others.length === 0 ? '' : `; guests that cannot use ${name} are backed up to ${others.join(', ')}`
+  const needed = rooms.reduce((sum, room) => sum + room.neededBytes, 0)
+  const free = own
+    .filter((_, index) => index === 0 || first?.shared !== true)
+    .reduce((sum, {totalBytes = 0, usedBytes = 0}) => sum + totalBytes - usedBytes, 0)
+  const isLocal = first?.shared !== true && first?.type !== 'pbs'
+  const localStorageNote = isLocal ? '; this storage is local, so its backups would be lost with the node' : ''
+  return {
+    value: name,
+    text: `${name}  ${formatSize(free)} free, ${problems.join(', ') || 'the backups fit'}`,
+    details: `the backups will need about ${formatSize(needed)}${otherStoragesNote}${localStorageNote}`,
+  }
+}
+
+function copyQuestions(cluster: ClusterFacts | undefined, environment: AppEnvironment): readonly Question[] {
+  const others = (answers: Answers): readonly string[] =>
+    [
+      ...new Set(cluster?.storages.flatMap(({shared, storage, type}) => (shared || type === 'pbs' ? storage : []))),
+    ].filter((name) => name !== (answers['--storage']?.[0] ?? cluster?.best))
+  return [
+    {
+      key: '?copy',
+      ask: 'Copy the backups to a second destination?',
+      when: (answers) => answers['--copy-to'] === undefined,
+      choices: (answers) => [
+        {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add copy'},
+        ...(others(answers).length > 0
+          ? [{value: 'storage', text: `The storage ${others(answers).join(' or ')}`}]
+          : []),
+        {value: 'typed', text: 'A disk, or another server', details: 'e.g. /mnt/usb, or sftp:me@example.org:/homelab'},
+      ],
+    },
+    {
+      key: '--copy-to',
+      ask: 'Storage for the copies:',
+      when: (answers) => answers['?copy']?.[0] === 'storage',
+      choices: (answers) => others(answers).map((name) => ({value: name, text: name})),
+    },
+    {...destinationQuestion('--copy-to', environment), when: (answers) => answers['?copy']?.[0] === 'typed'},
+    {...removableQuestion, when: (answers) => /^[./~]/.test(answers['--copy-to']?.[0] ?? '')},
+  ]
+}

@@ -1,0 +1,209 @@
+import type {Config} from '@oclif/core'
+import type {BaseCommand} from '../../../cli/base-command.js'
+import type {Runtime} from '../../../cli/process/runtime.js'
+import type {Choice} from '../../../cli/terminal/questions.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
+import {until} from '../../../domain/time/until.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
+import type {ServiceResult} from '../../backup/backup.js'
+import {dashboardLogin} from '../../cli/login-link.js'
+import {programFor} from '../deploy/container-plan.js'
+import {hasSystemd} from '../install/install.js'
+
+/** How long a new systemd service may take to open its dashboard. */
+const STARTUP_MS = 60_000
+
+/** What `autopilot init` does once the config file is written. */
+export interface StartPlan {
+  readonly firstBackup: boolean
+  /** The command that starts the daemon; undefined if the user starts it later. */
+  readonly daemon: 'deploy' | 'install' | 'serve' | undefined
+}
+
+export interface Setup {
+  readonly command: BaseCommand
+  readonly autopilot: Autopilot
+  /** The services of the first backup: empty for all, and undefined if there is nothing to back up. */
+  readonly backupArgs: readonly string[] | undefined
+  /** The flags that select the config file, passed to the follow-up commands that `autopilot init` runs. */
+  readonly fileArgs: readonly string[]
+  /** The flags that select the config file, as text to append to suggested commands. */
+  readonly fileWords: string
+}
+
+/**
+ * The outcome of a setup step (making the first backup, or starting the daemon), as JSON fields and as lines of text.
+ */
+export interface Proof {
+  readonly fields: object
+  readonly lines: readonly string[]
+  readonly isOk: boolean
+}
+
+/** Asks whether to make the first backup and where to run the daemon, unless the flags have answered that. */
+export async function askStartPlan(
+  {autopilot, backupArgs, command}: Setup,
+  given: {readonly daemon: StartPlan['daemon']; readonly firstBackup: boolean | undefined},
+): Promise<StartPlan> {
+  const {askQuestions} = await import('../../../cli/terminal/questions.js')
+  const daemons: Choice[] = [
+    (await hasSystemd(autopilot.programs))
+      ? {value: 'install', text: 'On this machine', details: 'as a systemd service; keep the machine on at night'}
+      : {
+          value: 'serve',
+          text: 'In this terminal',
+          details: 'no systemd found; use a second terminal for other commands',
+        },
+  ]
+  // Offer to deploy the autopilot to a container only if the standalone binary is available, because the container
+  // needs it.
+  if (autopilot.settings.monitoring.cluster && programFor(undefined, command.config.root, command.runtime.cwd).isOk())
+    daemons.push({value: 'deploy', text: 'On the cluster', details: 'in a small container of its own'})
+  daemons.push({value: '', text: 'Not yet', details: 'nothing runs on schedule until you start the autopilot'})
+  const answers = await askQuestions(
+    [
+      {
+        key: '?daemon',
+        ask: 'Where should the autopilot run?',
+        when: () => given.daemon === undefined,
+        choices: () => daemons,
+      },
+      {
+        key: '?backup',
+        ask: 'Make the first backup now?',
+        when: () => given.firstBackup === undefined && backupArgs !== undefined,
+        choices: () => [
+          {value: 'now', text: 'Now', details: 'large VMs can take hours; you can interrupt it and resume later'},
+          {value: '', text: 'Later'},
+        ],
+      },
+    ],
+    {},
+    command.signal,
+  )
+  return {
+    daemon: given.daemon ?? (answers?.['?daemon']?.[0] as StartPlan['daemon']),
+    firstBackup: given.firstBackup ?? answers?.['?backup']?.[0] === 'now',
+  }
+}
+
+/**
+ * Makes the first backup, and deploys or installs the daemon. A daemon that runs in the foreground is left for the
+ * caller to start, because it would keep this function from returning.
+ */
+export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPlan): Promise<Proof> {
+  const proofs: Proof[] = []
+  // Deploy before the first backup. The backup then runs in the autopilot's container, which proves that the container
+  // has the access it needs.
+  if (daemon === 'deploy') proofs.push(await deploy(setup))
+  // Start a daemon on this machine only after the first backup, so that the two do not work on the same services at
+  // once.
+  if (firstBackup && setup.backupArgs !== undefined) proofs.push(await backUp(setup, setup.backupArgs))
+  if (daemon === 'install') proofs.push(await install(setup))
+  return {
+    fields: Object.assign({}, ...proofs.map(({fields}) => fields)),
+    lines: proofs.flatMap(({lines}) => lines),
+    isOk: proofs.every(({isOk}) => isOk),
+  }
+}
+
+async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
+  const {state, timing} = setup.autopilot
+  const start = timing.now()
+  const isOk = (await runStep(setup, 'backup:run', ...names)) === 0
+  const results = state
+    .backupAttempts(start)
+    .map(({service}) => state.lastStep(service, 'backup')?.result as ServiceResult | undefined)
+  const outcome = isOk
+    ? backupOutcome(results.filter((result) => result !== undefined))
+    : `failed, see above. To try again: homelab autopilot backup ${['run', ...names].join(' ')}${setup.fileWords}`
+  return {fields: {firstBackup: isOk ? 'ok' : 'failed'}, lines: [`first backup: ${outcome}`], isOk}
+}
+
+/**
+ * Summarizes a successful first backup in a few words. `results` is empty if there was nothing to back up, or if the
+ * backup ran in the autopilot's container.
+ */
+function backupOutcome(results: readonly ServiceResult[]): string {
+  if (results.length === 0) return 'see the result above'
+  const warned = results.filter(({leftOut = [], warnings = []}) => leftOut.length + warnings.length > 0)
+  if (warned.length === 0) return 'done and verified'
+  return `done, with warnings for ${warned.map(({service}) => service).join(', ')}; see above`
+}
+
+async function deploy(setup: Setup): Promise<Proof> {
+  if ((await runStep(setup, 'deploy')) !== 0)
+    return notRunning(`To try again: homelab autopilot deploy${setup.fileWords}`)
+  const isOk = (await runStep(setup, 'dashboard')) === 0
+  const newLinkHint = `For a new link: homelab autopilot dashboard${setup.fileWords}`
+  const link = isOk ? `the login link is above. ${newLinkHint}` : newLinkHint
+  return {
+    fields: {daemon: {running: true, survivesLogout: true}},
+    lines: ['daemon: running in its container', `dashboard: ${link}`],
+    isOk,
+  }
+}
+
+async function install(setup: Setup): Promise<Proof> {
+  const {autopilot, command, fileWords} = setup
+  if (!(await hasSystemd(autopilot.programs))) {
+    return notRunning(
+      `This machine has no running systemd, so no service was installed. To run the autopilot until you log out: homelab autopilot serve${fileWords}`,
+    )
+  }
+
+  const exitCode = await runStep(setup, 'install', '--start')
+  if (exitCode !== 0 && exitCode !== EXIT_CODES.partial)
+    return notRunning(`To try again: homelab autopilot install --start${fileWords}`)
+  command.progress.start('wait for the daemon')
+  const {runtime, signal} = command
+  const address = await until(async () => autopilot.state.daemons.find()?.dashboard, {
+    clock: runtime,
+    deadline: runtime.now() + STARTUP_MS,
+    pauseMs: 200,
+    signal,
+    late: () => undefined,
+  })
+  command.progress.stop()
+  if (address === undefined)
+    return notRunning(`The service did not start. To see why: homelab autopilot logs${fileWords}`)
+  // Without systemd lingering (`loginctl enable-linger`), the daemon stops at logout. `autopilot install --start` then
+  // prints the fix and exits with a nonzero code.
+  const survivesLogout = exitCode === 0
+  const daemonLine = survivesLogout
+    ? 'daemon: running, even after you log out or reboot'
+    : 'daemon: running, but only until you log out; see the warning above'
+  const login = dashboardLogin(autopilot, runtime.uid)
+  const dashboard = login.match(
+    ({loginUrl}) => `dashboard (the link works once, for ${LOGIN_LINK_MINUTES} minutes):\n${loginUrl}`,
+    ({message}) => `dashboard: ${message}`,
+  )
+  return {
+    fields: {daemon: {running: true, survivesLogout}, dashboard: login.unwrapOr(undefined)},
+    lines: [daemonLine, dashboard],
+    isOk: survivesLogout && login.isOk(),
+  }
+}
+
+function notRunning(advice: string): Proof {
+  return {fields: {daemon: {running: false}}, lines: [`daemon: not running. ${advice}`], isOk: false}
+}
+
+/** Runs another autopilot command, and returns its exit code. Its output goes to stderr, so that stdout has only one result. */
+async function runStep({command, fileArgs}: Setup, id: string, ...flags: string[]): Promise<number> {
+  const {config, signal} = command
+  let exitCode = 0
+  const runtime: Runtime = {
+    ...command.runtime,
+    stdout: command.runtime.stderr,
+    setExitCode: (code) => void (exitCode = code),
+    // The subcommand runs in this process, which may later become the daemon. Keep it from lowering the CPU priority,
+    // because that cannot be undone.
+    lowerPriority: async () => {},
+  }
+  const redirected = Object.create(config, {options: {value: {...config.options, runtime}}}) as Config
+  await redirected.runCommand(`autopilot:${id}`, [...flags, ...fileArgs])
+  if (signal.aborted) command.fail('interrupted', 'interrupted; the config file is saved')
+  return exitCode
+}

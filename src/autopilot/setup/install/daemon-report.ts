@@ -1,0 +1,38 @@
+import os from 'node:os'
+
+import type {BaseCommand} from '../../../cli/base-command.js'
+import {guestLabel} from '../../../domain/guest.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {DEPLOYED_TAG} from '../../platforms/proxmox/deployed.js'
+import {daemonText} from './install.js'
+
+/** Tells the user whether a daemon runs on this machine or in a container, and returns the state of the local daemon. */
+export async function reportDaemon(
+  command: BaseCommand,
+  autopilot: Autopilot,
+  {fileWords, isLocal, isTable}: {readonly fileWords: string; readonly isLocal: boolean; readonly isTable: boolean},
+): Promise<'running' | 'stopped'> {
+  const processId = autopilot.state.daemons.find()?.processId
+  const deployed = processId === undefined && !isLocal ? await unrecordedDeployment(autopilot) : undefined
+  if (deployed !== undefined) await command.warning(deployed)
+  else if (isTable) command.note(daemonText(processId, fileWords))
+  return processId === undefined ? 'stopped' : 'running'
+}
+
+/**
+ * Returns a warning if the cluster has an autopilot container that this machine has no record of, for example because
+ * another machine deployed it. Commands are not forwarded to such a container, because it might use a different config
+ * file.
+ */
+async function unrecordedDeployment(autopilot: Autopilot): Promise<string | undefined> {
+  if (!autopilot.settings.monitoring.cluster) return undefined
+  const listed = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources('vm'))
+  const guests = listed.isOk() ? listed.value.guests : []
+  const found = guests.find(
+    ({name, status, tags}) => tags.includes(DEPLOYED_TAG) && status === 'running' && name !== os.hostname(),
+  )
+  if (found === undefined) return undefined
+  return `this status covers only this machine, but an autopilot runs in ${guestLabel(found)}. If that container uses the same config file, connect to it with: homelab autopilot deploy ${shellWord(found.name ?? '')}`
+}

@@ -1,0 +1,135 @@
+import {err, ok, type Result} from 'neverthrow'
+import fs from 'node:fs'
+import path from 'node:path'
+
+import type {AppEnvironment} from '../../../config/locations.js'
+import {replaceFile} from '../../../config/replace-file.js'
+import type {Failure} from '../../../domain/failure.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import type {Programs} from '../../core/programs/program.js'
+import {systemdUnit} from './systemd-unit.js'
+import {LISTEN_ON_NETWORK} from '../../cli/serve.js'
+
+const NAME = 'homelab-autopilot'
+/**
+ * Environment variables that are copied to the systemd unit, so that the daemon uses the same config and state folders
+ * as the CLI.
+ */
+const PASSED_VARIABLES = ['HOMELAB_CONFIG_DIR', 'HOMELAB_STATE_DIR', 'XDG_CONFIG_HOME', 'XDG_DATA_HOME']
+/**
+ * The daemon's PATH. The calling shell's PATH is not copied, because other users may be able to write to its folders.
+ */
+const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/snap/bin'
+
+const LINGER = 'loginctl enable-linger  # keeps the service running after you log out'
+
+export interface Unit {
+  readonly file: string
+  readonly text: string
+  /** The commands that start the autopilot's systemd unit. */
+  readonly next: readonly string[]
+  /** The command that restarts the autopilot's systemd unit if it is running. */
+  readonly restart: string
+}
+
+/**
+ * Returns the command line that starts `homelab`.
+ * @param root the installation folder of the package
+ */
+export function ownProgram(root: string): readonly string[] {
+  // The standalone binary runs by itself, whereas Node.js needs the path of `run.js`. In the binary, `root` is in Bun's
+  // virtual filesystem, `/$bunfs/`.
+  return root.startsWith('/$bunfs/') ? [process.execPath] : [process.execPath, `${root}/bin/run.js`]
+}
+
+/** True if systemd is running on this machine. Containers and WSL often have `systemctl` without a running systemd. */
+export async function hasSystemd(programs: Programs): Promise<boolean> {
+  const line = 'command -v systemctl && test "$(systemctl is-system-running)" != offline'
+  return (await programs.run({command: 'sh', args: ['-c', line]})).isOk()
+}
+
+/** Returns a systemd unit that runs a command: a system unit if called by root, otherwise a unit of the user. */
+export function unitFor(command: readonly string[], {env, home, uid}: AppEnvironment): Unit {
+  const isRoot = uid === 0
+  const folder = isRoot
+    ? '/etc/systemd/system'
+    : path.join(env['XDG_CONFIG_HOME'] ?? path.join(home, '.config'), 'systemd/user')
+  const control = isRoot ? 'systemctl' : 'systemctl --user'
+  return {
+    file: path.join(folder, `${NAME}.service`),
+    text: systemdUnit({
+      command,
+      environment: {
+        ...Object.fromEntries(PASSED_VARIABLES.flatMap((name) => (env[name] ? [[name, env[name]]] : []))),
+        PATH: isRoot ? SYSTEM_PATH : `${path.join(home, '.local/bin')}:${SYSTEM_PATH}`,
+      },
+      ...(isRoot && {user: 'root'}),
+    }),
+    restart: `${control} try-restart ${NAME}`,
+    next: [`${control} daemon-reload`, `${control} enable --now ${NAME}`, ...(isRoot ? [] : [LINGER])],
+  }
+}
+
+/**
+ * Writes a systemd unit file. An existing file with different contents is renamed first, and its new path is returned.
+ */
+export function writeUnit({file, text}: Unit, {unique}: Pick<AppEnvironment, 'unique'>): string | undefined {
+  fs.mkdirSync(path.dirname(file), {recursive: true})
+  const isChanged = fs.existsSync(file) && fs.readFileSync(file, 'utf8') !== text
+  if (isChanged) fs.renameSync(file, `${file}.old`)
+  replaceFile(file, text, unique())
+  return isChanged ? `${file}.old` : undefined
+}
+
+/**
+ * Starts a systemd unit. For a user unit, also enables lingering, so that it keeps running after logout. Returns a
+ * warning if that fails, which happens for non-root users without polkit. Fails with `task-failed` if `systemctl`
+ * fails.
+ */
+export async function startUnit(
+  {next}: Unit,
+  programs: Programs,
+  {env, uid}: Pick<AppEnvironment, 'env' | 'uid'>,
+): Promise<Result<string | undefined, Failure>> {
+  for (const line of next.filter((command) => command !== LINGER)) {
+    const done = await programs.run({command: 'sh', args: ['-c', line]})
+    if (done.isErr()) {
+      const hint = `The systemd unit is installed, but the service is not running. To start it: ${next.join('; ')}`
+      return err({...done.error, hint})
+    }
+  }
+
+  if (!next.includes(LINGER)) return ok(undefined)
+  const enabled = await programs.run({command: 'loginctl', args: ['enable-linger']})
+  // Ask systemd whether lingering is on, instead of trusting the exit code of `enable-linger`. That command can fail
+  // although lingering was already on.
+  const shown = await programs.run({command: 'loginctl', args: ['show-user', String(uid), '--property=Linger']})
+  if (shown.unwrapOr('').trim() === 'Linger=yes') return ok(undefined)
+  const reason = enabled.isErr() ? enabled.error.message : 'loginctl reports that lingering is off'
+  const fix = `sudo loginctl enable-linger ${shellWord(env['USER'] ?? String(uid))}`
+  return ok(
+    `the autopilot will stop when you log out and will not start at boot, because systemd lingering could not be enabled for your user (${reason}). To fix that: ${fix}`,
+  )
+}
+
+/**
+ * Returns a hint on how to make the dashboard reachable from a phone.
+ * @param fileWords the flag `--file FILE`, or an empty string
+ */
+export function phoneAccessText(environment: AppEnvironment, fileWords: string): string {
+  const step = fs.existsSync(unitFor([], environment).file)
+    ? 'run: homelab autopilot install --start'
+    : 'stop the daemon and run: homelab autopilot serve'
+  return `only this machine can open the dashboard and the links in alerts. To open them on your phone, ${step} ${LISTEN_ON_NETWORK}${fileWords}`
+}
+
+/**
+ * Returns a message that says whether the daemon is running, and if not, how to start it.
+ * @param processId the daemon's PID; undefined if it is not running
+ * @param fileWords the flag `--file FILE`, or an empty string
+ */
+export function daemonText(processId: number | undefined, fileWords: string): string {
+  return processId === undefined
+    ? `no daemon is running on this machine, so no scheduled backups or checks run here; to start the daemon: homelab autopilot install --start${fileWords}`
+    : `the daemon is running (process ${processId})`
+}

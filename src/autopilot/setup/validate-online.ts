@@ -1,0 +1,123 @@
+import {ok} from 'neverthrow'
+import {failedText} from '../../cli/output/results.js'
+import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {shortageText} from '../destinations/estimate/capacity.js'
+import {StorageEstimates} from '../destinations/estimate/storage.js'
+import {BackupRuns} from '../backup/backup.js'
+import {listBackups} from '../backup/lookup.js'
+import {downloadLines} from '../backup/forecast.js'
+import {allCopyTargets, checkCopyable} from '../backup/copy.js'
+import {ScanBatch} from '../backup/scan.js'
+import {Survival} from '../restore/survival/survival.js'
+import {findLimitations} from '../platforms/limitations.js'
+import {lacksStorage, primaryTargets, UNSCHEDULED} from '../core/settings/target.js'
+import {accessLines, testAccess} from './deploy/try-access.js'
+import {reportSpace, reportUncovered, reportUnprotected} from '../cli/output/findings.js'
+import {databaseLines} from '../cli/output/databases.js'
+
+export interface OnlineReport {
+  readonly checked: readonly TargetResult<object>[]
+  readonly isValid: boolean
+  /** The human-readable output of `validate --online`. */
+  readonly lines: readonly string[]
+  /** Additional fields for the JSON output of `autopilot validate --online`. */
+  readonly details: object
+}
+
+/**
+ * Tests the sources, destinations, secrets and logins in a config file, and prints warnings as it goes. Changes
+ * nothing.
+ */
+export async function validateOnline(
+  command: {warning(text: string): Promise<void>},
+  autopilot: Autopilot,
+): Promise<OnlineReport> {
+  const {settings} = autopilot
+  const {channels, services} = settings
+  await reportUncovered(command, (await autopilot.drivers.uncovered?.(services)) ?? [])
+  const backedUp = services.filter(({backup}) => backup)
+  await reportUnprotected(command, await autopilot.part(Survival).unprotected(backedUp))
+  const runs = new BackupRuns(autopilot)
+  const batch = new ScanBatch(autopilot, [...primaryTargets(settings), ...allCopyTargets(autopilot)])
+  const allPreviews = await fanOut(
+    backedUp,
+    ({name}) => name,
+    (service) => runs.preview(service, batch),
+    {parallel: 4, signal: autopilot.signal},
+  )
+  // A config file that only follows the Proxmox jobs is valid, even if they leave out some guests.
+  const followsJobs = primaryTargets(settings).some((target) => autopilot.catalog.owningJob(target) !== undefined)
+  const unscheduled = new Set(
+    allPreviews
+      .filter((preview) => followsJobs && !preview.ok && lacksStorage(preview.error))
+      .map(({target}) => target),
+  )
+  for (const name of unscheduled) await command.warning(`${name}: ${UNSCHEDULED}`)
+  const previews = allPreviews.filter(({target}) => !unscheduled.has(target))
+  for (const preview of previews)
+    for (const text of (preview.ok && preview.value.warnings) || []) await command.warning(`${preview.target}: ${text}`)
+  const readable = backedUp.filter((_, index) => allPreviews[index]?.ok)
+  const scans = await fanOut(
+    readable,
+    ({name}) => name,
+    async (service) => (await autopilot.drivers.source(service).databases?.()) ?? ok([]),
+    {parallel: 4, signal: autopilot.signal},
+  )
+  const databases = scans.flatMap((scan) =>
+    scan.ok ? scan.value.map((plan) => ({service: scan.target, ...plan})) : [],
+  )
+  const secrets = await fanOut(
+    channels,
+    ({name}) => `channel ${name}`,
+    async (channel) => (await channel.check()).map(() => ({})),
+    {parallel: 4},
+  )
+  const copies = await fanOut(
+    allCopyTargets(autopilot).filter(({service}) => !unscheduled.has(service.name)),
+    ({name}) => name,
+    (target) =>
+      listBackups(autopilot, target, {batch})
+        .andThrough(() => checkCopyable(autopilot, target, undefined, batch))
+        .map((found) => ({copies: found.length})),
+    {parallel: 4, signal: autopilot.signal},
+  )
+  const access = await testAccess(autopilot, batch)
+  for (const warning of access.warnings) await command.warning(warning)
+  const denied = access.results.flatMap((result) => (result.ok ? [] : result))
+  const {limitations, ...hosts} = await findLimitations(autopilot)
+  for (const warning of hosts.warnings) await command.warning(warning)
+  // Skip unreachable hosts, which the backup check has already reported.
+  const unsupported = hosts.problems.filter(
+    (problem) => !previews.some((preview) => !preview.ok && failedText(preview) === failedText(problem)),
+  )
+  // Estimate the space for backups last, because the checks above refresh the list of existing backups.
+  const estimates = autopilot.part(StorageEstimates)
+  const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
+  for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(shortageText(room))
+  const fitting = await reportSpace(command, destinations)
+
+  const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))
+  const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...secrets, ...denied]
+  const isValid = checked.every((result) => result.ok) && databases.every(({problem}) => problem === undefined)
+  const lines = [
+    ...previews.map((result) => (result.ok ? `${result.target}: to ${result.value.destination}` : failedText(result))),
+    ...scans.flatMap((scan) => (scan.ok ? databaseLines(scan.target, scan.value) : failedText(scan))),
+    ...unsupported.map((problem) => failedText(problem)),
+    ...copies.map((result) =>
+      result.ok
+        ? `${result.target}: ${result.value.copies === 1 ? '1 copy' : `${result.value.copies} copies`}`
+        : failedText(result),
+    ),
+    ...secrets.map((result) => (result.ok ? `${result.target}: ready` : failedText(result))),
+    ...accessLines(access),
+    ...fitting,
+    ...downloadLines(destinations),
+  ]
+  const details = {
+    ...(databases.length > 0 && {databases}),
+    ...(limitations.length > 0 && {limitations}),
+    ...(destinations.length > 0 && {destinations}),
+  }
+  return {checked, isValid, lines, details}
+}

@@ -1,0 +1,54 @@
+import {failure, type Failure} from '../../domain/failure.js'
+import {shortBackupId} from '../backup/catalog/selection.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import type {RollbackPoint} from '../core/settings/update.js'
+import type {RestoredData} from './rollback.js'
+
+export function notInstalled(name: string, problem: string, rollbackPoint: RollbackPoint | undefined): Failure {
+  return failure('task-failed', `the update of ${name} failed, but the service still works: ${problem}`, {
+    hint:
+      rollbackPoint === undefined
+        ? `To try again: homelab autopilot update ${name}`
+        : `To undo what was installed: homelab autopilot rollback ${name}`,
+  })
+}
+
+export function rolledBack(name: string, problem: string, restored: RestoredData | undefined): Failure {
+  const message = `${name} did not work after its update, which was undone: ${problem}`
+  const hint = `To see what is available: homelab autopilot update ${name} --check`
+  if (restored === undefined) return failure('rolled-back', message, {hint})
+  const explanation = `The old version did not work with the changed data, so backup ${shortBackupId(restored.backup)} from just before the update was restored`
+  return failure('rolled-back', `${message}. ${explanation}`, {
+    hint: restored.summary.replaceAll('\n', '\n  '),
+    details: {restored},
+  })
+}
+
+export function cannotUndo(service: ServiceSettings, problem: string): Failure {
+  return failure(
+    'rollback-failed',
+    `${service.name} does not work after its update, and there is no rollback point: ${problem}`,
+    {hint: `Repair the service manually. ${restoreHint(service)}`},
+  )
+}
+
+export function tooLateToRollBack(name: string, problem: string, {time}: RollbackPoint): Failure {
+  return failure(
+    'rollback-failed',
+    `${name} does not work after its update of ${new Date(time).toISOString()}, which was not undone: ${problem}`,
+    {hint: `To roll back (all data stored since the update will be lost): homelab autopilot rollback ${name}`},
+  )
+}
+
+export function notUndone(service: ServiceSettings, problem: string, {hint, message}: Failure): Failure {
+  const namesBackup = hint?.includes(`backup restore ${service.name} `) === true
+  return failure(
+    'rollback-failed',
+    `${service.name} does not work after its update (${problem}), and the rollback failed: ${message}`,
+    {hint: namesBackup ? hint : [hint, restoreHint(service)].filter(Boolean).join('. ')},
+  )
+}
+
+function restoreHint({name}: ServiceSettings): string {
+  return `To restore the latest backup: homelab autopilot backup restore ${name} --in-place`
+}

@@ -1,0 +1,309 @@
+import {err, ok, type Result} from 'neverthrow'
+import {
+  nextUpgradeStep,
+  type NextUpgradeStep,
+  type NodeView,
+  type UpgradePhase,
+  type UpgradeProgress,
+  type UpgradeRules,
+} from './upgrade.js'
+import {ALL_NODES, monitored} from '../../core/settings/monitored.js'
+import type {Outcome} from '../../core/settings/run.js'
+import {type Applied, type AvailableUpdate, updatesText} from '../../core/settings/update.js'
+import {defined} from '../../../domain/defined.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {counted} from '../../../domain/text/lines.js'
+import {formatDuration} from '../../../domain/time/duration.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Step} from '../../core/state/state.js'
+import {interruptedSteps} from '../../core/runs/history.js'
+import {Runs, type Notice, type RunOptions, type RunResult} from '../../core/runs/service-runs.js'
+import {isInstallable, skippedUpdateWarnings} from '../found.js'
+
+/** The operations of a node upgrade. Each is safe to repeat after an interruption. */
+export interface UpgradingNodes {
+  /**
+   * Reads the current state of a node.
+   * @param withBackups also find guests without a recent backup
+   */
+  inspect(node: string, withBackups: boolean): Promise<NodeView>
+  available(node: string): Promise<Result<readonly AvailableUpdate[], Failure>>
+  drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>>
+  install(node: string, run: string): Promise<Result<Applied, Failure>>
+  /** Reboots the node. Does nothing if its boot ID has changed, because then it has already rebooted. */
+  restart(node: string, bootId: string): Promise<Result<void, Failure>>
+  return(node: string): Promise<Result<void, Failure>>
+}
+
+export interface UpgradeTarget {
+  /** Name of the node in health checks, e.g. `node pve1`. */
+  readonly name: string
+  readonly node: string
+}
+
+export interface UpgradedNode {
+  readonly node: string
+  readonly run: string
+  /** The updates that were installed on the node. */
+  readonly updates: readonly AvailableUpdate[]
+  readonly restarted: boolean
+  readonly warnings?: readonly string[]
+}
+
+const POLL_MS = 10_000
+/** Time limit for a node to reboot. Old servers spend several minutes on their memory test. */
+const MAX_WAIT_MS = 20 * 60_000
+/** How long an upgrade waits for running tasks, such as backups, before it changes anything. */
+const MAX_TASKS_MS = 4 * 3_600_000
+const PREFIX = monitored('node').name
+const DEFAULT_RULES: UpgradeRules = {
+  allowQuorumLoss: false,
+  withoutBackups: false,
+  shutDownBlocked: false,
+  withLocalDisks: false,
+}
+
+export function upgradeTarget(node: string): UpgradeTarget {
+  return {name: monitored('node', node).name, node}
+}
+
+declare module '../../core/runs/step-data.js' {
+  interface RunData {
+    upgrade: {progress: UpgradeProgress; result: UpgradedNode}
+  }
+}
+
+/** Upgrades nodes one at a time, and stops at the first failure. */
+export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
+  protected readonly kind = 'upgrade'
+  protected override readonly failFast = true
+
+  constructor(
+    autopilot: Autopilot,
+    private readonly nodes: UpgradingNodes,
+  ) {
+    super(autopilot)
+  }
+
+  /**
+   * Records a node upgrade together with the risks that the user accepted, so that the `resume` command applies the
+   * same rules.
+   */
+  planWith(nodes: readonly string[], rules: UpgradeRules): string {
+    const run = this.plan(nodes.map((node) => upgradeTarget(node)))
+    for (const node of nodes) this.saveProgress(run, upgradeTarget(node).name, {phase: 'check', rules})
+    return run
+  }
+
+  /**
+   * Checks that a node upgrade may start. Fails with `locked` if another upgrade is running, and with `refused` if an
+   * earlier upgrade of one of these nodes is unfinished. That upgrade may have moved the node's guests away, and a new
+   * one would not know to move them back.
+   */
+  checkNoUnfinishedUpgrade(nodes: readonly string[]): Result<void, Failure> {
+    const {state} = this.autopilot
+    const locked = state.lock('', ALL_NODES)
+    if (locked.isErr()) return locked
+    state.unlock('', ALL_NODES)
+    const names = nodes.map((node) => upgradeTarget(node).name)
+    const interrupted = interruptedSteps(state, this.kind, names).find(({result}) => result?.phase !== 'check')
+    if (interrupted?.result?.phase === undefined) return ok(undefined)
+    const {phase} = interrupted.result
+    const nodeName = interrupted.service.slice(PREFIX.length)
+    return fail('refused', `run ${interrupted.run} has not finished the upgrade of ${nodeName}`, {
+      hint: `${NODE_STATE_BY_PHASE[phase]}. To continue: homelab autopilot resume ${interrupted.run}`,
+      details: {run: interrupted.run},
+    })
+  }
+
+  protected targets(names: readonly string[]): Result<readonly UpgradeTarget[], Failure> {
+    return ok(names.map((name) => upgradeTarget(name.slice(PREFIX.length))))
+  }
+
+  /** Records every failed node upgrade as unfinished, so that the `resume` command continues it. */
+  protected override outcomeOf(): Outcome {
+    return 'unknown'
+  }
+
+  protected notice(result: Result<UpgradedNode, Failure>): Notice | undefined {
+    return result.match(
+      (done): Notice | undefined =>
+        done.updates.length === 0 && !done.restarted ? undefined : {event: 'update_success', text: upgradedText(done)},
+      (failed): Notice => ({event: 'update_failed', failure: failed}),
+    )
+  }
+
+  /** Locks all nodes, because two upgrades at the same time could cost the cluster its quorum. */
+  protected override async executeRun(
+    run: string,
+    targets: readonly UpgradeTarget[],
+    options: RunOptions,
+  ): Promise<RunResult<UpgradedNode>> {
+    const {state} = this.autopilot
+    const locked = state.lock(run, ALL_NODES)
+    if (locked.isErr()) return {run, results: [{target: ALL_NODES, ok: false, error: locked.error}]}
+    const done = await super.executeRun(run, targets, {...options, parallel: 1})
+    state.unlock(run, ALL_NODES)
+    return done
+  }
+
+  protected async work(
+    run: string,
+    {name, node}: UpgradeTarget,
+    {onPhase, signal}: RunOptions,
+    {result}: Step<'upgrade'>,
+  ): Promise<Result<UpgradedNode, Failure>> {
+    const {nodes} = this
+    const {state, timing} = this.autopilot
+    const {phase = 'check', rules = DEFAULT_RULES, ...before} = result ?? {}
+    let progress: UpgradeProgress = {phase, rules, ...progressOf(before)}
+    const reportPhase = (text: string): void => onPhase?.(`${node}: ${text}`)
+    const enter = (change: Partial<UpgradeProgress>, text: string): void => {
+      progress = {...progress, ...change}
+      this.saveProgress(run, name, progress)
+      reportPhase(text)
+    }
+
+    const stop = (failed: Failure): Result<never, Failure> => {
+      const untouched = progress.phase === 'check' && !state.steps(run, this.kind).some((step) => hasChanged(step))
+      return err({...stopped(run, node, progress.phase, failed), ...(!untouched && {kind: 'upgrade-stopped'})})
+    }
+    if (progress.phase === 'check') {
+      reportPhase('check for updates')
+      const updates = await nodes.available(node)
+      if (updates.isErr()) return stop(updates.error)
+      const warnings = skippedUpdateWarnings(updates.value)
+      progress = {...progress, updates: updates.value.filter((update) => isInstallable(update)), warnings}
+    }
+
+    let requested = false
+    for (let waiting = timing.now(); ;) {
+      if (signal.aborted) return fail('interrupted', 'interrupted')
+      const view = await nodes.inspect(node, progress.phase === 'check' && !progress.rules.withoutBackups)
+      const next = nextUpgradeStep(progress, view, requested)
+      if (next.isErr()) return stop(next.error)
+      const step = next.value
+      if ('waitFor' in step) {
+        reportPhase(`wait for ${step.waitFor}`)
+        const timedOut = timeoutFailure(step, timing.now() - waiting, progress.phase)
+        if (timedOut !== undefined) return stop(timedOut)
+        await timing.sleep(POLL_MS, signal)
+        continue
+      }
+
+      const {installed = [], updates = [], warnings = []} = progress
+      let done: Result<void, Failure> = ok(undefined)
+      switch (step.act) {
+        case 'drain': {
+          const {activeStorages} = view.activity ?? {}
+          enter({phase: 'drain', storages: progress.storages ?? activeStorages ?? []}, 'migrate guests to other nodes')
+          done = await nodes.drain(node, progress.rules)
+          if (done.isOk()) enter({phase: 'install'}, 'drained')
+          break
+        }
+
+        case 'install': {
+          reportPhase('install updates')
+          const applied = await nodes.install(node, run)
+          // Record what was actually installed: another process or an earlier attempt may have installed some of the
+          // updates.
+          const newlyInstalled = applied.match(
+            (outcome) => outcome.updates ?? updates,
+            ({details}) => (details?.['updates'] ?? []) as readonly AvailableUpdate[],
+          )
+          const change = {
+            installed: [...installed, ...newlyInstalled],
+            ...(applied.isOk() && {warnings: applied.value.warnings}),
+          }
+          if (applied.isOk())
+            enter({...change, phase: 'installed'}, `installed ${counted(newlyInstalled.length, 'update')}`)
+          else if (newlyInstalled.length > 0)
+            enter(change, `installed only ${counted(newlyInstalled.length, 'update')}`)
+          done = applied.map(() => undefined)
+          break
+        }
+
+        case 'restart': {
+          enter({phase: 'restart', bootId: step.bootId}, 'restart')
+          // Ignore the result of the reboot command, because the connection may close before it returns. The boot ID
+          // shows whether the node rebooted.
+          await nodes.restart(node, step.bootId)
+          requested = true
+          break
+        }
+
+        case 'return': {
+          enter({phase: 'return'}, 'migrate guests back')
+          done = await nodes.return(node)
+          break
+        }
+
+        case 'finish':
+      }
+
+      if (signal.aborted) return fail('interrupted', 'interrupted')
+      if (done.isErr()) return stop(done.error)
+      if (step.act === 'return' || step.act === 'finish')
+        return ok({
+          node,
+          run,
+          updates: installed,
+          restarted: progress.bootId !== undefined,
+          ...(warnings.length > 0 && {warnings}),
+        })
+      waiting = timing.now()
+    }
+  }
+}
+
+export function upgradedText({restarted, updates, warnings = []}: Omit<UpgradedNode, 'node' | 'run'>): string {
+  const nothing = warnings.length === 0 ? 'up to date' : 'nothing installed'
+  const installed = updates.length === 0 ? nothing : updatesText(updates)
+  return [restarted ? `${installed}; restarted` : installed, ...warnings].join('\n  ')
+}
+
+/** Extracts the saved progress of a node upgrade, without the error of the previous attempt. */
+function progressOf({bootId, installed, storages, updates, warnings}: Partial<UpgradeProgress>): object {
+  return defined({bootId, installed, storages, updates, warnings})
+}
+
+function timeoutFailure(
+  {problem, waitFor}: Extract<NextUpgradeStep, {waitFor: string}>,
+  waitedMs: number,
+  phase: UpgradePhase,
+): Failure | undefined {
+  if (waitedMs < (phase === 'check' && problem === undefined ? MAX_TASKS_MS : MAX_WAIT_MS)) return undefined
+  const message = `timed out after ${formatDuration(waitedMs / 1000)} waiting for ${waitFor}`
+  return failure('refused', problem === undefined ? message : `${message}: ${problem.message}`, {
+    ...(problem?.hint !== undefined && {hint: problem.hint}),
+  })
+}
+
+function hasChanged({outcome, result}: Step<'upgrade'>): boolean {
+  const {restarted, updates = []} = result ?? {}
+  return outcome === 'ok' && (restarted === true || updates.length > 0)
+}
+
+const NODE_STATE_BY_PHASE: Readonly<Record<UpgradePhase, string>> = {
+  check: 'Nothing was changed on the node',
+  drain: 'Some guests may have been migrated to other nodes',
+  install: 'The guests were migrated to other nodes, and some updates may be missing',
+  installed: 'The guests were migrated to other nodes, and all updates are installed',
+  restart: 'The guests were migrated to other nodes, all updates are installed, and a restart was requested',
+  return: 'The node is upgraded, but some of its guests may still be on other nodes',
+}
+
+/** Returns the failure for a stopped upgrade, with a hint that describes the node's state and how to continue. */
+function stopped(run: string, node: string, phase: UpgradePhase, {details, hint, kind, message}: Failure): Failure {
+  const remedy =
+    phase === 'restart'
+      ? (hint ?? `Check the console of ${node}. To power it on: homelab proxmox node wake ${node}`)
+      : hint
+  const hints = [NODE_STATE_BY_PHASE[phase], remedy, `To continue: homelab autopilot resume ${run}`]
+  return {
+    kind,
+    message: `the upgrade of ${node} stopped: ${message}`,
+    hint: hints.filter((text) => text !== undefined).join('. '),
+    details: {...details, node, phase},
+  }
+}

@@ -1,0 +1,336 @@
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {contentFaults} from '../../../domain/audit/contents.js'
+import {newestGood, timeOf, type GuestFacts} from '../../../domain/audit/facts.js'
+import {nodeCommand} from '../../../domain/shell/node-commands.js'
+import {
+  quorumRisk,
+  missingBackupFailure,
+  type ClusterView,
+  type NodeView,
+  type SystemView,
+  type UpgradeRules,
+} from './upgrade.js'
+import type {Applied, AvailableUpdate} from '../../core/settings/update.js'
+import {unreachableSourcesFailure} from '../found.js'
+import {PACKAGES} from '../packages.js'
+import {defined} from '../../../domain/defined.js'
+import {updateFindings} from '../../../domain/doctor/node-rules.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {guestLabel, nameOf, type Guest} from '../../../domain/guest.js'
+import type {DrainPlan} from '../../../domain/migration/drain.js'
+import {blockedText} from '../../../domain/migration/plan.js'
+import {maintenanceCommand, nodeNotFound} from '../../../domain/node/node.js'
+import {takesMemory} from '../../../domain/placement/facts.js'
+import type {SshSettings} from '../../../domain/shell/ssh-command.js'
+import {notSimulated} from '../../../domain/shell/simulation.js'
+import {counted, trimmedLines} from '../../../domain/text/lines.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
+import {naturalOrder} from '../../../domain/text/natural-order.js'
+import type {Programs} from '../../core/programs/program.js'
+import {ClusterInfoRepository} from '../../../repositories/cluster/cluster.js'
+import {NodeInfoRepository} from '../../../repositories/node/info.js'
+import {NodeRepository} from '../../../repositories/node/nodes.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
+import {asRoot} from '../../core/programs/guest-programs.js'
+import {ProgramInstaller} from '../installer.js'
+import {BackupAuditService} from '../../../services/audit/audit.js'
+import {DrainService, type DrainSettings} from '../../../services/migration/drain.js'
+import {MaintenanceMode} from '../../../services/migration/maintenance.js'
+import {ReturnService} from '../../../services/migration/return.js'
+import {NodeSshService} from '../../../services/node/ssh.js'
+import type {WaitOptions} from '../../../services/operation/wait-options.js'
+import {Service} from '../../../services/service.js'
+import type {UpgradingNodes} from './runs.js'
+
+export interface NodeUpgradeSettings {
+  readonly ssh: SshSettings | undefined
+  readonly programs: Programs
+  readonly drains: DrainSettings
+  /** Number of guests to move at the same time. */
+  readonly parallel: number
+  readonly waitOptions: () => WaitOptions
+  readonly maxBackupAgeSeconds: number
+  /**
+   * IDs of backups that are damaged or much smaller than earlier ones. They are ignored when checking that each guest
+   * has a recent backup.
+   */
+  readonly suspectBackups: ReadonlySet<string>
+  /**
+   * The kernel's boot ID on this machine. A node with the same boot ID is running the autopilot, and must not be
+   * upgraded.
+   */
+  readonly ownBootId: string
+}
+
+/** Describes what an upgrade of a node would do. */
+export interface NodeUpgradePlan extends Pick<DrainPlan, 'byHa' | 'moves' | 'shutdowns'> {
+  readonly node: string
+  readonly updates: readonly AvailableUpdate[]
+  /** The Proxmox tasks that are running and must finish before the upgrade. */
+  readonly tasks: readonly string[]
+}
+
+const BOOT_ID = '/proc/sys/kernel/random/boot_id'
+/**
+ * The Proxmox task types of open guest consoles. A node upgrade does not wait for these tasks, because they end when
+ * the guests are migrated.
+ */
+const CONSOLES: ReadonlySet<string> = new Set(['spiceproxy', 'vncproxy'])
+
+/** Upgrades the nodes of a cluster. Uses SSH for everything that the API does not offer. */
+export class NodeUpgradeService extends Service implements UpgradingNodes {
+  private readonly nodes = this.pve.repository(NodeRepository)
+  private readonly storages = this.pve.repository(NodeStorageRepository)
+
+  constructor(
+    pve: Pve,
+    private readonly settings: NodeUpgradeSettings,
+  ) {
+    super(pve)
+  }
+
+  /** Returns the given node names, or all nodes if none are given. Fails with `not-found` for an unknown node. */
+  choose(names: readonly string[]): ResultAsync<readonly string[], Failure> {
+    return this.cluster.status().andThen(({members}) => {
+      const unknown = names.find((name) => !members.some(({node}) => node === name))
+      if (unknown !== undefined) return err(nodeNotFound(unknown, members))
+      return ok(names.length > 0 ? [...new Set(names)] : members.map(({node}) => node).sort(naturalOrder))
+    })
+  }
+
+  /** Checks whether a node can be upgraded and lists its updates, without changing anything. */
+  async plan(node: string, rules: UpgradeRules): Promise<Result<NodeUpgradePlan, Failure>> {
+    const cluster = await this.clusterView()
+    if (cluster.isErr()) return err(cluster.error)
+    const risk = quorumRisk(node, cluster.value, rules)
+    if (risk !== undefined) return err(risk)
+    const activity = await this.activity(node, !rules.withoutBackups)
+    if (activity.isErr()) return err(activity.error)
+    const backupFailure = missingBackupFailure(node, activity.value.unsaved)
+    if (backupFailure !== undefined) return err(backupFailure)
+    const system = await this.system(node)
+    if (system.isErr()) return err(system.error)
+    const updates = await this.available(node, true)
+    if (updates.isErr()) return err(updates.error)
+    const drain = await this.drainPlan(node, rules)
+    if (drain.isOk() && !drain.value.preview.possible && !drain.value.preview.maintenance) {
+      const obstacle = await new MaintenanceMode(this.pve, this.runAsRoot).obstacle(node)
+      if (obstacle !== undefined && cluster.value.hasHa) return err(noMaintenance(node, obstacle))
+    }
+
+    return drain.andThen(({preview: {blocked, byHa, moves, possible, shutdowns}}) =>
+      possible
+        ? ok({
+            node,
+            byHa,
+            moves,
+            shutdowns,
+            tasks: activity.value.tasks,
+            updates: updates.value,
+          })
+        : fail(
+            'refused',
+            `${counted(blocked.length, 'guest')} cannot be migrated off ${node}: ${blockedText(blocked)}`,
+            {
+              hint: 'Use --blocked shutdown to shut these guests down during the upgrade, or --with-local-disks to copy their disks',
+            },
+          ),
+    )
+  }
+
+  /** Reads a node's boot ID and reboot status over SSH, and checks that the connection reaches the right node. */
+  async system(node: string): Promise<Result<SystemView, Failure>> {
+    if (this.pve.simulatesHosts) return err(notSimulated('upgrade nodes'))
+    const text = await this.execute(
+      node,
+      `uname -n && cat ${BOOT_ID} || exit 1\n(${PACKAGES['dist-upgrade'].needsRestart}) && echo restart || :`,
+    )
+    return text.andThen((answer) => {
+      const [name = '', bootId = '', restart] = trimmedLines(answer)
+      if (name.split('.')[0] !== node) {
+        return fail('refused', `the SSH address of ${node} connects to a different host, ${name}`, {
+          hint: `Add the node's address to this cluster's context (connection settings) in the config file: ssh: {hosts: {${node}: ADDRESS}}`,
+        })
+      }
+
+      return bootId === this.settings.ownBootId
+        ? fail('refused', `homelab runs on ${node}, and would stop when ${node} restarts`, {
+            hint: 'Run the upgrade from another machine, or from a VM that can be migrated',
+          })
+        : ok({bootId, needsRestart: restart === 'restart'})
+    })
+  }
+
+  async inspect(node: string, withBackups: boolean): Promise<NodeView> {
+    const [cluster, system] = await Promise.all([this.clusterView(), this.system(node)])
+    // Query the API only if SSH works, because API requests for a powered-off node are slow to time out.
+    const activity = system.isOk() ? await this.activity(node, withBackups) : undefined
+    return {node, cluster, system, ...(activity?.isOk() === true && {activity: activity.value})}
+  }
+
+  /**
+   * Lists a node's available updates. Fails with `refused` if a package source is unreachable, because the nodes could
+   * end up on different releases.
+   * @param isPreview leave the node's package lists unchanged
+   */
+  async available(node: string, isPreview = false): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const found = await this.installer(node).available(isPreview)
+    const unread = unreachableSourcesFailure(found.unwrapOr([]))
+    return unread === undefined
+      ? found
+      : fail('refused', unread.message, defined({hint: await this.remedy(node, unread)}))
+  }
+
+  install(node: string, run: string): Promise<Result<Applied, Failure>> {
+    return this.installer(node).apply(run, true)
+  }
+
+  async drain(node: string, rules: UpgradeRules): Promise<Result<void, Failure>> {
+    const plan = await this.drainPlan(node, rules)
+    return plan.asyncAndThen((planned) => planned.apply(this.settings.waitOptions())).map(() => undefined)
+  }
+
+  async restart(node: string, bootId: string): Promise<Result<void, Failure>> {
+    const restarted = await this.execute(node, `test "$(cat ${BOOT_ID})" = "$0" && systemctl reboot`, [bootId])
+    return restarted.map(() => undefined)
+  }
+
+  async return(node: string): Promise<Result<void, Failure>> {
+    const {parallel, waitOptions} = this.settings
+    const returns = new ReturnService(this.pve, this.drainSettings(true))
+    const plan = await returns.plan(node, parallel, waitOptions())
+    return plan
+      .asyncAndThen((planned) => planned.apply(waitOptions()))
+      .andThen(({blocked, complete, failed}) => {
+        if (complete) return ok(undefined)
+        const left = [
+          ...blocked.map((guest) => `${guestLabel(guest)}: ${guest.reason}`),
+          ...failed.map((guest) => `${guestLabel(guest)}: ${guest.error.message}`),
+        ]
+        return fail('refused', `${counted(left.length, 'guest')} cannot be migrated back: ${left.join('; ')}`)
+      })
+  }
+
+  /**
+   * Returns advice for an APT repository that cannot be read. If the node uses the Proxmox enterprise repository
+   * without a subscription, suggests the no-subscription repository.
+   */
+  private async remedy(node: string, {hint}: Failure): Promise<string | undefined> {
+    const info = this.pve.repository(NodeInfoRepository)
+    const known = await ResultAsync.combine([info.packageSources(node), info.subscription(node)] as const)
+    const [finding] = known.match(
+      ([{sources}, subscription]) => updateFindings([{node, sources, subscription}]),
+      () => [],
+    )
+    return finding?.fix === undefined
+      ? hint
+      : `To use the package repository that needs no subscription: ${finding.fix}`
+  }
+
+  private drainPlan(node: string, {shutDownBlocked, withLocalDisks}: UpgradeRules) {
+    const {parallel, waitOptions} = this.settings
+    return new DrainService(this.pve, this.drainSettings(withLocalDisks)).plan(
+      node,
+      {parallel, blocked: shutDownBlocked ? 'shutdown' : 'fail'},
+      waitOptions(),
+    )
+  }
+
+  private drainSettings(localDisks: boolean): DrainSettings {
+    const {drains} = this.settings
+    return {...drains, policy: {...drains.policy, localDisks}, rootShell: this.runAsRoot}
+  }
+
+  private installer(node: string): ProgramInstaller {
+    return new ProgramInstaller(
+      (script, args) => this.execute(node, script, args),
+      {strategy: 'dist-upgrade'},
+      node,
+      this.clock,
+      this.settings.waitOptions().signal,
+    )
+  }
+
+  private execute(node: string, script: string, args: readonly string[] = []): Promise<Result<string, Failure>> {
+    return this.runAsRoot(node, ['sh', '-c', script, ...args])
+  }
+
+  private readonly runAsRoot = async (node: string, words: readonly string[]): Promise<Result<string, Failure>> => {
+    const {programs, ssh} = this.settings
+    const target = await new NodeSshService(this.pve, ssh).target(node)
+    return target.isErr() ? err(target.error) : programs.run(asRoot(target.value, nodeCommand('anyCommand', ...words)))
+  }
+
+  /** Reads the members and votes of the cluster. Missing privileges are a failure, because the quorum cannot be calculated without all votes. */
+  private clusterView(): ResultAsync<ClusterView, Failure> {
+    return this.cluster.status().andThen(({cluster, members}) =>
+      cluster === undefined || members.length < 2
+        ? fail('refused', 'the cluster has only one node, so its guests cannot be migrated for an upgrade', {
+            hint: 'Upgrade the node manually (apt update && apt dist-upgrade), then: homelab proxmox node reboot',
+          })
+        : ResultAsync.combine([
+            this.nodes.votes(),
+            this.nodes.quorumDevice(members.length),
+            this.pve.repository(ClusterInfoRepository).ha(),
+          ] as const).map(([votes, device, {services}]) => ({
+            quorate: cluster.quorate,
+            members,
+            votes,
+            hasHa: services.length > 0,
+            ...defined({device}),
+          })),
+    )
+  }
+
+  private activity(node: string, withBackups: boolean): ResultAsync<NonNullable<NodeView['activity']>, Failure> {
+    return ResultAsync.combine([
+      this.taskList.list(node, {source: 'active'}),
+      this.cluster.current({nodes: [node]}),
+      this.storages.list(node),
+      this.pve.repository(ClusterInfoRepository).cephRecovers(),
+    ] as const).andThen(([tasks, {guests}, storages, recovers]) => {
+      const running = guests.filter((guest) => guest.node === node && takesMemory(guest))
+      return this.guestsWithoutBackup(withBackups ? running : []).map((withoutBackup) => ({
+        tasks: [
+          ...tasks
+            .filter(({state, type}) => state === 'running' && !CONSOLES.has(type))
+            .map(({id = '', type}) => `${type} ${id}`.trimEnd()),
+          ...(recovers ? ['Ceph recovery'] : []),
+        ],
+        guests: running.map((guest) => guestLabel(guest)),
+        activeStorages: storages.filter(({active}) => active).map(({storage}) => storage),
+        unsaved: withoutBackup,
+      }))
+    })
+  }
+
+  private guestsWithoutBackup(guests: readonly Guest[]): ResultAsync<string[], Failure> {
+    if (guests.length === 0) return new ResultAsync(Promise.resolve(ok([])))
+    const {suspectBackups, maxBackupAgeSeconds: maxAgeSeconds} = this.settings
+    const hasBackup = (subject: GuestFacts, nowMs: number): boolean => {
+      const newest = newestGood(subject)
+      // Without its saved configuration, the backup may be another guest's.
+      if (newest?.saved === undefined || suspectBackups.has(newest.volume)) return false
+      const isEmpty = contentFaults(subject).some(({code}) => code === 'no-disks')
+      return !isEmpty && nowMs - timeOf(newest) <= maxAgeSeconds * 1000
+    }
+
+    return this.pve
+      .service(BackupAuditService)
+      .collect({vmids: guests.map(({vmid}) => vmid)})
+      .map(({audited, nowMs}) =>
+        audited.filter((subject) => !hasBackup(subject, nowMs)).map(({guest}) => nameOf(guest)),
+      )
+  }
+}
+
+/**
+ * Returns the error for a node that cannot enter maintenance mode. That mode is required, because high availability
+ * (HA) would otherwise move migrated guests straight back to the node.
+ */
+function noMaintenance(node: string, {message}: Failure): Failure {
+  return failure('refused', `cannot put ${node} into maintenance mode, so HA keeps its guests there: ${message}`, {
+    hint: `Run this on a node as root, then try again: ${shellLine(maintenanceCommand(node, true))}`,
+  })
+}

@@ -1,0 +1,172 @@
+import {err, ok, type Result} from 'neverthrow'
+import {keepsQuorum, type QuorumDevice} from '../../../domain/cluster/votes.js'
+import type {ClusterMember} from '../../../domain/cluster/resources.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
+import type {AvailableUpdate} from '../../core/settings/update.js'
+
+/** The risks that the user has agreed to take when upgrading a node. */
+export interface UpgradeRules {
+  readonly allowQuorumLoss: boolean
+  readonly withoutBackups: boolean
+  /** Shut down guests that cannot be moved, and start them again afterwards. */
+  readonly shutDownBlocked: boolean
+  readonly withLocalDisks: boolean
+}
+
+/**
+ * The phase of a node upgrade. A phase is recorded before it begins, so after an interruption it may be partly or fully
+ * done.
+ */
+export type UpgradePhase = 'check' | 'drain' | 'install' | 'installed' | 'restart' | 'return'
+
+export interface UpgradeProgress {
+  readonly phase: UpgradePhase
+  readonly rules: UpgradeRules
+  /** The package updates that were available when the node upgrade started. */
+  readonly updates?: readonly AvailableUpdate[]
+  /** The package updates that this node upgrade has installed. */
+  readonly installed?: readonly AvailableUpdate[]
+  /** Warnings about updates that were not installed, with the reasons. */
+  readonly warnings?: readonly string[]
+  /** Storages that were active before the node upgrade. They must be active again before the guests are moved back. */
+  readonly storages?: readonly string[]
+  /** The node's boot ID before the reboot. A different ID means that the node has rebooted. */
+  readonly bootId?: string
+}
+
+/** The state of the cluster as reported by one of its members. */
+export interface ClusterView {
+  readonly quorate: boolean
+  readonly members: readonly ClusterMember[]
+  readonly votes: ReadonlyMap<string, number>
+  readonly device?: QuorumDevice
+  /** True if the cluster has HA guests. HA fences (resets) nodes that lose quorum. */
+  readonly hasHa: boolean
+}
+
+/** The state of a node's operating system. */
+export interface SystemView {
+  /** The kernel's boot ID, which changes with every boot. */
+  readonly bootId: string
+  readonly needsRestart: boolean
+}
+
+/** The present state of a node. */
+export interface NodeView {
+  readonly node: string
+  readonly cluster: Result<ClusterView, Failure>
+  readonly system: Result<SystemView, Failure>
+  /** The node's tasks, running guests and active storages. Absent if the node's API does not answer. */
+  readonly activity?: {
+    readonly tasks: readonly string[]
+    /** The names of the guests that are running on the node. */
+    readonly guests: readonly string[]
+    readonly activeStorages: readonly string[]
+    /** The node's guests that have no recent backup. Only checked before the node upgrade starts. */
+    readonly unsaved?: readonly string[]
+  }
+}
+
+/** The next safe step of a node upgrade, or the condition that it has to wait for. */
+export type NextUpgradeStep =
+  | {readonly act: 'drain' | 'finish' | 'install' | 'return'}
+  | {readonly act: 'restart'; readonly bootId: string}
+  | {readonly waitFor: string; readonly problem?: Failure}
+
+/**
+ * Returns the next safe step of a node upgrade. Fails with `no-quorum` if rebooting the node would risk the cluster's
+ * quorum. Fails with `refused` if guests lack a recent backup, or if guests were started on the node after it was
+ * emptied.
+ * @param requested true if this process has already requested the reboot
+ */
+export function nextUpgradeStep(
+  progress: UpgradeProgress,
+  view: NodeView,
+  requested: boolean,
+): Result<NextUpgradeStep, Failure> {
+  const {phase, rules} = progress
+  const {cluster, node, system} = view
+  if (phase === 'return') return ok(stepAfterUpgrade(progress, view))
+  if (system.isErr()) {
+    const waitFor = phase === 'restart' ? `${node} to come back` : `${node} to answer over SSH`
+    return ok({waitFor, problem: system.error})
+  }
+
+  const restarted = phase === 'restart' && system.value.bootId !== progress.bootId
+  if (restarted || (phase === 'installed' && !system.value.needsRestart)) return ok(stepAfterUpgrade(progress, view))
+  if (phase === 'restart' && requested) return ok({waitFor: `${node} to restart`})
+  if (cluster.isErr()) return ok({waitFor: 'the cluster to answer', problem: cluster.error})
+  const {activity} = view
+  if (activity === undefined) return ok({waitFor: `the Proxmox VE services of ${node} to answer`})
+  if (phase === 'check' && progress.updates?.length === 0 && !system.value.needsRestart) return ok({act: 'finish'})
+  const risk = quorumRisk(node, cluster.value, rules)
+  if (risk !== undefined) return err(risk)
+  const unsaved = phase === 'check' ? missingBackupFailure(node, activity.unsaved) : undefined
+  if (unsaved !== undefined) return err(unsaved)
+  if (activity.tasks.length > 0) return ok({waitFor: `these tasks on ${node} to finish: ${activity.tasks.join(', ')}`})
+  if (phase === 'check' || phase === 'drain') return ok({act: 'drain'})
+  if (activity.guests.length > 0) {
+    return fail('refused', `guests were started on ${node} during its upgrade: ${activity.guests.join(', ')}`, {
+      hint: `Migrate those guests first: homelab proxmox node drain ${node}`,
+    })
+  }
+
+  return ok(phase === 'install' ? {act: 'install'} : {act: 'restart', bootId: system.value.bootId})
+}
+
+/** Returns a `no-quorum` failure if shutting down the node would endanger the cluster, or undefined if it is safe. */
+export function quorumRisk(
+  node: string,
+  cluster: ClusterView,
+  rules: Pick<UpgradeRules, 'allowQuorumLoss'>,
+): Failure | undefined {
+  const {device, hasHa, members, quorate, votes} = cluster
+  const refuse = (message: string, hint: string): Failure => ({kind: 'no-quorum', message, hint})
+  if (!quorate)
+    return refuse(
+      'the cluster has no quorum',
+      'Start the other nodes first. To check them: homelab proxmox cluster status',
+    )
+  const {all, keeps, left} = keepsQuorum(members, node, votes, device)
+  if (keeps) return undefined
+  const problem = `without ${node} the cluster has no quorum: ${left} of ${all} votes are left`
+  if (!rules.allowQuorumLoss) {
+    return refuse(
+      problem,
+      members.length === 2 && device === undefined
+        ? 'Add a quorum device (pvecm qdevice setup), or use --allow-quorum-loss. Without quorum, no guest can be started or changed until the node is back'
+        : 'Start the other nodes and the quorum device first. To check them: homelab proxmox cluster status',
+    )
+  }
+
+  return hasHa
+    ? refuse(
+        `${problem}, and the HA watchdog would reset the other nodes`,
+        'Remove the guests from HA first. To list them: homelab proxmox ha list',
+      )
+    : undefined
+}
+
+export function missingBackupFailure(node: string, unsaved: readonly string[] = []): Failure | undefined {
+  return unsaved.length === 0
+    ? undefined
+    : failure('refused', `guests on ${node} have no recent backup: ${unsaved.join(', ')}`, {
+        hint: 'Back them up first (homelab autopilot backup run), or use --without-backups',
+      })
+}
+
+/**
+ * Returns the next step after a node has installed its updates. The upgrade waits until the node and its storages are
+ * online, and then migrates the guests back.
+ */
+function stepAfterUpgrade({storages = []}: UpgradeProgress, {activity, cluster, node}: NodeView): NextUpgradeStep {
+  if (cluster.isErr()) return {waitFor: 'the cluster to answer', problem: cluster.error}
+  const {members, quorate} = cluster.value
+  if (!members.some((member) => member.node === node && member.online)) return {waitFor: `${node} to join the cluster`}
+  if (!quorate) return {waitFor: 'the cluster to have quorum'}
+  if (activity === undefined) return {waitFor: `the Proxmox VE services of ${node} to start`}
+  const missing = storages.filter((storage) => !activity.activeStorages.includes(storage))
+  return missing.length > 0
+    ? {waitFor: `these storages on ${node} to become active: ${missing.join(', ')}`}
+    : {act: 'return'}
+}

@@ -1,0 +1,44 @@
+import {okAsync} from 'neverthrow'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
+import {BackupRuns} from '../backup/backup.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
+import {isBackedUpFirst, needsBackup} from './update-backups.js'
+
+/** What an update of a service would do, for `--dry-run`. */
+export interface UpdatePreview {
+  readonly service: string
+  readonly strategy?: string
+  /** The destination of the pre-update backup. `false` for a Compose project that is updated without a backup. */
+  readonly backupTo?: string | false
+  readonly minAgeSeconds: number
+  /**
+   * The available updates, as last recorded. A dry run does not refresh this list, because that would download images
+   * and package lists.
+   */
+  readonly updates: readonly AvailableUpdate[]
+}
+
+/**
+ * Previews an update without changing anything. Fails with the backup preview's failure if the pre-update backup could
+ * not be made.
+ */
+export function previewUpdate(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  ignoresAge = false,
+): Async<UpdatePreview> {
+  const {name, update} = service
+  const preview = {
+    service: name,
+    ...(update !== undefined && {strategy: update.strategy}),
+    minAgeSeconds: ignoresAge ? 0 : Math.ceil(minAgeOf(update, autopilot.settings.updates) / 1000),
+    updates: autopilot.state.updates().get(name) ?? [],
+  }
+  if (!isBackedUpFirst(service)) return okAsync(needsBackup(service) ? {...preview, backupTo: false} : preview)
+  return autopilot
+    .part(BackupRuns)
+    .preview(service)
+    .map(({destination}) => ({...preview, backupTo: destination}))
+}

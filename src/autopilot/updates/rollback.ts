@@ -1,0 +1,244 @@
+import {err, ok, type Result} from 'neverthrow'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import type {Updater, RollbackPoint} from '../core/settings/update.js'
+import {defined} from '../../domain/defined.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {zonedTimeFormatter} from '../../domain/time/zone.js'
+import {shortBackupId} from '../backup/catalog/selection.js'
+import {Monitor} from '../monitoring/monitor.js'
+import type {Step} from '../core/state/state.js'
+import {ServiceRuns, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
+import {restoreCommand, UpdateBackups} from './update-backups.js'
+import type {ProgressOf} from '../core/runs/step-data.js'
+import type {Backup} from '../core/state/catalog-records.js'
+
+export interface RollbackProgress {
+  /**
+   * The phase that a rollback has reached. It is recorded so that a resumed run does not roll back a second time, which
+   * would delete newer data.
+   */
+  readonly phase: 'rollBack' | 'rolledBack'
+  readonly wayBack: RollbackPoint
+  /**
+   * Set while the pre-update backup is being restored. That happens if the service still fails after its old Docker
+   * images were brought back.
+   */
+  readonly restore?: {readonly run: string; readonly backup: string}
+}
+
+/** Describes the pre-update backup that was restored because rolling back the software was not enough. */
+export interface RestoredData {
+  /** ID of the backup from before the update. */
+  readonly backup: string
+  /** A summary of what was restored, and where the replaced data was moved. */
+  readonly summary: string
+}
+
+export interface RollbackOptions extends RunOptions {
+  /**
+   * Decides whether to restore the pre-update backup. Called if a rolled-back service does not work with its
+   * current data. If this callback is omitted, the backup is not restored.
+   */
+  readonly confirmRestore?: (backup: Backup, problem: string) => Promise<boolean>
+}
+
+/**
+ * The kinds of rollback failures that occur before the old version is started. They do not suggest a problem with the
+ * service's data, so they are no reason to restore a backup.
+ */
+const NOT_TRIED: ReadonlySet<Failure['kind']> = new Set([
+  'conflict',
+  'not-found',
+  'not-supported',
+  'refused',
+  'unreachable',
+])
+
+/** Number of consecutive checks that must succeed, because a service may fail soon after its start. */
+const REQUIRED_SUCCESSES = 3
+const PAUSE_MS = 5000
+/** How long a service may take to become healthy after a change, for example after its guest reboots. */
+const SETTLE_MS = 300_000
+/** Base class for updates and rollbacks, which change a service and then check that it works. */
+export abstract class CheckedChanges<
+  Kind extends 'rollback' | 'update',
+  Options extends RunOptions,
+> extends ServiceRuns<Kind, Options> {
+  /**
+   * Rolls back a service's update. If the service still does not work, can also restore the pre-update backup.
+   * @param to the state to return to. It is saved, so that an interrupted rollback can be resumed.
+   */
+  protected async rollBackTo(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    to: ProgressOf<Kind> & RollbackProgress,
+    options: RollbackOptions,
+  ): Promise<Result<RestoredData | undefined, Failure>> {
+    const {name} = service
+    const {confirmRestore, onPhase, signal} = options
+    const backups = this.autopilot.part(UpdateBackups)
+    let {restore} = to
+    if (restore === undefined) {
+      const rollback = await this.returnToOldVersion(run, service, updater, to, signal)
+      if (rollback.isOk()) return ok(undefined)
+      const backup = backups.find(to.wayBack.run, service)
+      if (backup === undefined || signal.aborted) return err(rollback.error)
+      const hint = `To restore the backup from before the update: ${restoreCommand(service, backup)}`
+      if (NOT_TRIED.has(rollback.error.kind) || (await confirmRestore?.(backup, rollback.error.message)) !== true)
+        return err({...rollback.error, hint: [rollback.error.hint, hint].filter(Boolean).join('. ')})
+      const planned = await backups.planRestore(service, backup)
+      if (planned.isErr()) return err(notRestored(backup.id, planned.error))
+      restore = {run: planned.value, backup: backup.id}
+      this.saveProgress(run, name, {...to, restore})
+    }
+
+    onPhase?.(`${name}: restore the backup from before the update`)
+    const {backup} = restore
+    const restored = await backups.restore(run, service, restore.run, options)
+    if (restored.isErr()) return err(notRestored(backup, restored.error))
+    const problem = await this.waitUntilHealthy(name, updater, signal)
+    return problem === undefined
+      ? ok({backup, summary: restored.value})
+      : fail('check-failed', `the service still fails after a restore of the pre-update backup: ${problem}`, {
+          hint: restored.value,
+        })
+  }
+
+  private async returnToOldVersion(
+    run: string,
+    {name}: ServiceSettings,
+    updater: Updater,
+    to: ProgressOf<Kind> & RollbackProgress,
+    signal: AbortSignal,
+  ): Promise<Result<void, Failure>> {
+    if (to.phase === 'rollBack') {
+      this.saveProgress(run, name, to)
+      const rollback = await updater.rollBack(to.wayBack)
+      if (rollback.isErr()) return err(rollback.error)
+      this.saveProgress(run, name, {...to, phase: 'rolledBack'})
+    }
+
+    const problem = await this.waitUntilHealthy(name, updater, signal)
+    return problem === undefined
+      ? ok(undefined)
+      : fail('check-failed', `the service still does not work after the rollback: ${problem}`)
+  }
+
+  /**
+   * Waits until a service passes several health checks in a row. Returns the last problem if it does not do so in time.
+   */
+  protected async waitUntilHealthy(name: string, updater: Updater, signal: AbortSignal): Promise<string | undefined> {
+    const {timing} = this.autopilot
+    const started = timing.now()
+    for (let good = 0; ;) {
+      const probed = await updater.probe()
+      const problem = probed.isErr() ? probed.error.message : await this.unhealthy(name)
+      good = problem === undefined ? good + 1 : 0
+      if (good === REQUIRED_SUCCESSES || signal.aborted) return undefined
+      const probeTimeoutMs = probed.isErr() ? (updater.probeTimeoutMs ?? SETTLE_MS) : SETTLE_MS
+      if (problem !== undefined && timing.now() - started > probeTimeoutMs) return problem
+      await timing.sleep(PAUSE_MS, signal)
+    }
+  }
+
+  protected async problemOf(name: string, updater: Updater): Promise<string | undefined> {
+    const probed = await updater.probe()
+    return probed.isErr() ? probed.error.message : this.unhealthy(name)
+  }
+
+  private async unhealthy(name: string): Promise<string | undefined> {
+    const checks = this.autopilot.settings.monitoring.services.find((service) => service.name === name)
+    return checks && this.autopilot.part(Monitor).checkOnce(checks)
+  }
+}
+
+export interface Rollback {
+  readonly service: string
+  readonly run: string
+  /** ID of the rollback point (a snapshot or Docker images) that was restored. `time` is when it was created. */
+  readonly wayBack: string
+  readonly time: string
+  readonly restored?: RestoredData
+}
+
+declare module '../core/runs/step-data.js' {
+  interface RunData {
+    rollback: {progress: RollbackProgress; result: Rollback}
+  }
+}
+
+/** Rolls back the last update of each service. */
+export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
+  protected readonly kind = 'rollback'
+
+  /** Returns the newest rollback point of a service. Fails with `not-found` if there is none. */
+  async find({name}: ServiceSettings, updater: Updater): Promise<Result<RollbackPoint, Failure>> {
+    return (await updater.rollbackPoints()).andThen(([newest]) =>
+      newest === undefined
+        ? fail('not-found', `${name} has no snapshot from before an update`, {
+            hint: `To restore a backup instead: homelab autopilot backup restore ${name}`,
+          })
+        : ok(newest),
+    )
+  }
+
+  /**
+   * Rolls a service back to the rollback point that the user confirmed, even if a later update has created a newer one.
+   */
+  returnTo(
+    service: ServiceSettings,
+    rollbackPoint: RollbackPoint,
+    options: RollbackOptions,
+  ): Promise<RunResult<Rollback>> {
+    const run = this.plan([service])
+    this.saveProgress(run, service.name, {phase: 'rollBack', wayBack: rollbackPoint})
+    return this.executeRun(run, [service], options)
+  }
+
+  protected notice(result: Result<Rollback, Failure>): Notice {
+    return result.match(
+      ({restored, time}): Notice => {
+        const date = zonedTimeFormatter(this.autopilot.settings.timeZone)(Date.parse(time))
+        const restoreSummary = restored ? `\n${restored.summary}` : ''
+        return {event: 'rollback_executed', failure: {message: `rolled back to the state of ${date}${restoreSummary}`}}
+      },
+      (failed) => ({event: 'update_failed', failure: failed}),
+    )
+  }
+
+  protected async work(
+    run: string,
+    service: ServiceSettings,
+    options: RollbackOptions,
+    {result: before}: Step<'rollback'>,
+  ): Promise<Result<Rollback, Failure>> {
+    const updater = await this.autopilot.updaters.of(service)
+    if (updater.isErr()) return err(updater.error)
+    const to =
+      before?.phase !== undefined
+        ? ok(before)
+        : (await this.find(service, updater.value)).map((rollbackPoint): RollbackProgress => ({
+            phase: 'rollBack',
+            wayBack: rollbackPoint,
+          }))
+    if (to.isErr()) return err(to.error)
+    const {id, time} = to.value.wayBack
+    options.onPhase?.(`${service.name}: undo the update`)
+    const rollback = await this.rollBackTo(run, service, updater.value, to.value, options)
+    return rollback
+      .map((restored) => ({
+        service: service.name,
+        run,
+        wayBack: id,
+        time: new Date(time).toISOString(),
+        ...defined({restored}),
+      }))
+      .mapErr((failed) => ({...failed, kind: options.signal.aborted ? 'interrupted' : 'rollback-failed'}))
+  }
+}
+
+function notRestored(backup: string, failed: Failure): Failure {
+  const message = `the old version does not work, and restoring backup ${shortBackupId(backup)} failed: ${failed.message}`
+  return {...failed, message}
+}

@@ -1,0 +1,111 @@
+import {err, ok, safeTry, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
+import {isTrusted, shortBackupId} from '../backup/catalog/selection.js'
+import {BackupRuns} from '../backup/backup.js'
+import {knownBackups} from '../backup/lookup.js'
+import {CONTENT_FINDINGS} from '../backup/inspect.js'
+import {RestoreRuns} from '../backup/restore.js'
+import type {RunOptions, RunResult} from '../core/runs/service-runs.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {targetsOf} from '../core/settings/target.js'
+import {isImageUpdate} from '../core/settings/update.js'
+import type {ProgressOf} from '../core/runs/step-data.js'
+import type {Backup} from '../core/state/catalog-records.js'
+
+/**
+ * True if a service needs a backup before an update, because its rollback point (Docker images) does not include its
+ * data.
+ */
+export function needsBackup({update}: ServiceSettings): boolean {
+  return isImageUpdate(update)
+}
+
+export function isBackedUpFirst(service: ServiceSettings): boolean {
+  return needsBackup(service) && service.backup && service.update?.backup !== false
+}
+
+/** Returns the command that restores the backup from before an update. */
+export function restoreCommand({name}: ServiceSettings, {id}: Backup): string {
+  return `homelab autopilot backup restore ${name} --in-place --backup ${shortBackupId(id)}`
+}
+
+/**
+ * Creates and restores pre-update backups. Each backup or restore is recorded as its own run, and shares the service
+ * lock with the update or rollback that started it (`parent`).
+ */
+export class UpdateBackups {
+  constructor(private readonly autopilot: Autopilot) {}
+
+  /**
+   * Makes the pre-update backup of a service. Fails with the backup's own failure, or with `refused` if the backup does
+   * not protect all data.
+   */
+  async make(parent: string, service: ServiceSettings, {signal}: RunOptions): Promise<Result<Backup, Failure>> {
+    const {catalog, state} = this.autopilot
+    const {name} = service
+    const backups = this.autopilot.part(BackupRuns)
+    const backupRun = backups.plan([service])
+    state.setProgress(parent, name, {backupRun} satisfies ProgressOf<'update'>)
+    const made = onlyResult(await backups.resume(backupRun, {accept: false, parallel: 1, parent, signal}))
+    if (made.isErr())
+      return err({...made.error, message: `${name} was not updated, because its backup failed: ${made.error.message}`})
+
+    const problems = catalog
+      .openFindings(name)
+      .filter(({kind, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(kind))
+      .map(({message}) => message)
+    const backup = this.find(parent, service)
+    if (backup !== undefined && problems.length === 0) return ok(backup)
+    const reason = problems.join('; ') || 'the new backup could not be verified'
+    return fail('refused', `${name} was not updated, because its pre-update backup may be incomplete: ${reason}`, {
+      hint: 'For the next steps: homelab autopilot status. To update without a backup, set update.backup to false',
+    })
+  }
+
+  /** Finishes a pre-update backup that was interrupted, because it may have left containers paused or stopped. */
+  async finishInterrupted(parent: string, {name}: ServiceSettings, {signal}: RunOptions): Promise<void> {
+    const backupRun = this.autopilot.state.step(parent, name, 'update')?.result?.backupRun
+    if (backupRun === undefined) return
+    await this.autopilot.part(BackupRuns).resume(backupRun, {accept: false, parallel: 1, parent, signal})
+  }
+
+  /** Returns the pre-update backup, if an intact copy of it exists at any destination. */
+  find(updateRun: string, service: ServiceSettings): Backup | undefined {
+    const {autopilot} = this
+    const backupRun = autopilot.state.step(updateRun, service.name, 'update')?.result?.backupRun
+    if (backupRun === undefined) return undefined
+    return targetsOf(autopilot.settings, service)
+      .flatMap((target) => knownBackups(autopilot, target))
+      .find((backup) => backup.run === backupRun && isTrusted(backup))
+  }
+
+  /**
+   * Validates and records an in-place restore, and returns its run ID. Fails if the backup cannot be restored in place.
+   */
+  planRestore(service: ServiceSettings, backup: Backup): Async<string> {
+    const restores = this.autopilot.part(RestoreRuns)
+    const order = {from: backup, inPlace: true}
+    return restores.preview(service, order, true).map(() => restores.order(service, order))
+  }
+
+  /** Runs or resumes a restore, and returns its summary, which says where the replaced data was moved. */
+  restore(parent: string, {name}: ServiceSettings, run: string, {signal}: RunOptions): Async<string> {
+    const {autopilot} = this
+    return safeTry(async function* () {
+      const {results} = yield* await autopilot.part(RestoreRuns).resume(run, {parallel: 1, parent, signal})
+      for (const result of results) if (!result.ok) return err(result.error)
+      // Read the result from the state database, because another process may have finished the restore in the meantime.
+      const {outcome, result = {}} = autopilot.state.step(run, name, 'restore') ?? {}
+      return outcome === 'ok' ? ok(String(result.summary)) : fail('task-failed', String(result.message))
+    })
+  }
+}
+
+function onlyResult<T>(done: Result<RunResult<T>, Failure>): Result<T, Failure> {
+  return done.andThen(({results: [result]}) => {
+    if (result === undefined) return fail('interrupted', 'interrupted')
+    return result.ok ? ok(result.value) : err(result.error)
+  })
+}

@@ -1,0 +1,359 @@
+import {err, ok, type Result} from 'neverthrow'
+import {leftOutText} from '../core/settings/component.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {
+  lacksUpdateCheck,
+  minAgeOf,
+  type Applied,
+  type AvailableUpdate,
+  type Updater,
+  type RollbackPoint,
+  updatesText,
+} from '../core/settings/update.js'
+import {defined} from '../../domain/defined.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import {nextStep} from '../core/alert.js'
+import {Outbox} from '../notifications/outbox.js'
+import type {Step} from '../core/state/state.js'
+import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure} from './found.js'
+import {HELPER_COMMAND} from './helper-script.js'
+import {counted} from '../../domain/text/lines.js'
+import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
+import {findUpdates, forgetSightings} from './min-age.js'
+import {CheckedChanges, type RollbackProgress} from './rollback.js'
+import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from './failures.js'
+import {isBackedUpFirst, needsBackup, UpdateBackups} from './update-backups.js'
+
+export interface UpdateOptions extends RunOptions {
+  /** True to also install updates that have not reached the minimum age (`min_age`). */
+  readonly ignoresAge?: boolean
+}
+
+export interface UpdateResult {
+  readonly service: string
+  readonly run: string
+  /** The installed updates; empty if there were none. */
+  readonly updates: readonly AvailableUpdate[]
+  /**
+   * The snapshot or Docker images to which the update can be rolled back. They are deleted after the time set in
+   * `updates.keep_snapshot`.
+   */
+  readonly wayBack?: string
+  /** ID of the backup that was made just before the update, and the run that made it. */
+  readonly backup?: string
+  readonly backupRun?: string
+  /** The updates that were postponed, because they have not reached the minimum age (`min_age`). */
+  readonly waiting?: readonly AvailableUpdate[]
+  readonly warnings?: readonly string[]
+}
+
+/** The progress of an update, recorded before each phase so that another process can resume the run. */
+interface Progress extends Pick<UpdateResult, 'backup' | 'backupRun' | 'waiting'>, Pick<RollbackProgress, 'restore'> {
+  readonly phase: 'apply' | 'validate' | RollbackProgress['phase']
+  readonly updates: readonly AvailableUpdate[]
+  readonly wayBack?: RollbackPoint
+  readonly warnings?: readonly string[]
+  /**
+   * True if only the versions listed in `updates` may be installed, because newer ones have not reached the minimum age
+   * (`min_age`).
+   */
+  readonly isLimited?: boolean
+  /** True if the update script had nothing to install. */
+  readonly isUnchanged?: boolean
+  /** When the installation began, in ms since 1970. */
+  readonly begunAt: number
+  /** The error that occurred during the update and requires a rollback. */
+  readonly problem?: string
+}
+
+/**
+ * Maximum age of an interrupted update that is still rolled back automatically. A later rollback would lose too much
+ * new data.
+ */
+const MAX_ROLLBACK_AGE_MS = 2 * 3_600_000
+const RECENT_STEPS = 50
+const WITHOUT_BACKUP = 'updated without a backup (backup: false), so a rollback cannot restore its data'
+
+declare module '../core/runs/step-data.js' {
+  interface RunData {
+    update: {progress: Progress | Pick<Progress, 'backupRun'>; result: UpdateResult}
+  }
+}
+
+/** Updates services, and rolls back the update of any service that does not work afterwards. */
+export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
+  protected readonly kind = 'update'
+  protected override readonly retriesMissedSteps = true
+
+  /** Checks a service for updates, and sends a notification if there are new ones. */
+  async check(service: ServiceSettings): Promise<Result<readonly AvailableUpdate[], Failure>> {
+    const {name, update} = service
+    if (update?.strategy === 'script' && update.check === undefined) {
+      return fail('not-supported', `cannot check ${name} for updates: its update script has no check command`, {
+        hint: 'Set update.check to a command that prints the available updates',
+      })
+    }
+
+    if (lacksUpdateCheck(update))
+      return ok([
+        {
+          name: HELPER_COMMAND,
+          state: 'not checked',
+          reason: 'the update script cannot list updates without installing them',
+        },
+      ])
+
+    const updater = await this.autopilot.updaters.of(service)
+    const available = updater.isErr() ? err(updater.error) : await findUpdates(this.autopilot, service, updater.value)
+    return available.andThen((found) => {
+      this.recordAvailable(name, found)
+      const unread = unreachableSourcesFailure(found)
+      return unread !== undefined && found.every(({state: status}) => status === 'out of reach')
+        ? err(unread)
+        : ok(found)
+    })
+  }
+
+  /**
+   * Records the available updates, and sends a notification if any is new. Updates waiting for `min_age` are announced
+   * once they are old enough.
+   */
+  private recordAvailable(name: string, found: readonly AvailableUpdate[]): void {
+    const {state} = this.autopilot
+    const known = found.filter(
+      ({state: status}) => status !== 'on hold' && status !== 'phased' && status !== 'not checked',
+    )
+    const updates = known.filter(({state: status}) => status === undefined)
+    const texts = [...(updates.length > 0 ? [updatesText(updates)] : []), ...skippedUpdateWarnings(known)]
+    state.transaction(() => {
+      if (!state.putUpdates(name, known)) return
+      const step = nextStep('To install', 'autopilot', 'update', name)
+      const body = texts.join('\n')
+      this.autopilot
+        .part(Outbox)
+        .queue({event: 'update_available', name, body, ...(updates.length > 0 && {nextStep: step})})
+    })
+  }
+
+  /** Deletes expired snapshots or images of earlier updates. */
+  async pruneRollbackPoints(service: ServiceSettings): Promise<void> {
+    const updater = await this.autopilot.updaters.of(service)
+    if (updater.isOk()) await this.deleteExpiredRollbackPoints(updater.value)
+  }
+
+  protected notice(result: Result<UpdateResult, Failure>): Notice | undefined {
+    return result.match(
+      ({updates, warnings = []}): Notice | undefined =>
+        updates.length === 0
+          ? undefined
+          : {event: 'update_success', text: [updatesText(updates), ...warnings].join('\n')},
+      (failed) => ({
+        event: failed.kind === 'rolled-back' ? 'rollback_executed' : 'update_failed',
+        failure: failed,
+      }),
+    )
+  }
+
+  protected async work(
+    run: string,
+    service: ServiceSettings,
+    options: UpdateOptions,
+    {result: before}: Step<'update'>,
+  ): Promise<Result<UpdateResult, Failure>> {
+    const {name} = service
+    const made = await this.autopilot.updaters.of(service)
+    if (made.isErr()) return err(made.error)
+    const updater = made.value
+    const known = before?.phase === undefined ? undefined : before
+    const begun = known === undefined ? await this.begin(run, service, updater, options) : ok(known)
+    if (begun.isErr()) return err(begun.error)
+    if (!('phase' in begun.value)) return ok(begun.value)
+    let progress = begun.value
+    const enter = (next: Progress, text: string): void => {
+      progress = next
+      this.saveProgress(run, name, next)
+      options.onPhase?.(`${name}: ${text}`)
+    }
+
+    if (progress.phase === 'apply') {
+      enter(progress, `install ${counted(progress.updates.length, 'update')}`)
+      const applied = await updater.apply(run, known !== undefined, progress.isLimited ? progress.updates : undefined)
+      if (options.signal.aborted) return fail('interrupted', 'interrupted')
+      progress = afterInstalling(progress, applied)
+    }
+
+    if (progress.phase === 'validate') {
+      enter(progress, 'run health checks')
+      const problem = await this.waitUntilHealthy(name, updater, options.signal)
+      if (options.signal.aborted) return fail('interrupted', 'interrupted')
+      const {problem: failed, wayBack} = progress
+      if (problem === undefined) {
+        // If an update failed but the service still works, do not roll back. That would only lose the data written
+        // since the snapshot.
+        return failed === undefined
+          ? ok(await this.finish(run, name, updater, progress))
+          : err(notInstalled(name, failed, wayBack))
+      }
+
+      progress = {...progress, phase: 'rollBack', problem: failed === undefined ? problem : `${problem} (${failed})`}
+    }
+
+    return err(await this.undo(run, service, updater, progress, options))
+  }
+
+  /** Records a successful update, and returns its result. */
+  private async finish(run: string, name: string, updater: Updater, progress: Progress): Promise<UpdateResult> {
+    const {state} = this.autopilot
+    const {backup, backupRun, isUnchanged = false, updates, waiting = [], warnings, wayBack} = progress
+    const left = (state.updates().get(name) ?? []).filter(
+      (update) => !isInstallable(update) && update.state !== 'waiting',
+    )
+    state.putUpdates(name, [...left, ...waiting])
+    forgetSightings(this.autopilot, name, updates)
+    // If the update installed nothing, delete its snapshot. Otherwise, `rollback` would return to this snapshot instead
+    // of undoing the last real update.
+    if (isUnchanged && wayBack !== undefined) await updater.deleteRollbackPoint(wayBack)
+    return {
+      service: name,
+      run,
+      updates,
+      ...defined({wayBack: isUnchanged ? undefined : wayBack?.id, backup, backupRun, warnings}),
+      ...(waiting.length > 0 && {waiting}),
+    }
+  }
+
+  /** Rolls back a failed update, and returns an error that tells the user whether the rollback worked. */
+  private async undo(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    progress: Progress,
+    options: RunOptions,
+  ): Promise<Failure> {
+    const {name} = service
+    const {problem = '', wayBack} = progress
+    if (wayBack === undefined) return cannotUndo(service, problem)
+    const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
+    const isLate = this.autopilot.timing.now() - progress.begunAt > MAX_ROLLBACK_AGE_MS
+    if (isLate && phase === 'rollBack' && progress.restore === undefined)
+      return tooLateToRollBack(name, problem, wayBack)
+    options.onPhase?.(`${name}: undo the update`)
+    const confirmRestore = async (): Promise<boolean> => !isLate
+    const rollback = await this.rollBackTo(
+      run,
+      service,
+      updater,
+      {...progress, phase, wayBack},
+      {...options, confirmRestore},
+    )
+    if (options.signal.aborted) return failure('interrupted', 'interrupted')
+    return rollback.match(
+      (restored) => rolledBack(name, problem, restored),
+      (failed) => notUndone(service, problem, failed),
+    )
+  }
+
+  /**
+   * Prepares an update: finds updates, checks the service's health, backs it up and creates a rollback point. Returns
+   * the final result if there is nothing to install.
+   */
+  private async begin(
+    run: string,
+    service: ServiceSettings,
+    updater: Updater,
+    options: UpdateOptions,
+  ): Promise<Result<Progress | UpdateResult, Failure>> {
+    const {autopilot} = this
+    const {ignoresAge = false, isScheduled = false, onPhase} = options
+    const {name} = service
+    const backups = autopilot.part(UpdateBackups)
+    await backups.finishInterrupted(run, service, options)
+    onPhase?.(`${name}: check for updates`)
+    const available = await findUpdates(autopilot, service, updater, ignoresAge)
+    if (available.isErr()) return err(available.error)
+    await this.deleteExpiredRollbackPoints(updater)
+    const found = available.value
+    const updates = found.filter((update) => isInstallable(update))
+    const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
+    if (isScheduled && updates.length > 0 && this.wasUndone(run, name, updates)) {
+      const warnings = [`these updates were skipped, because they were rolled back earlier: ${updatesText(updates)}`]
+      return ok({service: name, run, updates: [], warnings, ...defined({waiting})})
+    }
+
+    if (updates.length === 0) {
+      const unread = unreachableSourcesFailure(found)
+      if (unread !== undefined) return err(unread)
+      this.recordAvailable(name, found)
+      return ok({service: name, run, updates, ...defined({warnings: nonEmpty(skippedUpdateWarnings(found)), waiting})})
+    }
+
+    const problem = await this.problemOf(name, updater)
+    if (problem !== undefined) {
+      return fail('refused', `${name} does not work, so it was not updated: ${problem}`, {
+        hint: `Repair the service first. To check it: homelab autopilot check ${name}`,
+      })
+    }
+
+    if (isBackedUpFirst(service)) onPhase?.(`${name}: back up`)
+    const made = isBackedUpFirst(service) ? await backups.make(run, service, options) : ok(undefined)
+    if (made.isErr()) return err(made.error)
+    const backup = made.value
+    const isLimited = !ignoresAge && minAgeOf(service.update, autopilot.settings.updates) > 0
+    // Warn about skipped updates here, unless the install step does so later. With `min_age` set, that step is not told
+    // which updates were skipped.
+    const warnings = skippedUpdateWarnings(
+      found.filter(({state}) => (isLimited ? state !== 'half-installed' : state === 'not checked')),
+    )
+    if (backup === undefined && needsBackup(service)) warnings.push(WITHOUT_BACKUP)
+    for (const component of backup?.components ?? [])
+      if (component.leftOut !== undefined && !component.isIntended) warnings.push(leftOutText(component))
+
+    onPhase?.(`${name}: create a rollback point`)
+    const kept = await updater.createRollbackPoint(run)
+    return kept.map((wayBack) => ({
+      phase: 'apply',
+      updates,
+      isLimited,
+      begunAt: autopilot.timing.now(),
+      ...defined({wayBack, waiting, warnings: nonEmpty(warnings), backup: backup?.id, backupRun: backup?.run}),
+    }))
+  }
+
+  /** True if the same updates were rolled back before, automatically or by the user. */
+  private wasUndone(run: string, name: string, updates: readonly AvailableUpdate[]): boolean {
+    const steps = this.autopilot.state
+      .stepsOf(name, RECENT_STEPS, ['rollback', 'update'])
+      .filter((step) => step.run !== run)
+    // Find the service's latest update or rollback, skipping runs that had nothing to install.
+    const last = steps.find(({result}) => result?.updates !== undefined && result.updates.length > 0)
+    if (last?.result?.updates === undefined || versionsOf(last.result.updates) !== versionsOf(updates)) return false
+    return (
+      last.result.kind === 'rolled-back' ||
+      steps.some((step) => step.run > last.run && step.result?.wayBack !== undefined)
+    )
+  }
+
+  /** Deletes expired rollback points. Errors are ignored, because they do not affect the update. */
+  private async deleteExpiredRollbackPoints(updater: Updater): Promise<void> {
+    const {settings, timing} = this.autopilot
+    const old = (await updater.rollbackPoints())
+      .unwrapOr([])
+      .filter(({time}) => timing.now() - time > settings.updates.keepMs)
+    for (const expired of old) await updater.deleteRollbackPoint(expired)
+  }
+}
+
+function afterInstalling(progress: Progress, applied: Result<Applied, Failure>): Progress {
+  if (applied.isErr()) return {...progress, phase: 'validate', problem: applied.error.message}
+  const {isUnchanged, updates = progress.updates} = applied.value
+  const warnings = nonEmpty([...new Set([...(progress.warnings ?? []), ...applied.value.warnings])])
+  return {...progress, phase: 'validate', updates, ...defined({isUnchanged, warnings})}
+}
+
+function versionsOf(updates: readonly AvailableUpdate[]): string {
+  return JSON.stringify(updates.map(({available, installed, name}) => [name, installed, available]))
+}
+
+function nonEmpty<T>(list: readonly T[]): readonly T[] | undefined {
+  return list.length === 0 ? undefined : list
+}

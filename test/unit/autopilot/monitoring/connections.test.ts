@@ -1,0 +1,81 @@
+import {expect} from 'chai'
+import {connections, isPassthrough} from '../../../../src/domain/restore-test/isolation.js'
+import {insideCheck} from '../../../../src/autopilot/platforms/check-kinds.js'
+
+describe('connections from a restored guest to the outside', () => {
+  const vm = (config: Record<string, unknown>) => connections('qemu', 105, config)
+  const container = (config: Record<string, unknown>) => connections('lxc', 105, config)
+
+  it("a guest's own disks and settings are not connections", () => {
+    const own = {cores: 2, memory: 512, name: 'x', onboot: 0, template: '0', serial0: 'socket'}
+    expect(vm({...own, scsi0: 'nas:105/vm-105-disk-0.qcow2,size=1G', net0: 'virtio,bridge=vmbr0,link_down=1'})).to.be
+      .empty
+    expect(vm({ide2: 'nas:iso/debian.iso,media=cdrom', ide3: 'none,media=cdrom'})).to.be.empty
+    expect(container({rootfs: 'zfs:subvol-105-disk-0,size=1G', net0: 'name=eth0,link_down=1', hostname: 'x'})).to.be
+      .empty
+  })
+
+  it('networks, devices and the disks of other guests are connections', () => {
+    expect(vm({net0: 'virtio,bridge=vmbr0', onboot: 1, lock: 'backup', serial1: '/dev/ttyS0'})).to.deep.equal([
+      ...[
+        'net0 is connected to a network',
+        'onboot is 1',
+        'lock is backup',
+        "serial1 uses the node's device /dev/ttyS0",
+      ],
+    ])
+    expect(vm({scsi0: 'nas:106/vm-106-disk-0.raw', ide2: '/dev/sr0,media=cdrom', scsi1: '/dev/sdb'})).to.deep.equal([
+      'the drive scsi0 uses nas:106/vm-106-disk-0.raw, which is not a volume of this guest',
+      'the drive ide2 uses /dev/sr0, which is not a volume of this guest',
+      'the drive scsi1 uses /dev/sdb, which is not a volume of this guest',
+    ])
+    expect(container({mp0: '/srv/films,mp=/films', 'lxc.mount': 'a\nb'})).to.deep.equal([
+      ...[
+        'the drive mp0 uses /srv/films, which is not a volume of this guest',
+        'lxc.mount may give the guest access to its node (a)',
+      ],
+    ])
+  })
+
+  it('a device of the node can be removed from a restored guest', () => {
+    const keys = ['usb0', 'hostpci0', 'dev0', 'hookscript', 'net0', 'scsi0']
+    expect(keys.filter((key) => isPassthrough('qemu', key))).to.deep.equal(['usb0', 'hostpci0', 'hookscript'])
+    expect(keys.filter((key) => isPassthrough('lxc', key))).to.deep.equal(['dev0', 'hookscript'])
+  })
+})
+
+describe('health checks inside a guest', () => {
+  const http = {type: 'http', timeoutMs: 1500} as const
+
+  it('checks inside a guest test the status, the text and the certificate like external checks', () => {
+    const script = insideCheck({
+      ...http,
+      url: 'https://a.lan',
+      verify_ssl: false,
+      certificate_days: 14,
+      contains: 'all fine',
+      json: {'state.ok': true},
+      expected_status: [200, 204],
+    })!.script
+    expect(script).to.contain('--max-time 2 ').and.to.contain('--insecure').and.to.contain('200|204) ;;')
+    expect(script)
+      .to.contain('allfine')
+      .and.to.contain('"ok":true')
+      .and.to.contain(`-checkend ${14 * 86_400} `)
+    const plain = insideCheck({...http, url: 'http://a.lan', certificate_days: 14})!.script
+    expect(plain)
+      .to.contain('1??|2??|3??')
+      .and.not.to.match(/insecure|openssl|grep -qF/)
+  })
+
+  it('only checks that need no network run inside a guest', () => {
+    const names = [
+      {type: 'tcp', host: 'db.lan', port: 80, timeoutMs: 1},
+      {type: 'ping', host: 'db.lan', timeoutMs: 1},
+      {type: 'command', command: ['test', '-e', '/x'], timeoutMs: 1},
+    ] as const
+    const checks = names.map((check) => insideCheck(check))
+    expect(checks.map((check) => check?.name)).to.deep.equal(['port 80', undefined, 'test -e /x'])
+    expect(checks[0]!.script).to.contain(':0050 ')
+  })
+})

@@ -1,0 +1,87 @@
+import {expect} from 'chai'
+import {dueMessage, type LastReceived} from '../../../../src/autopilot/notifications/due.js'
+import type {NotificationEvent} from '../../../../src/autopilot/core/settings/notification.js'
+import type {SubjectChange} from '../../../../src/autopilot/core/state/messages.js'
+
+const MINUTE_MS = 60_000
+const RULES = {
+  cooldownMs: 60 * MINUTE_MS,
+  remedy: 'To see more: homelab doctor',
+  timeText: (time: number) => `minute ${time / MINUTE_MS}`,
+}
+
+/** Returns the alerts for each minute that has any, on a channel that delivers immediately. */
+function story(events: Readonly<Record<number, [NotificationEvent, string]>>, minutes: number): string[] {
+  const turns: SubjectChange[] = []
+  const said: string[] = []
+  let told: LastReceived | undefined
+  for (let minute = 0; minute <= minutes; minute++) {
+    const now = minute * MINUTE_MS
+    const [event, text = ''] = events[minute] ?? []
+    if (event !== undefined) turns.push({at: now, event, text})
+    const due = dueMessage(turns, told, now, RULES)
+    if (due === undefined) continue
+    told = {at: turns.at(-1)!.at, sentAt: now, phase: due.phase, isCertain: true}
+    said.push(`${minute} ${due.phase}: ${due.text.split('\n').join('; ')}`)
+  }
+
+  return said
+}
+
+const down: [NotificationEvent, string] = ['service_down', 'refuses connections']
+const up: [NotificationEvent, string] = ['service_recovered', 'was down']
+const failed: [NotificationEvent, string] = ['backup_failed', 'the disk is full']
+const SEE = 'To see more: homelab doctor'
+
+describe('when a channel sends an alert', () => {
+  it('an outage, a recovery and another outage each alert at once', () => {
+    expect(story({1: down, 5: up, 6: down}, 30)).to.deep.equal([
+      `1 begins: refuses connections; Since minute 1.; ${SEE}`,
+      '5 ends: was down; From minute 1 to minute 5.',
+      `6 begins: refuses connections; Since minute 6.; ${SEE}`,
+    ])
+  })
+
+  it('a flapping service alerts once, and again when it is stable', () => {
+    const changes = {1: down, 2: up, 3: down, 4: up, 5: down, 6: up, 7: down, 8: up, 9: down}
+    expect(story(changes, 200).map((text) => text.split(';')[0])).to.deep.equal([
+      ...['1 begins: refuses connections', '2 ends: was down', '3 begins: refuses connections', '4 ends: was down'],
+      '5 unstable: down 3 times in 4m',
+      '24 begins: refuses connections',
+    ])
+  })
+
+  it('reminders about an outage come at growing intervals of up to a day', () => {
+    const said = story({0: down}, 60 * 24 * 4)
+    const hours = said.map((text) => Number.parseInt(text) / 60)
+    expect(hours).to.deep.equal([0, 4, 8, 16, 32, 56, 80])
+    expect(said[1]).to.equal(`240 lasts: for 4h; refuses connections; Since minute 0.; ${SEE}`)
+  })
+
+  it('a failed backup is reported once for each reason, and again when a backup succeeds', () => {
+    const other: [NotificationEvent, string] = ['backup_failed', 'no answer']
+    const made: [NotificationEvent, string] = ['backup_success', '3 GiB']
+    expect(story({0: failed, 5: failed, 10: other, 1440: failed, 1500: made}, 2000)).to.deep.equal([
+      `0 begins: the disk is full; Since minute 0.; ${SEE}`,
+      `60 begins: no answer; Since minute 0.; ${SEE}`,
+      '1500 ends: 3 GiB; The problem began at minute 0: the disk is full',
+    ])
+  })
+
+  it('a backup that fails every night for the same reason is reported once a week', () => {
+    const nights = Array.from({length: 9}, (_, night) => [night * 1440, ['backup_failed', `cannot write ${night}.tar`]])
+    const said = story(Object.fromEntries(nights), 9 * 1440)
+    expect(said.map((text) => Number.parseInt(text) / 1440)).to.deep.equal([0, 7])
+  })
+
+  it('an outage that ended before the channel worked sends only one alert', () => {
+    const turns = [down, up].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))
+    expect(dueMessage(turns, undefined, 5 * MINUTE_MS, RULES)).to.include({phase: 'ends', begun: 'service_down'})
+  })
+
+  it('an alert is sent again if the opposite alert may have arrived', () => {
+    const turns = [down, up, down].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))
+    const told = {at: MINUTE_MS, sentAt: MINUTE_MS, phase: 'ends', isCertain: false} as const
+    expect(dueMessage(turns, told, 3 * MINUTE_MS, RULES)?.phase).to.equal('begins')
+  })
+})

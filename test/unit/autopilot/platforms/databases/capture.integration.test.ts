@@ -1,0 +1,215 @@
+import {expect} from 'chai'
+import {spawn} from 'node:child_process'
+import {once} from 'node:events'
+import fs from 'node:fs'
+import {findDatabases} from '../../../../../src/autopilot/platforms/databases/detect.js'
+import {checkNotInUse} from '../../../../../src/autopilot/platforms/databases/in-use.js'
+import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
+import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
+
+const sqliteFile = (bytes = 1024): Buffer => Buffer.concat([Buffer.from('SQLite format 3\0')], bytes)
+
+describe('databases among the files of a service', () => {
+  let lab: FileLab
+  beforeEach(async () => {
+    lab = await FileLab.create()
+    lab.backup = {backend: 'files', compression: 'none'}
+  })
+  afterEach(() => lab.remove())
+
+  function writeMongo(): void {
+    for (const name of ['WiredTiger', 'WiredTiger.wt', 'collection-1.wt']) lab.write(`mongo/${name}`, 'first')
+    lab.write('notes.txt', 'notes')
+  }
+
+  async function detected(exclude: readonly string[] = []): Promise<string[]> {
+    const search = {paths: [lab.source], exclude, excludedPaths: []}
+    const databases = await succeeded(findDatabases(search, lab.programs))
+    return databases.map(({engine, name}) => `${engine} ${name.slice(lab.source.length + 1)}`)
+  }
+
+  /** Adds programs to the PATH. `$real` is the original, if there is one. */
+  function stub(scripts: Readonly<Record<string, string>>): void {
+    fs.mkdirSync(lab.at('bin'), {recursive: true})
+    const environment = {...process.env, PATH: `${lab.at('bin')}:${process.env['PATH']}`}
+    for (const [name, script] of Object.entries(scripts)) {
+      const real = `real=$(PATH='${process.env['PATH']}' command -v ${name})`
+      fs.writeFileSync(lab.at('bin', name), `#!/bin/sh\n${real}\n${script}\n`, {mode: 0o755})
+    }
+
+    lab.programs = new Programs(environment)
+  }
+
+  /** A tar that lets the database write just before the files are read. */
+  const writingTar = (): string =>
+    `case "$*" in *--file=-*) echo ' second' >>${lab.source}/mongo/collection-1.wt; echo read >>${lab.at('log')};; esac; exec "$real" "$@"`
+
+  function docker(failing = 'nothing'): string {
+    const mounts = [{Source: `${lab.source}/mongo`, Destination: '/data/db', RW: true}]
+    const container = {id: 'abc', name: '/mongo', image: 'sha256:1', isPaused: false, isDisposable: false, mounts}
+    return `case $1 in
+ps) echo abc ;;
+inspect) echo '${JSON.stringify(container)}' ;;
+${failing}) echo 'the daemon is gone' >&2; exit 1 ;;
+*) echo "$1" >>${lab.at('log')} ;;
+esac`
+  }
+
+  const log = (): string[] => fs.readFileSync(lab.at('log'), 'utf8').trim().split('\n')
+  const problems = (): string[] =>
+    lab
+      .open()
+      .catalog.openFindings(lab.service.name)
+      .map(({message, nextStep}) => `${message}. ${nextStep}`.replaceAll(lab.source, ''))
+
+  it('recognizes databases by their contents, whatever they are named', async () => {
+    writeMongo()
+    lab.write("odd name's ==> <==", sqliteFile())
+    lab.write('cut-off.db', sqliteFile(700))
+    lab.write('not-a-database.sqlite', Buffer.alloc(1024))
+    lab.write('mongo/inside', sqliteFile())
+    lab.write('docs/PG_VERSION', '15')
+    lab.write('docs/WiredTiger', 'a file about it')
+    expect(await detected()).to.deep.equal(['sqlite cut-off.db', 'mongodb mongo', "sqlite odd name's ==> <=="])
+  })
+
+  it('recognizes an SQLite database with a line break in its name', async () => {
+    lab.write('two\nlines', sqliteFile())
+    expect(await detected()).to.deep.equal(['sqlite two\nlines'])
+  })
+
+  it('ignores databases that are excluded, or that a restore has moved aside', async () => {
+    writeMongo()
+    lab.write('cache/deep/index', sqliteFile())
+    lab.write('.homelab-displaced/1/app.db', sqliteFile())
+    lab.write('app.db', sqliteFile())
+    expect(await detected(['cache', `${lab.source}/mongo`])).to.deep.equal(['sqlite app.db'])
+  })
+
+  it('accepts the files of a database that does not change during the backup', async () => {
+    writeMongo()
+    await succeeded(lab.backUp())
+    expect(problems()).to.deep.equal([])
+  })
+
+  it('reports a database that changed while its files were copied, and names the setting that helps', async () => {
+    writeMongo()
+    stub({tar: writingTar(), docker: docker()})
+    await lab.backUp()
+    expect(problems()).to.deep.equal([
+      'MongoDB in /mongo is not protected: the database changed while its files were copied. Set "consistency: pause" for photos in the config file. Then run: homelab autopilot backup run photos',
+    ])
+  })
+
+  for (const [consistency, steps] of [
+    ['pause', ['pause', 'unpause']],
+    ['stop', ['stop', 'start']],
+  ] as const) {
+    it(`with consistency: ${consistency}, resumes the container before the other files are read`, async () => {
+      writeMongo()
+      stub({tar: writingTar(), docker: docker()})
+      lab.service = {...lab.service, consistency}
+      const {backup} = await succeeded(lab.backUp())
+      expect(log()).to.deep.equal([...steps, 'read'])
+      expect(problems()).to.deep.equal([])
+      const restored = await succeeded(lab.extract(backup))
+      expect(fs.readFileSync(`${restored}${lab.source}/mongo/collection-1.wt`, 'utf8')).to.equal('first')
+    })
+  }
+
+  it('interrupts a service without a known database while all of its files are read', async () => {
+    lab.write('mongo/collection-1.wt', 'first')
+    stub({tar: writingTar(), docker: docker()})
+    lab.service = {...lab.service, consistency: 'pause'}
+    await succeeded(lab.backUp())
+    expect(log()).to.deep.equal(['pause', 'read', 'unpause'])
+  })
+
+  it('stores the backup and reports a problem if the container cannot be paused', async () => {
+    writeMongo()
+    stub({docker: docker('pause')})
+    lab.service = {...lab.service, consistency: 'pause'}
+    await lab.backUp()
+    expect(await succeeded(lab.list())).to.have.length(1)
+    expect(problems().join())
+      .to.contain('cannot pause the database server and copy its files')
+      .and.contain('the daemon is gone')
+  })
+
+  it('fails if the container stays paused', async () => {
+    writeMongo()
+    stub({docker: docker('unpause')})
+    lab.service = {...lab.service, consistency: 'pause'}
+    expect((await lab.backUp())._unsafeUnwrapErr().message).to.contain('was backed up, but may still be stopped')
+  })
+
+  it('reports a data directory that holds no database any more', async () => {
+    writeMongo()
+    await succeeded(lab.backUp())
+    for (const name of fs.readdirSync(`${lab.source}/mongo`)) fs.rmSync(`${lab.source}/mongo/${name}`)
+    await lab.backUp()
+    expect(problems().join()).to.contain('MongoDB in /mongo is missing from the backup')
+  })
+
+  it('lets a data directory whose server has never run be deleted without a problem', async () => {
+    for (const name of ['base-1/PG_VERSION', 'base-1/global/pg_control', 'notes.txt']) lab.write(name, '15')
+    await succeeded(lab.backUp())
+    fs.renameSync(`${lab.source}/base-1`, `${lab.source}/base-2`)
+    await succeeded(lab.backUp())
+    expect(problems()).to.deep.equal([])
+  })
+
+  it('reports an SQLite database whose WAL file exists only inside a container', async () => {
+    lab.write('app.db', sqliteFile())
+    const mounts = [{Source: `${lab.source}/app.db`, Destination: '/app.db', RW: true}]
+    const container = {id: 'abc', name: '/app', image: 'sha256:1', isPaused: false, isDisposable: false, mounts}
+    stub({
+      sqlite3: 'cat >/dev/null',
+      docker: `case $1 in ps) echo abc ;; inspect) echo '${JSON.stringify(container)}' ;; cp) tar -cf - -C ${lab.source} app.db ;; esac`,
+    })
+    await lab.backUp()
+    expect(problems().join()).to.contain('the newest changes of the database are in /app.db-wal')
+  })
+
+  it('reports a declared server that cannot be dumped, and still backs up the files', async () => {
+    lab.write('notes.txt', 'notes')
+    stub({psql: 'echo connection refused >&2; exit 2', pg_dump: 'exit 1', pg_dumpall: 'exit 1'})
+    lab.service = {...lab.service, databases: [{engine: 'postgresql', server: '127.0.0.1', port: 1}]}
+    await lab.backUp()
+    expect(await succeeded(lab.list())).to.have.length(1)
+    expect(problems().join()).to.contain('postgresql://127.0.0.1:1 is not protected: the dump failed')
+  })
+
+  it('replaces a database in the working directory of another process', async () => {
+    lab.write('app.db', sqliteFile())
+    const user = spawn('cat', {cwd: lab.source})
+    await once(user, 'spawn')
+    const checked = await checkNotInUse({paths: [lab.source], exclude: [], excludedPaths: []}, lab.programs)
+    user.stdin.end()
+    await once(user, 'close')
+    expect(checked.isOk()).to.equal(true)
+  })
+
+  it('backs up the files of a host that cannot search for databases, and reports that', async () => {
+    writeMongo()
+    stub({awk: 'exit 127'})
+    await lab.backUp()
+    expect(await succeeded(lab.list())).to.have.length(1)
+    expect(problems().join()).to.contain('cannot search for databases: GNU find, awk, sed or tr is missing')
+  })
+
+  it('refuses to replace a database that another process has open', async () => {
+    lab.write('app.db', sqliteFile())
+    const search = {paths: [lab.source], exclude: [], excludedPaths: []}
+    const user = spawn('sh', ['-c', 'exec 3<"$0"; echo open; read -r line', `${lab.source}/app.db`])
+    await once(user.stdout, 'data')
+    const refused = await checkNotInUse(search, lab.programs)
+    user.stdin.end()
+    await once(user, 'close')
+    expect(refused._unsafeUnwrapErr().message).to.equal(
+      `SQLite in ${lab.source}/app.db is in use by process ${user.pid}`,
+    )
+    await succeeded(checkNotInUse(search, lab.programs))
+  })
+})

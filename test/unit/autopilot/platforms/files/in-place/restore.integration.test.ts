@@ -1,0 +1,125 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {expect} from 'chai'
+import {excludedBy} from '../../../../../../src/autopilot/platforms/files/in-place/exclusions.js'
+import type {RestoredFiles} from '../../../../../../src/autopilot/platforms/files/restore-files.js'
+import {failed, succeeded} from '../../../../../helpers/autopilot/destination-contract.js'
+import {FileLab} from '../../../../../helpers/autopilot/file-lab.js'
+import {contentsOf, displacedContents} from '../../../../../helpers/autopilot/random-trees.js'
+
+describe('restores in place', () => {
+  let lab: FileLab
+  const backUp = async (): Promise<string> => (await succeeded(lab.backUp())).backup
+  const names = (folder = lab.source): string[] => contentsOf(folder).map((line) => line.split(':')[0]!)
+
+  /** Replaces a program that the machine may not have. */
+  function fake(program: string, script: string): void {
+    lab.wrap('gzip', 'exec $real "$@"')
+    fs.writeFileSync(lab.at('bin', program), `#!/bin/sh\n${script}\n`, {mode: 0o755})
+  }
+
+  beforeEach(async () => {
+    lab = await FileLab.create()
+    lab.backup = {compression: 'gzip'}
+    lab.write('cat.jpg', 'cat')
+    lab.write('dog.jpg', 'dog')
+  })
+  afterEach(() => lab.remove())
+
+  it('a restore moves only changed files aside, and says where they are and how to undo it', async () => {
+    const backup = await backUp()
+    const inode = () => fs.statSync(path.join(lab.source, 'dog.jpg')).ino
+    const before = inode()
+    lab.write('cat.jpg', 'CAT')
+    lab.write('new/1.jpg', 'new')
+    fs.chmodSync(path.join(lab.source, 'dog.jpg'), 0o600)
+    const restored = await succeeded(lab.restore(backup))
+    const [store] = fs.readdirSync(lab.at('.homelab-displaced'))
+    const folder = lab.at('.homelab-displaced', store!)
+    expect(restored).to.deep.include({displaced: [{folder, files: 2}], deleteCommand: `rm -rf ${folder}`})
+    expect(restored.summary).to.contain(`moved 2 files aside to ${folder}`).and.to.contain('restore photos --undo')
+    expect([inode(), fs.statSync(lab.at('.homelab-displaced')).mode & 0o777]).to.deep.equal([before, 0o700])
+
+    fs.rmSync(folder, {recursive: true})
+    expect((await failed(lab.undo())).message).to.contain(`${folder} no longer exists`)
+  })
+
+  it('excluded files stay even in a new directory, but the journal of a database does not', async () => {
+    lab.service = {...lab.service, exclude: ['*.tmp', '*-wal']}
+    const backup = await backUp()
+    for (const name of ['new/deep/a.tmp', 'new/deep/b', 'new/c', 'cat.jpg-wal', 'other-wal']) lab.write(name, 'new')
+    await succeeded(lab.restore(backup))
+    expect(names()).to.have.members(['/cat.jpg', '/dog.jpg', '/new/deep/a.tmp', '/other-wal'])
+  })
+
+  it('backups, the key, the state and displaced files stay, and displaced files are never backed up', async () => {
+    const inner = await backUp()
+    lab.write('cat.jpg', 'today')
+    await succeeded(lab.restore(inner))
+    lab.service = {...lab.service, paths: [lab.home], exclude: [lab.at('state')]}
+    const outer = await backUp()
+    lab.service = {...lab.service, exclude: []}
+    const before = contentsOf(lab.home)
+    expect(await succeeded(lab.restore(outer))).not.to.have.property('displaced')
+    expect(contentsOf(lab.home)).to.deep.equal(before)
+    const copy = await succeeded(lab.extract(outer))
+    expect(names(copy + lab.home)).to.deep.equal(['/source/cat.jpg', '/source/dog.jpg'])
+  })
+
+  it('folders that were added to the service after the backup stay untouched', async () => {
+    lab.write('trip/1.jpg', 'photo')
+    lab.service = {...lab.service, paths: [path.join(lab.source, 'trip')]}
+    const backup = await backUp()
+    lab.write('trip/2.jpg', 'new')
+    fs.mkdirSync(lab.at('added'))
+    fs.writeFileSync(lab.at('added/file'), 'new')
+    lab.service = {...lab.service, paths: [lab.source, lab.at('added')]}
+    await succeeded(lab.restore(backup))
+    expect([...names(), ...names(lab.at('added'))]).to.deep.equal(['/cat.jpg', '/dog.jpg', '/trip/1.jpg', '/file'])
+  })
+
+  it('a link in place of the folder for displaced files is not followed', async () => {
+    const backup = await backUp()
+    fs.mkdirSync(lab.at('victim'))
+    fs.symlinkSync(lab.at('victim'), lab.at('.homelab-displaced'))
+    lab.write('cat.jpg', 'today')
+    const {displaced} = (await succeeded(lab.restore(backup))) as unknown as RestoredFiles
+    expect(path.dirname(displaced![0]!.folder)).to.equal(path.join(lab.source, '.homelab-displaced'))
+    expect(fs.readdirSync(lab.at('victim'))).to.deep.equal([])
+  })
+
+  it('a systemd unit is stopped for a restore and its undo, but not if the files do not fit', async () => {
+    lab.service = {...lab.service, type: 'systemd', unit: 'photos'}
+    const backup = await backUp()
+    lab.write('cat.jpg', 'today')
+    fake('systemctl', `echo "$1 $(cat ${lab.source}/cat.jpg)" >>${lab.at('log')}`)
+    lab.wrap('stat', '[ "$1" = -f ] && echo 100 0 0 4096 || exec $real "$@"')
+    expect((await failed(lab.restore(backup))).kind).to.equal('no-capacity')
+    fs.rmSync(lab.at('bin/stat'))
+    await succeeded(lab.restore(backup))
+    await succeeded(lab.undo())
+    expect(fs.readFileSync(lab.at('log'), 'utf8')).to.equal('stop today\nstart cat\nstop cat\nstart today\n')
+    expect(displacedContents(lab.home, 'source')).to.deep.equal(['/cat.jpg: file with cat'])
+    expect((await failed(lab.undo())).kind).to.equal('not-found')
+  })
+
+  it('patterns keep the same files during a restore that they exclude from a backup', () => {
+    const root = {stored: '/srv/cache', name: '/srv/cache', path: '/disk/x', top: '/disk/x', hasUsableParent: true}
+    const patterns = ['cache', '*.tmp', '.*/', '/srv/cache/a/*/b', 'logs/**/*.gz', 'v[0-9]', 'v[!a-z]x', '(?)']
+    const isExcluded = excludedBy(patterns, [root])
+    const excluded = [
+      'cache/1',
+      'd/cache',
+      'a.tmp/1',
+      '.git/1',
+      'a/1/b/c',
+      'logs/1.gz',
+      'logs/1/2/3.gz',
+      'v1',
+      'v1x',
+      '(a)',
+    ]
+    const included = ['1', 'caches', 'a.tmpl', '.env', 'a/1/2/b', 'logs/1', 'va', 'vax', 'a']
+    expect([...excluded, ...included].filter((name) => isExcluded(`/disk/x/${name}`))).to.deep.equal(excluded)
+  })
+})

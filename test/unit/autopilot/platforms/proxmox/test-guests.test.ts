@@ -1,0 +1,300 @@
+import {expect} from 'chai'
+import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
+import {failure} from '../../../../../src/domain/failure.js'
+import type {Guest} from '../../../../../src/domain/guest.js'
+import {GuestRepository} from '../../../../../src/repositories/guest/guests.js'
+import type {GuestAccess} from '../../../../../src/autopilot/core/programs/guest-programs.js'
+import {TestGuests} from '../../../../../src/services/restore-test/test-guests.js'
+import {inspectOriginal} from '../../../../../src/autopilot/platforms/proxmox/original.js'
+import {ContainerShellService} from '../../../../../src/services/shell/container-shell.js'
+import {guestSandbox} from '../../../../../src/autopilot/platforms/proxmox/sandbox.js'
+import {isNotTestable} from '../../../../../src/autopilot/backup/catalog/test-outcome.js'
+import {archiveNameOf} from '../../../../../src/autopilot/platforms/proxmox/staging.js'
+import {BackupRepository} from '../../../../../src/repositories/storage/backups.js'
+import {BackupInventoryService} from '../../../../../src/services/backup/find.js'
+import {GuestService} from '../../../../../src/services/lookup/guests.js'
+import {ConsoleService} from '../../../../../src/services/shell/console.js'
+import {BackupRestoreService} from '../../../../../src/services/backup/restore.js'
+import {ConfigService} from '../../../../../src/services/guest-config/config.js'
+import {DeleteService} from '../../../../../src/services/guest/delete.js'
+import {Inventory} from '../../../../../src/services/lookup/inventory.js'
+import {makePlan} from '../../../../../src/services/operation/plan.js'
+import {AgentService} from '../../../../../src/services/shell/agent.js'
+import {TaskListService} from '../../../../../src/services/task/list.js'
+import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
+import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
+import {StubPve} from '../../../../helpers/stub-pve.js'
+
+const guest = (vmid: number, tags: readonly string[] = [], more: Partial<Guest> = {}): Guest => ({
+  vmid,
+  name: `g${vmid}`,
+  type: 'qemu',
+  node: 'a',
+  status: 'stopped',
+  template: false,
+  tags,
+  ...more,
+})
+
+const access = {waitOptions: () => ({deadline: 9})}
+
+describe('test guests', () => {
+  function setUp(configs: readonly object[] = [{}]) {
+    const pve = new StubPve()
+    const did: string[] = []
+    const plan = (what: string, result: object = {}) =>
+      okAsync(makePlan({preview: {}, apply: () => (did.push(what), okAsync(result))})) as never
+    let read = 0
+    pve.stub(GuestRepository).config.callsFake(() => okAsync(configs[Math.min(read++, configs.length - 1)] as never))
+    pve.stub(ConfigService).plan.callsFake((_guest, {delete: keys = []}) => plan(`remove ${keys.join(' ')}`))
+    pve
+      .stub(DeleteService)
+      .plan.callsFake(({vmid}, {purge, stopFirst, unreferencedDisks}) =>
+        plan(`delete ${vmid}${purge && stopFirst && unreferencedDisks ? ' and all that belongs to it' : ''}`),
+      )
+    pve.stub(BackupInventoryService).find.callsFake((volume) => okAsync({node: 'a', volume} as never))
+    pve.stub(BackupRepository).config.callsFake(() => okAsync(''))
+    const agent = pve.stub(AgentService)
+    const settings = {storage: 'nas', vmids: {first: 900, last: 909}}
+    return {agent, did, guests: new TestGuests(pve, settings, access), pve}
+  }
+
+  it('test guests have both tags and a VMID in the test range', async () => {
+    const {guests, pve} = setUp()
+    const tags = ['homelab-test', 'run-1']
+    const all = [
+      ...[899, 900, 909, 910].map((vmid) => guest(vmid, tags)),
+      ...[guest(901, ['run-1']), guest(902, ['homelab-test']), guest(903, ['homelab-test', 'run-2'])],
+    ]
+    pve.stub(Inventory).current.callsFake(() => okAsync({nodes: [], storages: [], guests: all}))
+    pve.stub(TaskListService).list.callsFake(() => okAsync({tasks: []} as never))
+    const found = (await guests.list((run) => run === '1'))._unsafeUnwrap()
+    expect(found.map(({vmid}) => vmid)).to.deep.equal([900, 909])
+  })
+
+  async function restoreAsTest(guests: TestGuests, volume: string) {
+    const plan = (await guests.plan({run: 'r1', name: 'db', volume}))._unsafeUnwrap()
+    return (await plan.restore())._unsafeUnwrap()
+  }
+
+  function restoreInSandbox(pve: StubPve) {
+    const settings = {...DEFAULTS, restoreTests: {...DEFAULTS.restoreTests, vmids: {first: 900, last: 909}}}
+    const autopilot = new StubAutopilot({settings, connect: async () => ok(pve)})
+    const data = {backup: {} as never, open: () => okAsync({native: {hypervisor: 'proxmox', ref: 'nas:backup/x'}})}
+    return guestSandbox({name: 'db', type: 'vm'} as never, autopilot).restore('r1', data, {failedUnits: []})
+  }
+
+  it('a test container falls back to SSH if its console rejects the login', async () => {
+    const {pve} = setUp()
+    pve.stub(ContainerShellService).run.callsFake(() => errAsync(failure('not-supported', 'no tokens')))
+    const execute = (hasSsh: boolean) => {
+      const ssh = async (_node: string, words: readonly string[]) =>
+        hasSsh ? ok(words.join(' ')) : err(failure('unreachable', 'no route'))
+      const guests = new TestGuests(pve, {vmids: {first: 900, last: 909}}, {...access, ssh})
+      return guests.execute(guest(900, [], {type: 'lxc'}), 'id', 10_000)
+    }
+    expect((await execute(true))._unsafeUnwrap()).to.equal('pct exec 900 -- /bin/sh -c id')
+    expect((await execute(false))._unsafeUnwrapErr().kind).to.equal('not-supported')
+  })
+
+  it('test guests are restored as clones that can be recognized and deleted', async () => {
+    const {guests, pve} = setUp()
+    const restore = pve.stub(BackupRestoreService)
+    const made = {name: 'test-db', node: 'a', type: 'qemu', vmid: 900}
+    restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply: () => okAsync(made as never)})) as never)
+    const restored = await restoreAsTest(guests, 'nas:backup/x')
+    expect(restored).to.include({...made, status: 'stopped'})
+    const [request] = restore.plan.firstCall.args
+    expect(request).to.deep.include({name: 'test-db', inPlace: false, start: false, live: false, allowDuplicate: true})
+    expect(request.settings).to.deep.include({
+      options: {tags: 'homelab-test;run-r1', protection: '0', serial0: 'socket'},
+    })
+  })
+
+  it('a test guest uses live restore from a backup server, unless it has a device of its node', async () => {
+    for (const [volume, config, live] of [
+      ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'net0: virtio,bridge=vmbr0\nscsi0: lvm:vm-200-disk-0', true],
+      ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'hostpci0: 01:00', false],
+      ['nas:backup/vzdump-qemu-200-2026_01_31-03_30_00.vma.zst', 'cores: 1', false],
+    ] as const) {
+      const {guests, pve} = setUp()
+      pve.stub(BackupRepository).config.callsFake(() => okAsync(config))
+      const restore = pve.stub(BackupRestoreService)
+      const made = {name: 'test-db', node: 'a', type: 'qemu', vmid: 900}
+      restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply: () => okAsync(made as never)})) as never)
+      const restored = await restoreAsTest(guests, volume)
+      expect(restored.status, config).to.equal(live ? 'running' : 'stopped')
+      expect(restore.plan.firstCall.args[0].live).to.equal(live)
+      if (live) expect((await guests.start(restored)).isOk()).to.equal(true)
+    }
+  })
+
+  it("a test guest is compared with its original's agent and failed units", async () => {
+    const db = {name: 'db', type: 'vm', vmid: 200} as never
+    const look = async (status: string, config: object, ping?: string) => {
+      const {agent, pve} = setUp([config])
+      pve.stub(GuestService).find.callsFake(() => okAsync(guest(200, [], {status} as never)))
+      agent.ping.callsFake(() =>
+        ping === undefined ? okAsync({}) : errAsync(failure('unreachable', 'silent', {details: {reason: ping}})),
+      )
+      agent.exec.callsFake(() => okAsync({exitCode: 0, stdout: Buffer.from('a.service failed\n')}) as never)
+      return inspectOriginal(pve, access as GuestAccess, db)
+    }
+    expect(await look('running', {agent: '1'})).to.deep.equal({failedUnits: ['a.service failed']})
+    expect(await look('stopped', {agent: 'enabled=1'})).to.deep.equal({failedUnits: [], shell: 'unknown'})
+    expect((await look('stopped', {})).silent).to.equal("the VM's guest agent is disabled")
+    expect((await look('running', {agent: '0'})).silent).to.equal("the VM's guest agent is disabled")
+    expect((await look('running', {agent: '1'}, 'agent-not-answering')).silent).to.contain('does not answer')
+  })
+
+  it('a test guest must answer a ping if its original does, even where commands are not allowed', async () => {
+    const {agent, pve} = setUp([{agent: '1'}])
+    pve.stub(GuestService).find.callsFake(() => okAsync(guest(200, [], {status: 'running'} as never)))
+    agent.ping.callsFake(() => okAsync({}))
+    agent.exec.callsFake(() => errAsync(failure('permission', 'denied')))
+    const baseline = await inspectOriginal(pve, access as GuestAccess, {name: 'db', type: 'vm', vmid: 200} as never)
+    expect(baseline).to.deep.equal({failedUnits: [], shell: 'untried', isForbidden: true})
+  })
+
+  it('a test guest without an agent passes only if its console shows a login', async () => {
+    const watch = async (shown: string, status = 'running') => {
+      const {agent, guests, pve} = setUp()
+      agent.ping.callsFake(() => errAsync(failure('refused', 'no agent')))
+      pve.stub(GuestRepository).status.callsFake(() => okAsync(status))
+      const consoles = pve.stub(ConsoleService)
+      consoles.openGuest.callsFake(() =>
+        shown === '' ? errAsync(failure('refused', 'no port')) : okAsync({} as never),
+      )
+      consoles.attach.callsFake((_waiting, streams, {signal}) => {
+        void streams.write(Buffer.from(shown))
+        const end = new Promise((resolve) => signal.addEventListener('abort', resolve))
+        return ResultAsync.fromSafePromise(end).map(() => 'detached' as const)
+      })
+      const begun = pve.clock.now()
+      const seen = (await guests.watch(guest(900), new AbortController().signal)).evidence.match(
+        (text) => text,
+        ({message}) => message,
+      )
+      return `${seen} (${(pve.clock.now() - begun) / 1000} s)`
+    }
+    expect(await watch('Debian GNU/Linux 13 db ttyS0\r\n\r\ndb login: ')).to.equal('login on the serial console (0 s)')
+    expect(await watch('')).to.equal('no guest agent answered and no login prompt appeared within 3m (180 s)')
+    expect(await watch('Kernel panic - not syncing')).to.equal(
+      'the serial console of the VM shows "Kernel panic" (0 s)',
+    )
+    expect(await watch('', 'stopped')).to.equal('the guest stopped after it was started (0 s)')
+  })
+
+  for (const [output, hasFailed, seconds] of [
+    ['systemd maintenance', true, 0],
+    ['systemd starting', true, 600],
+    ['', false, 600],
+  ] as const) {
+    it(`a container whose init says "${output}" ${hasFailed ? 'fails' : 'is not testable'}`, async () => {
+      const {pve} = setUp()
+      const apply = () => okAsync(guest(900, [], {type: 'lxc'}))
+      pve.stub(BackupRestoreService).plan.callsFake(() => okAsync({apply}) as never)
+      pve.stub(GuestRepository).status.callsFake(() => okAsync('running'))
+      pve.stub(ContainerShellService).run.callsFake(() => okAsync({exitCode: 0, output}))
+      const container = (await restoreInSandbox(pve))._unsafeUnwrap()
+      const startedMs = pve.clock.now()
+      const failed = (await container.watch(new AbortController().signal))._unsafeUnwrapErr()
+      expect(isNotTestable(failed)).to.equal(!hasFailed)
+      expect(pve.clock.now() - startedMs).to.equal(seconds * 1000)
+    })
+  }
+
+  it('a failed restore of a test guest names the setting that helps', async () => {
+    const {pve} = setUp()
+    const restore = pve.stub(BackupRestoreService)
+    for (const [details, setting] of [
+      [{reason: 'storage-full'}, 'restore_testing.storage'],
+      [{field: 'vmids'}, 'restore_testing.vmid_range'],
+      [{rejected: [{lacks: 'memory'}, {lacks: 'vmids'}]}, 'restore_testing.vmid_range'],
+      [{rejected: [{lacks: 'memory'}]}, 'the usual'],
+    ] as const) {
+      restore.plan.callsFake(() => errAsync(failure('no-capacity', 'full', {hint: 'the usual', details})) as never)
+      expect((await restoreInSandbox(pve))._unsafeUnwrapErr().hint).to.contain(setting)
+    }
+  })
+
+  it('a test guest loses the devices of its node, and is not started with any other connection', async () => {
+    const {did, guests} = setUp([{usb0: 'host=1', cores: 1}, {cores: 1}])
+    expect((await guests.isolate(guest(900))).isOk()).to.equal(true)
+    expect(did).to.deep.equal(['remove usb0'])
+    const connected = setUp([{net0: 'virtio,bridge=vmbr0'}])
+    const refused = (await connected.guests.isolate(guest(900)))._unsafeUnwrapErr()
+    expect(refused.details).to.deep.equal({connections: ['net0 is connected to a network']})
+    expect(connected.did).to.deep.equal([])
+    const kept = setUp([{usb0: 'host=1'}])
+    kept.pve.stub(ConfigService).plan.callsFake(() => errAsync(failure('locked', 'busy')))
+    expect((await kept.guests.isolate(guest(900)))._unsafeUnwrapErr().kind).to.equal('locked')
+  })
+
+  it('deleting a test guest leaves nothing behind, and does not touch other guests', async () => {
+    const {did, guests} = setUp()
+    for (const vmid of [899, 900, 909, 910]) await guests.deleteRemains('qemu', vmid, 'a')
+    expect(did).to.deep.equal(['delete 900', 'delete 909'].map((action) => `${action} and all that belongs to it`))
+  })
+
+  it('a failed restore into the sandbox deletes its incomplete guest, and no other', async () => {
+    const {did, pve} = setUp()
+    const restore = pve.stub(BackupRestoreService)
+    for (const details of [
+      {leftBehind: true, vmid: 900, node: 'a'},
+      {vmid: 901, node: 'a'},
+    ]) {
+      const apply = () => errAsync(failure('task-failed', 'no space', {details}))
+      restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply})) as never)
+      expect((await restoreInSandbox(pve))._unsafeUnwrapErr().message).to.equal('no space')
+    }
+
+    expect(did).to.deep.equal(['delete 900 and all that belongs to it'])
+  })
+
+  it('a copy is sent to the cluster only under the name of a vzdump archive of the same guest type', () => {
+    const nameFor = (volume: string) =>
+      archiveNameOf({type: 'vm'} as never, {id: 'b1', volume} as never).match(
+        ({candidates}) => candidates[0],
+        ({kind}) => kind,
+      )
+    const name = 'vzdump-qemu-200-2026_01_31-03_30_59.vma.zst'
+    expect(nameFor(name)).to.equal('vzdump-qemu-200-2026_01_31-03_30_00.vma')
+    for (const forged of [`../../${name}`, `${name}/../x`, `${name}\n`, name.replace('qemu', 'lxc'), ''])
+      expect(nameFor(forged), forged).to.equal('refused')
+  })
+
+  it('a test guest is not deleted after someone has removed its tags or reused its VMID', async () => {
+    const tags = ['homelab-test', 'run-1']
+    for (const config of [{}, {tags: 'homelab-test'}, {tags: 'homelab-test;run-2'}]) {
+      const {did, guests} = setUp([config])
+      expect((await guests.delete(guest(900, tags))).isOk()).to.equal(true)
+      expect(did, JSON.stringify(config)).to.deep.equal([])
+    }
+
+    const {did, guests, pve} = setUp([{tags: 'run-1;mine;homelab-test'}])
+    await guests.delete(guest(900, tags))
+    expect(did).to.have.length(1)
+    pve.stub(GuestRepository).config.callsFake(() => errAsync(failure('not-found', 'gone')))
+    expect((await guests.delete(guest(900, tags))).isOk()).to.equal(true)
+    expect(did).to.have.length(1)
+  })
+
+  it('a test guest is checked through its agent, which reports the cause of a failure', async () => {
+    const {agent, guests} = setUp()
+    const end = (exitCode: number, stderr = '') =>
+      agent.exec.callsFake(() => okAsync({exitCode, stdout: Buffer.from('out'), stderr: Buffer.from(stderr)}) as never)
+    end(0)
+    expect((await guests.execute(guest(900), 'true'))._unsafeUnwrap()).to.equal('out')
+    expect(agent.exec.firstCall.args.slice(0, 2)).to.deep.equal([
+      {...guest(900), status: 'running'},
+      {command: ['/bin/sh', '-c', 'true']},
+    ])
+    end(1, 'a\nb\nc\nd\n')
+    expect((await guests.execute(guest(900), 'false'))._unsafeUnwrapErr().message).to.equal(
+      'a command in g900 (VM 900) failed: b; c; d',
+    )
+    end(1)
+    expect((await guests.execute(guest(900), 'false'))._unsafeUnwrapErr().message).to.match(/failed$/)
+  })
+})

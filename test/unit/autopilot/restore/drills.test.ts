@@ -1,0 +1,74 @@
+import {expect} from 'chai'
+import {err, ok} from 'neverthrow'
+
+import {failure} from '../../../../src/domain/failure.js'
+import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
+import type {Alert} from '../../../../src/autopilot/core/alert.js'
+import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
+import {RestoreTests} from '../../../../src/autopilot/restore/restore-tests/runs.js'
+import {Drills, type ManualStep} from '../../../../src/autopilot/restore/drills.js'
+import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import {FakeClock} from '../../../helpers/fake-clock.js'
+import {memoryDatabase} from '../../../helpers/memory-database.js'
+import {dice} from '../../../helpers/random-clusters.js'
+
+describe('drills', () => {
+  const clock = Object.assign(new FakeClock(), {random: dice(1).next})
+  const damaged = failure('check-failed', 'check: port 5432: no process is listening on this port')
+  let drills: Drills
+  let done: string[]
+  let told: string[]
+
+  beforeEach(async () => {
+    ;[done, told] = [[], []]
+    const test = async (run: string, {name}: {name: string}) => {
+      done.push(name)
+      clock.advance(60_000)
+      if (name === 'shop') return err(damaged)
+      return ok({service: name, run, backup: `${name}-1`, seconds: 50, phases: {restore: 50}, checks: ['systemd']})
+    }
+    const settings = {services: [{name: 'db'}, {name: 'shop'}], restoreTests: {onFailure: true}}
+    const state = new AutopilotState(await memoryDatabase(), () => clock.now(), process.pid)
+    drills = new Drills(
+      new StubAutopilot({settings, state, timing: clock})
+        .with(Outbox, {queue: ({event, name}: Alert) => void told.push(`${event} ${name}`)})
+        .with(RestoreTests, {test}),
+    )
+  })
+
+  const options = (answer: ManualStep | 'interrupted') => ({
+    parallel: 1,
+    signal: new AbortController().signal,
+    promptManualStep: async (task: string) => {
+      done.push(task)
+      clock.advance(120_000)
+      return answer === 'interrupted' ? err(failure('interrupted', 'cancelled')) : ok(answer)
+    },
+  })
+
+  const plan = {name: 'fire', targetMs: 600_000, steps: [{restore: ['db', 'shop']}, 'Call Ann']}
+
+  it('an interrupted drill resumes, and reports all its steps', async () => {
+    const run = drills.planFor(plan)
+    await drills.resume(run, options('interrupted'))
+    expect(drills.report(run).steps.at(-1)).to.include({step: '1. Call Ann', outcome: 'open'})
+    await drills.resume(run, options({done: true, finding: 'she sleeps'}))
+    expect(done).to.deep.equal(['db', 'shop', '1. Call Ann', '1. Call Ann'])
+    const {steps, ...report} = drills.report(run)
+    expect(report).to.deep.include({drill: 'fire', seconds: 50 + 60 + 120, targetSeconds: 600})
+    expect(steps).to.deep.equal([
+      {step: 'db', outcome: 'ok', seconds: 50, phases: {restore: 50}},
+      {step: 'shop', outcome: 'failed', seconds: 60, finding: damaged.message},
+      {step: '1. Call Ann', outcome: 'ok', seconds: 120, finding: 'she sleeps'},
+    ])
+    expect(told).to.deep.equal(['restore_test_failed shop'])
+  })
+
+  it('a drill fails if a manual step failed or a service is gone', async () => {
+    const run = drills.planFor({name: 'fire', steps: ['Call Ann', {restore: ['wiki']}]})
+    const {results} = (await drills.resume(run, options({done: false})))._unsafeUnwrap()
+    expect(results.map((result) => !result.ok && result.error.kind)).to.deep.equal(['check-failed', 'not-found'])
+    expect(drills.report(run)).not.to.have.property('targetSeconds')
+    expect(drills.report(drills.planFor({name: 'call', steps: ['Call Ann']}))).to.include({drill: 'call'})
+  })
+})

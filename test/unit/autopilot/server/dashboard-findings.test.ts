@@ -1,0 +1,236 @@
+import {expect} from 'chai'
+import type {Hono} from 'hono'
+import {okAsync} from 'neverthrow'
+import sinon from 'sinon'
+
+import type {Finding, Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
+import {actionsOf} from '../../../../src/autopilot/cli/actions.js'
+import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
+import {BackupScans} from '../../../../src/autopilot/server/dashboard/data/backup-scans.js'
+import {ClusterWatch} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import type {AutopilotSettings} from '../../../../src/autopilot/core/settings/settings.js'
+import {targetsOf} from '../../../../src/autopilot/core/settings/target.js'
+import type {Database} from '../../../../src/autopilot/core/state/database.js'
+import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
+import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
+import {FakeClock} from '../../../helpers/fake-clock.js'
+import {memoryDatabase} from '../../../helpers/memory-database.js'
+import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
+
+const NOW = Date.UTC(2026, 0, 31, 12)
+const HOUR_MS = 3_600_000
+const TOKEN = 'k'.repeat(43)
+const HOST = '127.0.0.1:8417'
+const BACKUPS = 8
+
+const SETTINGS: AutopilotSettings = {
+  ...DEFAULTS,
+  services: ['db', 'git'].map((name) => ({name, type: 'vm', backup: true, paths: [], exclude: []})),
+  copies: [{name: 'usb', backup: {...DEFAULTS.backup, root: '/mnt/usb'}}] as unknown as AutopilotSettings['copies'],
+}
+
+const receiptOf = (hoursAgo: number): Receipt => ({
+  id: `backup-${hoursAgo}`,
+  run: `run-${hoursAgo}`,
+  time: NOW - hoursAgo * HOUR_MS,
+  sizeBytes: 10,
+})
+
+const NOTICE: Finding = {
+  id: 'aaa111',
+  service: 'db',
+  kind: 'files-lost',
+  subject: '/srv',
+  severity: 'notice',
+  message: '/srv/<b> lost 12 of 20 files',
+  nextStep: 'Restore the files',
+  openedAt: NOW,
+  holds: [{run: `run-${BACKUPS}`, time: NOW - BACKUPS * HOUR_MS}],
+}
+const PROBLEM: Finding = {
+  id: 'bbb222',
+  service: 'db',
+  kind: 'component-excluded',
+  subject: 'scsi1',
+  severity: 'problem',
+  message: 'scsi1 was excluded',
+  nextStep: 'Include the disk',
+  openedAt: NOW,
+}
+
+/** The pages ask the source only which actions it supports. */
+class GuestDrivers {
+  source = () => ({capabilities: {}})
+}
+
+describe('findings in the dashboard', () => {
+  let database: Database
+  let autopilot: StubAutopilot
+  let app: Hono
+
+  function start(isReadOnly = false): Hono {
+    return dashboard(autopilot, {
+      start: () => expect.fail('no run is started'),
+      actions: actionsOf(autopilot, {fileWords: ''} as never),
+      onError: (error) => expect.fail(error.stack),
+      assets: {script: '', style: ''},
+      access: {credentials: new MemoryCredentials(TOKEN), hosts: ['127.0.0.1'], isReadOnly},
+    })
+  }
+
+  function store(receipt: Receipt): void {
+    for (const target of SETTINGS.services.flatMap((service) => targetsOf(SETTINGS, service))) {
+      autopilot.catalog.recordScan(target, {address: target.name, replicas: []})
+      autopilot.catalog.save(target, {receipt, observations: [{kind: 'read', at: NOW, sizeBytes: receipt.sizeBytes}]})
+    }
+  }
+
+  beforeEach(async () => {
+    database = await memoryDatabase()
+    autopilot = new StubAutopilot({
+      database,
+      settings: SETTINGS,
+      health: new HealthRecords(database),
+      timing: new FakeClock(NOW),
+      drivers: GuestDrivers,
+    })
+      .with(Outbox, {waiting: () => [], dismiss: () => {}, queue: () => {}})
+      .with(ClusterWatch, {read: () => okAsync({quorate: true, unavailable: [], guests: [], nodes: [], storages: []})})
+    sinon.stub(BackupScans.prototype, 'refresh').resolves()
+    for (let hoursAgo = 1; hoursAgo <= BACKUPS; hoursAgo++) store(receiptOf(hoursAgo))
+    app = start()
+  })
+  afterEach(() => {
+    sinon.restore()
+    database.close()
+  })
+
+  const request = async (path: string, init: RequestInit = {}): Promise<Response> =>
+    app.request(`http://${HOST}${path}`, {...init, headers: {Host: HOST, Authorization: `Bearer ${TOKEN}`}})
+  const get = async (path: string): Promise<string> => (await request(path)).text()
+  const openIds = (): string[] => autopilot.catalog.openFindings().map(({id}) => id)
+
+  /** Loads the plan for a finding, and returns a function that confirms it. */
+  async function planFor(finding: string): Promise<() => Promise<number>> {
+    const path = '/services/db/do/acknowledge'
+    const inputs = (await get(`${path}?finding=${finding}`)).matchAll(/type="hidden" name="(\w+)" value="([^"]*)"/g)
+    const values = Object.fromEntries([...inputs].map(([, name, value]) => [name, value]))
+    return async () => (await request(path, {method: 'POST', body: new URLSearchParams({...values, finding})})).status
+  }
+
+  it('the overview shows a notice with its buttons although its service is ok', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    expect(await get('/'))
+      .to.contain('1 finding to review')
+      .and.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
+      .and.contain('acknowledge?finding=aaa111">Acknowledge')
+      .and.contain('href="/services/db#finding-aaa111"')
+      .and.contain('/srv/&lt;b&gt; lost 12 of 20 files')
+  })
+
+  it('a finding names the folder that its held backup was restored to, instead of repeating the next step', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    const restore = {outcome: 'ok', endedAt: NOW, result: {backup: `backup-${BACKUPS}`, target: '/home/ann/restored'}}
+    sinon
+      .stub(autopilot.state, 'lastStep')
+      .callThrough()
+      .withArgs('db', 'restore')
+      .returns(restore as never)
+    expect(await get('/'))
+      .to.contain('That backup was restored to /home/ann/restored')
+      .and.not.contain(NOTICE.nextStep)
+  })
+
+  it('the next steps of a finding name a config file that is not at a default path', async () => {
+    Object.assign(autopilot.installation, {customFile: '/etc/lab.yaml'})
+    autopilot.catalog.saveFinding({...NOTICE, nextStep: 'For details: homelab autopilot estimate'})
+    expect(await get('/')).to.contain('homelab autopilot estimate --file /etc/lab.yaml')
+  })
+
+  it('the overview shows a notice about a destination once for all services', async () => {
+    autopilot.catalog.saveFinding({...NOTICE, service: '', destination: 'usb', message: 'same disk', holds: []})
+    expect((await get('/')).match(/same disk/g)).to.have.length(1)
+    expect(await get('/services/git')).to.contain('same disk')
+  })
+
+  it('the service page lists each finding once with its next steps, problems first', async () => {
+    for (const finding of [NOTICE, PROBLEM]) autopilot.catalog.saveFinding(finding)
+    const page = await get('/services/db')
+    expect(page).to.match(
+      /Include the disk.*problem · finding bbb222.*Restore the files.*possible data loss · finding aaa111/s,
+    )
+    expect(page.match(/scsi1 was excluded/g)).to.have.length(1)
+    expect(await get('/services/git')).not.to.contain('Findings')
+  })
+
+  it('the service page shows an old held backup without expanding the list', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    const [visible = ''] = (await get('/services/db')).split('<details>')
+    expect(visible).to.contain('kept because of finding <a href="#finding-aaa111">').and.contain('31 Jan 2026, 04:00')
+    expect(visible).to.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
+    expect(visible).not.to.contain(`backup-${BACKUPS - 1}`)
+  })
+
+  it('the service page shows the excluded components and the warnings of the newest backup', async () => {
+    store({...receiptOf(0), components: [{name: 'mp0', leftOut: 'it is a bind mount'}], warnings: ['file changed']})
+    expect(await get('/services/db'))
+      .to.contain('mp0 is not in the backup: it is a bind mount')
+      .and.contain('Warning: file changed')
+    expect(await get('/')).to.contain('1 excluded component')
+  })
+
+  it('a read-only dashboard shows findings without links to actions', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    app = start(true)
+    expect(await get('/services/db'))
+      .to.contain('autopilot ack aaa111')
+      .and.not.contain('/do/')
+  })
+
+  it('the Acknowledge action closes only the selected finding and releases its hold', async () => {
+    for (const finding of [{...PROBLEM, openedAt: NOW - 1}, NOTICE]) autopilot.catalog.saveFinding(finding)
+    const confirm = await planFor(NOTICE.id)
+    expect(openIds()).to.have.length(2)
+    expect(await confirm()).to.equal(303)
+    expect(openIds()).to.deep.equal([PROBLEM.id])
+    expect(autopilot.catalog.holds('db')).to.deep.equal([])
+  })
+
+  it('the Acknowledge action refuses a finding whose loss has grown since the plan was shown', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    const confirm = await planFor(NOTICE.id)
+    autopilot.catalog.saveFinding({...NOTICE, message: '/srv lost 20 of 20 files'})
+    expect(await confirm()).to.equal(409)
+    expect(openIds()).to.deep.equal([NOTICE.id])
+  })
+
+  it('the Acknowledge action refuses a backup that is too old, and the finding of another service', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    autopilot.catalog.saveFinding({...PROBLEM, kind: 'backup-too-old'})
+    autopilot.catalog.saveFinding({...PROBLEM, id: 'ccc333', service: 'git'})
+    expect(await get('/services/db')).not.to.contain('finding=bbb222')
+    for (const id of ['bbb222', 'ccc333'])
+      expect((await request(`/services/db/do/acknowledge?finding=${id}`)).status, id).to.equal(404)
+  })
+
+  it('homelab_backup_ok is 0 while a problem is open, but not for a notice', async () => {
+    autopilot.catalog.saveFinding(NOTICE)
+    expect(await get('/metrics'))
+      .to.contain('homelab_backup_ok{service="db"} 1')
+      .and.contain('homelab_findings_open{service="db",severity="notice"} 1')
+      .and.contain('homelab_findings_open{service="db",severity="problem"} 0')
+    autopilot.catalog.saveFinding(PROBLEM)
+    expect(await get('/metrics'))
+      .to.contain('homelab_backup_ok{service="db"} 0')
+      .and.contain('homelab_backup_ok{service="git"} 1')
+      .and.contain('homelab_copy_ok{service="db",place="usb"} 1')
+      .and.contain('homelab_findings_open{service="db",severity="problem"} 1')
+  })
+
+  it('homelab_copy_ok is 0 while a problem about its destination is open', async () => {
+    autopilot.catalog.saveFinding({...PROBLEM, kind: 'history-deleted', destination: 'usb'})
+    expect(await get('/metrics')).to.contain('homelab_copy_ok{service="db",place="usb"} 0')
+  })
+})

@@ -1,0 +1,205 @@
+import {expect} from 'chai'
+import {ok} from 'neverthrow'
+import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
+import {knownBackups} from '../../../../src/autopilot/backup/lookup.js'
+import {Updaters} from '../../../../src/autopilot/platforms/updaters.js'
+import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
+import type {
+  AvailableUpdate,
+  Updater,
+  UpdateSettings,
+  RollbackPoint,
+} from '../../../../src/autopilot/core/settings/update.js'
+import {previewUpdate} from '../../../../src/autopilot/updates/preview.js'
+import {RollbackRuns} from '../../../../src/autopilot/updates/rollback.js'
+import {UpdateRuns, type UpdateOptions} from '../../../../src/autopilot/updates/update.js'
+import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
+import {fail, failure} from '../../../../src/domain/failure.js'
+import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import type {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+
+const COMPOSE = {strategy: 'compose', snapshot: true, restart: false} as const
+const MIGRATED = {sizeBytes: 101 * MIB}
+
+describe('update runs', () => {
+  let lab: JobLab
+  let service: ServiceSettings
+  let app: {version: number; newest: number; crashes: boolean; migrates: boolean}
+  let kept: RollbackPoint[]
+
+  const isMigrated = (): boolean => lab.source().contents === MIGRATED
+  const updater: Updater = {
+    available: async () => ok(app.version === app.newest ? [] : [{name: 'app', available: String(app.newest)}]),
+    applyAge: async (found, rule) => ok(applyMinAgeToAll(found, rule)),
+    async apply() {
+      app.version = app.newest
+      if (app.migrates) lab.source().contents = MIGRATED
+      return ok({warnings: []})
+    },
+    probe: async () => ((app.version === 1 ? isMigrated() : app.crashes) ? fail('check-failed', 'it exits') : ok()),
+    async createRollbackPoint(run) {
+      kept.unshift({id: run, run, time: lab.clock.now()})
+      return ok(kept[0])
+    },
+    async rollBack() {
+      app.version = 1
+      return ok()
+    },
+    rollbackPoints: async () => ok(kept),
+    deleteRollbackPoint: async () => ok(),
+  }
+
+  /** Also stands for a restart. */
+  function configure(update: UpdateSettings, changes: Partial<ServiceSettings> = {}): void {
+    service = serviceNamed('db', {update, ...changes})
+    lab.configure({services: [service]})
+    const autopilot = lab.autopilot as StubAutopilot
+    autopilot.with(Updaters, {of: async () => ok(updater)})
+  }
+
+  async function update(options: Partial<UpdateOptions> = {}) {
+    lab.clock.advance(1000)
+    const {results} = await new UpdateRuns(lab.autopilot).start([service], {...RUN_OPTIONS, ...options})
+    const result = results[0]!
+    return result.ok
+      ? {kind: 'ok', text: UPDATES.done(result.value), value: result.value}
+      : {kind: result.error.kind, text: `${result.error.message}\n${result.error.hint}`}
+  }
+
+  const backupRuns = (): string[] => knownBackups(lab.autopilot, lab.target()).map(({run}) => run)
+  const restores = (): number => lab.state.stepsOf('db', 10, ['restore']).length
+
+  beforeEach(async () => {
+    lab = await JobLab.create()
+    app = {version: 1, newest: 2, crashes: false, migrates: false}
+    kept = []
+    configure(COMPOSE)
+  })
+
+  it('an update backs up a Compose project first, and holds its lock throughout', async () => {
+    let isLocked = false
+    const onPhase = (text: string): void => {
+      if (text.includes('install')) isLocked = lab.state.updating().has('db')
+    }
+    const {text, value} = await update({onPhase})
+    expect(backupRuns()).to.deep.equal([value?.backupRun])
+    expect(text).to.contain('backed up first')
+    expect(isLocked).to.equal(true)
+    expect(lab.state.checkUnlocked('db').isOk()).to.equal(true)
+  })
+
+  it('an update is skipped if the backup fails or lacks data', async () => {
+    lab.source().failure = failure('task-failed', 'disk error')
+    expect((await update()).text).to.match(/^db was not updated, because its backup failed: .*disk error/)
+    lab.source().failure = undefined
+    lab.source().components = [{name: '/data', problem: 'its disk is not mounted'}]
+    expect((await update()).text).to.contain('its pre-update backup may be incomplete')
+    expect(app.version).to.equal(1)
+  })
+
+  it('an update without a backup prints a warning, also in a dry run', async () => {
+    const preview = async () => updatePreviewText((await previewUpdate(lab.autopilot, service))._unsafeUnwrap())
+    expect(await preview()).to.contain('would back up the service to')
+    configure(COMPOSE, {backup: false})
+    expect(await preview()).to.contain('would not back up the service')
+    expect((await update()).text).to.contain('updated without a backup')
+    expect(backupRuns()).to.deep.equal([])
+  })
+
+  it('a rollback restores the backup only if the old version fails too', async () => {
+    app.crashes = true
+    expect([(await update()).kind, restores()]).to.deep.equal(['rolled-back', 0])
+    app.migrates = true
+    const {kind, text} = await update()
+    expect([kind, restores(), isMigrated()]).to.deep.equal(['rolled-back', 1, false])
+    expect(text).to.contain('from just before the update was restored')
+  })
+
+  it('a resumed update completes an interrupted restore without starting another', async () => {
+    Object.assign(app, {crashes: true, migrates: true})
+    const runs = new UpdateRuns(lab.autopilot)
+    const run = runs.plan([service])
+    const source = lab.source()
+    const restore = source.restore.bind(source)
+    await new Promise<void>((resolve) => {
+      source.restore = () => new Promise(() => resolve()) as never
+      void runs.resume(run, RUN_OPTIONS)
+    })
+    source.restore = restore
+    lab.state.unlock(run, 'db')
+    lab.clock.advance(3 * HOUR_MS)
+    const {results} = (await runs.resume(run, RUN_OPTIONS))._unsafeUnwrap()
+    expect(results[0]).to.have.nested.property('error.kind', 'rolled-back')
+    expect([restores(), isMigrated()]).to.deep.equal([1, false])
+  })
+
+  it('a manual rollback restores data only after confirmation', async () => {
+    app.migrates = true
+    await update()
+    const rollbacks = new RollbackRuns(lab.autopilot)
+    const [refused] = (await rollbacks.start([service], RUN_OPTIONS)).results
+    expect(refused).to.have.nested.property('error.hint').that.contains('backup restore db --in-place --backup')
+    expect(isMigrated()).to.equal(true)
+    const [done] = (await rollbacks.start([service], {...RUN_OPTIONS, confirmRestore: async () => true})).results
+    expect(done).to.have.nested.property('value.restored.backup')
+    expect(isMigrated()).to.equal(false)
+  })
+
+  it('an update keeps its backup for keep_snapshot, without displacing regular backups', async () => {
+    const nights = await lab.nights(2)
+    const {backupRun} = (await update()).value!
+    expect(backupRuns()).to.have.members([...nights, backupRun])
+    for (let count = 0; count < 3; count++) {
+      lab.clock.advance(HOUR_MS)
+      await lab.backUp()
+    }
+
+    expect(backupRuns()).to.include(backupRun).and.have.length(3)
+    await lab.night()
+    expect(backupRuns()).not.to.include(backupRun)
+  })
+
+  describe('with min_age', () => {
+    const aged = {...COMPOSE, minAgeMs: 3 * DAY_MS}
+    const alerts = async (): Promise<string[]> => {
+      await lab.outbox.deliver()
+      return lab.received.filter(({channel}) => channel === 'phone').map(({message}) => message.title)
+    }
+    const check = async (): Promise<readonly AvailableUpdate[]> =>
+      (await new UpdateRuns(lab.autopilot).check(service))._unsafeUnwrap()
+
+    it('a version is installed once it is old enough, counting from the first check', async () => {
+      configure(aged)
+      const waitingUntil = new Date(lab.clock.now() + 3 * DAY_MS).toISOString()
+      await check()
+      lab.clock.advance(2 * DAY_MS)
+      configure(aged)
+      const {text, value} = await update()
+      expect(value?.waiting).to.deep.equal([{name: 'app', available: '2', state: 'waiting', waitingUntil}])
+      expect(text).to.match(/^db: nothing installed\n {2}waiting until .*: 1 update: app 2$/)
+      expect(await alerts()).to.deep.equal([])
+      lab.clock.advance(DAY_MS)
+      await update()
+      expect(app.version).to.equal(2)
+    })
+
+    it('the waiting time restarts for a new version, unless the user overrides it', async () => {
+      configure(aged)
+      await check()
+      lab.clock.advance(3 * DAY_MS)
+      app.newest = 3
+      await update()
+      expect(app.version).to.equal(1)
+      await update({ignoresAge: true})
+      expect(app.version).to.equal(3)
+    })
+
+    it('min_age never runs a script that cannot list its updates', async () => {
+      configure({...aged, strategy: 'helper-script'})
+      await update()
+      lab.clock.advance(4 * DAY_MS)
+      expect((await update()).text).to.contain('the age of the update is unknown')
+      expect(app.version).to.equal(1)
+    })
+  })
+})

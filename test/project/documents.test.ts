@@ -24,6 +24,14 @@ describe('documents', () => {
     expect(findAll([...code, ...documents], SOURCE_WITHOUT_PAGE).map(described)).to.deep.equal([])
   })
 
+  it('the tours of the code name only files that exist', () => {
+    const named = findAll(['ARCHITECTURE.md', 'CONTRIBUTING.md'], /`((?:[\w-]+\/)+[\w.-]+\.ts)`/g)
+    const bases = ['', 'src', 'src/autopilot', 'src/commands']
+    const missing = named.filter(({match}) => !bases.some((base) => existsSync(path.join(ROOT, base, match[1]!))))
+    expect(named).not.to.deep.equal([])
+    expect(missing.map(described)).to.deep.equal([])
+  })
+
   it('the documented plugins match their source', () => {
     const page = ['plugins.md', 'qemu-plugin.md']
       .map((name) => readFileSync(path.join(ROOT, 'docs/guides', name), 'utf8'))

@@ -61,7 +61,6 @@ export const TOPICS: ReadonlyMap<string, string> = new Map(
     autopilot: 'Automate backups, restore tests, updates and monitoring.',
     'autopilot add': 'Add folders, projects, copies, alerts and checks.',
     'autopilot backup': 'Back up services, and verify or restore backups.',
-    'autopilot repository': 'Maintain an append-only repository.',
     'autopilot token': 'Manage tokens for the dashboard, API and metrics.',
     completion: 'Set up tab completion for your shell.',
     config: 'Show, validate and approve config files.',

@@ -76,22 +76,15 @@ describe('immutable destinations', () => {
     })
   }
 
-  it('promises only what an append-only server keeps, and reports a server that allows deletion', async () => {
-    const left = async () => (await lab.run('status', '--lost', 'compromised')).result[0]
+  it('accepts an append-only server, and reports a server that allows deletion', async () => {
     lab.configure([friend()])
     await lab.run('backup', 'run')
-    expect((await left()).problem).to.contain('no current recovery kit has the password of friend')
-    await lab.run('recovery-kit', '--yes')
-    expect(await left()).to.include({state: 'ok', place: 'friend', isThere: false})
-    lab.configure([{...friend(), place: undefined}])
-    expect((await left()).problem).to.contain('hosted on this machine')
+    expect((await lab.run('status')).exitCode).to.equal(0)
 
-    lab.configure([friend()])
     await server.restart({isAppendOnly: false})
     const {exitCode, result} = await lab.run('status', 'photos')
     expect(exitCode).to.equal(10)
     expect(result.problem).to.equal('friend is not immutable: its credentials allow deleting files')
-    expect(await left()).to.include({state: 'problem'})
     await server.restart()
     expect((await lab.run('status')).exitCode).to.equal(0)
   })

@@ -68,7 +68,7 @@ export async function probeTargets(
  * Returns a sentence that says why a destination is not proven to be immutable, or undefined if it is. Uses only
  * recorded test results.
  */
-export function whyNotImmutable(autopilot: Autopilot, target: Target): string | undefined {
+function whyNotImmutable(autopilot: Autopilot, target: Target): string | undefined {
   const {name} = target.destination
   const probes = probesOf(autopilot, target)
   if (probes === undefined) return `${name} has not been tested for immutability yet`

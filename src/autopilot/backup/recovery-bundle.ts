@@ -11,14 +11,7 @@ import {checkNoLostGuests, guestComponents, isLostGuests, LOST_GUESTS_STEP} from
 import type {Component} from '../core/settings/component.js'
 import {isUnreachableFailure, newRunId} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {
-  bundleTargets,
-  copyTargetNames,
-  copyTargets,
-  primaryTarget,
-  targetsOf,
-  type Target,
-} from '../core/settings/target.js'
+import {bundleTargets, copyTargets, primaryTarget, targetsOf, type Target} from '../core/settings/target.js'
 import type {ServiceResult} from './backup.js'
 import {newestIntact} from './lookup.js'
 import {reportFindings, scopeOf} from './findings.js'
@@ -46,11 +39,6 @@ const DAILY_MS = 22 * 3_600_000
 const GRACE_MS = 26 * 3_600_000
 /** The name under which a recovery bundle's checksum is stored in the bundle's metadata. */
 const CONTENTS = 'recovery bundle'
-/**
- * The name under which a recovery bundle's metadata lists the configured backup copies. The list looks like `photos@usb
- * photos@cloud`.
- */
-const COPIES = 'copies'
 
 interface BundleOptions {
   readonly run: string
@@ -175,8 +163,7 @@ export function ensureBundle(
 
     const host = addressOf(target.service.host)
     const label: Label = {run, time: timing.now(), configFile: settings.file, computer: os.hostname(), host}
-    const copies = target.destination.isPrimary ? [] : [{name: COPIES, identity: copyTargetNames(settings).join(' ')}]
-    const components = [{name: CONTENTS, identity: digest}, ...guestComponents(content), ...copies, ...gaps]
+    const components = [{name: CONTENTS, identity: digest}, ...guestComponents(content), ...gaps]
     const summary = {components, findings: []}
     const {stored} = yield* storeReplica(autopilot, target, {label, options: {isResumed: false, summary}}, (upload) =>
       upload
@@ -193,14 +180,6 @@ export function ensureBundle(
       if (!isUnreachableFailure(failed) && !autopilot.signal.aborted)
         BUNDLE_CHECK.set(state, target.name, isLostGuests(failed) ? 'kept' : 'failed')
     })
-}
-
-/**
- * Returns which services are copied to which destinations according to a recovery bundle, e.g. `photos@cloud`.
- * Undefined for bundles from older homelab versions.
- */
-export function bundledTargets({components}: Receipt): string[] | undefined {
-  return components?.find(({name}) => name === COPIES)?.identity?.split(' ')
 }
 
 /**

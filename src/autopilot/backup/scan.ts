@@ -2,10 +2,10 @@ import fs from 'node:fs'
 import os from 'node:os'
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import type {Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {Cutoff, Destination, Listed, Listing} from '../core/drivers/destination.js'
+import type {Destination, Listed, Listing} from '../core/drivers/destination.js'
 import type {Async} from '../core/drivers/payload.js'
 import {
   isPlaceholder,
@@ -95,15 +95,8 @@ export function scanTarget(
   const before = batched ?? catalog.replicas(target)
   const known = before.map(({receipt}) => receipt)
   return safeTry(async function* () {
-    const {cutoff} = autopilot.installation
-    if (cutoff !== undefined && !isOutOfReach(target, cutoff))
-      return fail(
-        'refused',
-        `an intruder could have changed this destination; if it was offline during the break-in, add --trust ${target.destination.name}`,
-      )
     const destination = yield* drivers.destination(target)
-    const all = yield* destination.list({known, withOthers, ...defined({batch: batched && batch, cutoff})})
-    const listing = {...all, replicas: all.replicas.filter(({receipt}) => receipt.time <= (cutoff?.time ?? Infinity))}
+    const listing = yield* destination.list({known, withOthers, ...defined({batch: batched && batch})})
     yield* checkDistinct(autopilot, target, listing)
     const foreign = state.transaction(() =>
       recordListing(autopilot, target, withLaterChanges(listing, before, catalog.replicas(target)), known),
@@ -118,10 +111,6 @@ export function scanTarget(
       ...(isShared && {isShared}),
     })
   })
-}
-
-function isOutOfReach({destination}: Target, cutoff: Cutoff): boolean {
-  return destination.isImmutable === true || cutoff.trusted.includes(destination.name)
 }
 
 /**

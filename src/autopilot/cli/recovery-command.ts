@@ -3,7 +3,6 @@ import {saveSecret} from '../../cli/resource/secrets.js'
 import {stagedRecords} from '../../cli/resource/staged-records.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {Cutoff} from '../core/drivers/destination.js'
 import {rememberRecoveryFile} from '../config/load.js'
 import type {HeldBackup} from '../restore/recover/backups.js'
 import {planWithGuests} from '../restore/recover/guests.js'
@@ -16,10 +15,9 @@ import {STEPS, type RecoveryPlan, type RecoveryRequest} from '../restore/recover
 import type {Bundle} from '../restore/bundle/bundle.js'
 import {AutopilotCommand} from './command.js'
 import {datedId} from './held-backups.js'
-import {checkTrusted} from './cutoff.js'
 import {installAutopilot, startCommand} from '../restore/recover/finish.js'
 import {addStoredGuests, type OpenedRecovery} from '../restore/recover/open.js'
-import {withCutoff, type RecoveryHost} from '../restore/recover/read-bundle.js'
+import type {RecoveryHost} from '../restore/recover/read-bundle.js'
 import {isComplete, planDocument, planText, reportText} from './output/recovery.js'
 import {currentContext} from './cluster-context.js'
 
@@ -39,14 +37,9 @@ export abstract class RecoveryCommand extends AutopilotCommand {
   }
 
   /** Returns a read-only `Autopilot` for the temporary config of a recovery. */
-  protected async openRecovered(
-    {bundle, configFile, destination}: OpenedRecovery,
-    cutoff: Cutoff | undefined,
-  ): Promise<Autopilot> {
+  protected async openRecovered({configFile}: OpenedRecovery): Promise<Autopilot> {
     const settings = await this.unwrap(this.load({file: configFile}))
-    this.unwrap(checkTrusted(settings, cutoff))
-    const withGuests = cutoff && {...cutoff, guests: bundle.guests}
-    return withCutoff(await this.openWith(settings, 'read'), withGuests, destination)
+    return this.openWith(settings, 'read')
   }
 
   /**

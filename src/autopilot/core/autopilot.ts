@@ -5,7 +5,6 @@ import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {Pve, Timing} from '../../repositories/pve.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
 import type {Catalog} from './state/catalog.js'
-import type {Cutoff} from './drivers/destination.js'
 import type {FindingDraft} from './state/catalog-records.js'
 import type {BundleContent, Drivers} from './drivers/source.js'
 import type {Programs} from './programs/program.js'
@@ -67,8 +66,6 @@ export interface Installation extends Wiring {
   readonly storageVariables?: Readonly<Record<string, string>>
   /** Path of the key that signs file backups. Absent if backups are not signed. */
   readonly keyFile?: string
-  /** Set during a recovery after a break-in, so that only the backups made before the break-in are listed. */
-  readonly cutoff?: Cutoff
   readonly timing: Timing
   readonly signal: AbortSignal
   readonly folderUse: FolderUse

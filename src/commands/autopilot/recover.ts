@@ -5,10 +5,8 @@ import {Flags} from '@oclif/core'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {runFlags} from '../../autopilot/cli/command.js'
 import {RecoveryCommand} from '../../autopilot/cli/recovery-command.js'
-import {BREAK_IN_NOTE, cutoffFlags, cutoffOf} from '../../autopilot/cli/cutoff.js'
 import {openRecovery} from '../../autopilot/restore/recover/open.js'
 import {planText} from '../../autopilot/cli/output/recovery.js'
-import {isoTime} from '../../autopilot/destinations/restic/server/signs.js'
 import {rememberRecoveryFile} from '../../autopilot/config/load.js'
 import type {HeldBackup} from '../../autopilot/restore/recover/backups.js'
 import {involvesGuests, planRecovery} from '../../autopilot/restore/recover/plan.js'
@@ -23,7 +21,6 @@ export default class AutopilotRecover extends RecoveryCommand {
   static override description = [
     'Shows one plan, and then restores the cluster settings, the guests, the files and the Docker services to the cluster of the current context. The services are started in the order of `depends_on`, and the autopilot config file is installed last. A recovery never overwrites an existing guest or a folder with other data.',
     'The plan offers every guest that has a backup on a storage of the cluster, whoever made it. Guests that were deleted before the disaster are marked, and never started. `--storage` needs no recovery kit and no config file.',
-    'After a break-in, use `--before`. The recovery then uses only backups that arrived before that time, from the chosen destination and from immutable ones, and does not install the old signing key.',
     'To continue an interrupted or incomplete recovery, run the same command again. The exit code is 9 unless every selected service is recovered. With `--dry-run`, the exit code is 10 if the plan would not recover everything.',
   ].join('\n\n')
   static override examples = [
@@ -31,7 +28,6 @@ export default class AutopilotRecover extends RecoveryCommand {
     '<%= config.bin %> <%= command.id %> --storage pbs',
     '<%= config.bin %> <%= command.id %> --kit kit.yaml --map storage:local-lvm=local-zfs',
     '<%= config.bin %> <%= command.id %> --from /mnt/usb/backups --only nextcloud',
-    '<%= config.bin %> <%= command.id %> --from /mnt/usb/backups --before 2026-01-31T18:00',
   ]
   static override flags = {
     kit: Flags.string({description: 'Path to the recovery kit file.', exclusive: ['from'], helpValue: 'FILE'}),
@@ -47,7 +43,6 @@ export default class AutopilotRecover extends RecoveryCommand {
     }),
     map: textsFlag('Replace a storage, bridge or node, e.g. storage:local-lvm=local-zfs.', 'KIND:FROM=TO'),
     only: textsFlag('Recover only these services and the services that they depend on.', 'SERVICE'),
-    ...cutoffFlags,
     ...dryRunFlag,
     ...confirmFlags,
     'poll-interval': runFlags['poll-interval'],
@@ -56,16 +51,13 @@ export default class AutopilotRecover extends RecoveryCommand {
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotRecover)
     limitHeapGrowth()
-    const cutoff = this.unwrap(cutoffOf(flags, this.runtime.now()))
     const request: RecoveryRequest = {
       source: this.#source(flags),
       map: flags.map ?? [],
       only: (flags.only ?? []).flatMap((names) => names.split(',')),
-      ...(cutoff && {before: isoTime(cutoff.time), fingerprints: cutoff.fingerprints, trusted: cutoff.trusted}),
     }
-    if (cutoff === undefined) this.note(BREAK_IN_NOTE)
-    let opened = await this.unwrap(openRecovery({...this.recoveryHost(), cutoff}, request.source))
-    let autopilot = await this.openRecovered(opened, cutoff)
+    let opened = await this.unwrap(openRecovery(this.recoveryHost(), request.source))
+    let autopilot = await this.openRecovered(opened)
     const unfinished = this.#unfinished(autopilot)
     const recorded = unfinished === undefined ? undefined : recordedPlan(autopilot.state, unfinished)
     const continues = unfinished !== undefined && recorded !== undefined && isDeepStrictEqual(recorded.request, request)
@@ -74,14 +66,13 @@ export default class AutopilotRecover extends RecoveryCommand {
       if (!continues && !flags['dry-run'])
         addedStorages = await this.addBackupStorages(autopilot, opened.bundle, request, flags)
       opened = await this.findGuests(autopilot, opened, flags.storage)
-      autopilot = await this.openRecovered(opened, cutoff)
+      autopilot = await this.openRecovered(opened)
     }
 
     const carryOut = async (run: string): Promise<object> => {
       const report = await this.carryOut(autopilot, opened, run)
-      // Always ask before starting the new autopilot, because only the user knows that the old one has stopped. After a
-      // break-in, the secrets must be replaced first.
-      if (!flags.yes && cutoff === undefined) await this.offerStart(autopilot, opened, run, report)
+      // Always ask before starting the new autopilot, because only the user knows that the old one has stopped.
+      if (!flags.yes) await this.offerStart(autopilot, opened, run, report)
       return report
     }
     if (continues) {

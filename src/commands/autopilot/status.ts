@@ -35,7 +35,7 @@ export default class AutopilotStatus extends AutopilotCommand {
   static override flags = {
     ...listFlags,
     lost: textFlag(
-      'Show which backups would survive the loss of a node, storage, backup destination, this machine (this-computer) or your whole site (home), or a break-in on this machine (compromised).',
+      'Show which backups would survive the loss of a node, storage, backup destination, this machine (this-computer) or your whole site (home).',
       'PLACE',
     ),
   }

@@ -97,12 +97,11 @@ describe('copies at other destinations', () => {
     return lines.map((line) => `${JSON.parse(line).title}: ${JSON.parse(line).text}`).join('\n')
   }
 
-  describe('after a break-in', () => {
-    const left = async () => (await run('status', '--lost', 'compromised')).result[0]
+  describe('immutable destinations', () => {
     const VAULT = {name: 'vault', storage: 'vault', immutable: true, place: 'home'}
     beforeEach(() => (hasBundles = true))
 
-    function addVault(storage: string, isCreateOnly: boolean, username = 'pve@pbs!vault'): void {
+    function addVault(storage: string, isCreateOnly: boolean): void {
       const storages = cluster.simulator.world.store.of('storages')
       const config = {
         storage,
@@ -111,31 +110,12 @@ describe('copies at other destinations', () => {
         shared: 1,
         server: 'pbs.lan',
         datastore: 'vault',
-        username,
+        username: 'pve@pbs!vault',
       }
       storages.put(storage, {...storages.get('nas')!, storage, type: 'pbs', config, isCreateOnly})
     }
 
-    it('copies on a disk survive a break-in only while it is disconnected, even if another disk replaces it', async () => {
-      configure({copies: [disk('usb', {max_age: '10d'})]})
-      await backUp(0)
-      expect(await left()).to.include({
-        state: 'problem',
-        isThere: false,
-        problem: 'the disk of usb is connected, so an intruder could erase it',
-      })
-      fs.renameSync(at('usb'), at('drawer'))
-      const {time} = await left()
-      expect(await left()).to.include({state: 'ok', place: 'usb'})
-      fs.mkdirSync(at('usb'))
-      await run('backup', 'adopt', 'usb')
-      await backUp(7)
-      expect(await left()).to.include({state: 'ok', time})
-      await backUp(21)
-      expect(await left()).to.include({state: 'unknown', time})
-    })
-
-    it('a folder that is only marked immutable does not survive a break-in, and is reported as a problem', async () => {
+    it('a folder that is only marked immutable is reported as a problem', async () => {
       configure({copies: [disk('usb', {immutable: true, retention: {keep_last: 1}})]})
       expect((await run('validate')).stderr).to.contain('cannot verify that usb is immutable')
       await backUp(0, 1)
@@ -143,74 +123,20 @@ describe('copies at other destinations', () => {
       expect(messages()).to.contain('copies are not protected from deletion')
       const {exitCode, result} = await run('status', 'photos')
       expect([exitCode, result.findings[0].kind]).to.deep.equal([10, 'not-immutable'])
-      expect(await left()).to.include({state: 'problem'})
       configure({copies: [disk('usb', {prune: false})]})
       expect((await run('status')).exitCode).to.equal(0)
     })
 
-    it('copies on a backup server survive a break-in only while its token cannot delete and a kit names it', async () => {
+    it('a backup server is immutable only while its token cannot delete', async () => {
       addVault('vault', true)
       configure({storage: 'nas', export_cluster: false, copies: [VAULT]}, {name: 'db', type: 'vm'})
       await backUp(0)
-      expect((await left()).problem).to.contain('no current recovery kit has the connection details of vault')
-      await run('recovery-kit', '--yes')
-      expect(await left()).to.include({state: 'ok', place: 'vault'})
       expect((await run('status')).exitCode).to.equal(0)
-
-      addVault('full', false, 'root@pam')
-      expect((await left()).problem).to.equal(
-        'an intruder could use the login for the storage full to access the server that hosts vault',
-      )
-      cluster.simulator.world.store.of('storages').delete('full')
-      configure(
-        {storage: 'nas', export_cluster: false, copies: [{...VAULT, place: undefined}]},
-        {name: 'db', type: 'vm'},
-      )
-      expect(await left()).to.include({state: 'unknown'})
 
       addVault('vault', false)
       day = 1
       const {problem} = (await run('status', 'db')).result
       expect(problem).to.equal('vault is not immutable: the credentials of storage vault allow deleting backups')
-      expect(await left()).to.include({state: 'problem', problem})
-    })
-
-    it('copies on a backup server count only if the kit or the disconnected disk already lists the server', async () => {
-      const [db, dns] = [
-        {name: 'db', type: 'vm'},
-        {name: 'dns', type: 'lxc'},
-      ]
-      addVault('vault', true)
-      const backup = {storage: 'nas', copies: [VAULT, disk('usb', {services: ['db'], max_age: '10d'})]}
-      configure(backup, db)
-      await run('backup', 'run')
-      await run('recovery-kit', '--yes')
-      fs.renameSync(at('usb'), at('drawer'))
-      configure(backup, dns, db)
-      await run('backup', 'run', 'dns')
-      expect((await left()).problem).to.contain(
-        'the recovery kit does not yet record that this service has backups in vault',
-      )
-      await run('recovery-kit', '--yes')
-      expect(await left()).to.include({service: 'dns', state: 'ok', place: 'vault'})
-
-      fs.writeFileSync(at('secrets/backup-key'), `${'A'.repeat(43)}\n`)
-      expect((await left()).problem).to.contain('no current recovery kit has the connection details of vault')
-    })
-
-    it('recover --before needs neither the bundle in a folder nor the notes of backups, which an intruder can change', async () => {
-      addVault('vault', true)
-      configure({storage: 'nas', copies: [VAULT]}, {name: 'db', type: 'vm'})
-      await backUp(0)
-      await run('recovery-kit', '--to', at('kit.yaml'), '--yes')
-      for (const name of fs.readdirSync(at('main/_cluster'))) fs.writeFileSync(at(`main/_cluster/${name}`), 'encrypted')
-      await cluster.run(['vm', 'stop', 'db', '--yes'])
-      await cluster.run(['vm', 'delete', 'db', '--yes'])
-      const volumes = cluster.simulator.world.store.of('volumes')
-      for (const volume of volumes.values()) volumes.put(volumeKey(volume), {...volume, notes: 'pay up'})
-      day = 2
-      const {result} = await run('recover', '--kit', at('kit.yaml'), '--before', '1d', '--yes')
-      expect(result.services?.[0], JSON.stringify(result)).to.include({service: 'db', status: 'healthy'})
     })
   })
 
@@ -411,7 +337,6 @@ describe('copies at other destinations', () => {
       const volumes = cluster.simulator.world.store.of('volumes')
       for (const volume of [...volumes.values()])
         if (volume.volid.startsWith('nas:backup/')) volumes.delete(volumeKey(volume))
-      expect(await left()).to.include({state: 'problem'})
     })
 
     it('copies do not hide the backups of a deleted guest at their former destination', async () => {

@@ -148,6 +148,5 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
       .and.contain('vm-500: cannot read')
       .and.contain('broken: all its backups are damaged')
       .and.contain('an earlier guest with VMID 502')
-    expect((await run('autopilot recover --storage pbs --before 1h --yes', 5)).stderr).to.contain('--trust')
   })
 })

@@ -129,31 +129,6 @@ describe('autopilot recover', () => {
     expect(statuses(await recover())).to.include({dns: 'healthy'})
   })
 
-  it('--before restores earlier backups from a disk, and uses other destinations only with --trust', async () => {
-    await backUp([{name: 'dns', type: 'lxc'}])
-    const [{time}] = (await run('old', 'autopilot backup list photos --json')).json()
-    const before = `--before ${new Date(Date.parse(time) + 1_800_000).toISOString().slice(0, 19)}Z`
-    options = {runtime: {now: () => Date.parse(time) + 3_600_000}}
-    fs.writeFileSync(at('data/photos/file'), 'encrypted')
-    await run('old', 'autopilot backup run photos')
-    for (const name of ['old', 'data']) fs.rmSync(at(name), {recursive: true})
-
-    // An ordinary recovery has restored the forged data, which must not count as done.
-    await recover('--only photos')
-    expect(statuses(await recover(`${before} --only photos`, 9))).to.deep.equal({photos: 'failed'})
-    fs.rmSync(at('data'), {recursive: true})
-    expect(statuses(await recover(before, 9))).to.include({photos: 'unchecked', dns: 'failed'})
-    expect(fs.readFileSync(at('data/photos/file'), 'utf8')).to.equal('photos')
-
-    options = {}
-    const dns = `autopilot recover --kit kit.yaml ${before} --only dns --dry-run`
-    expect((await run('new', dns, 10)).stdout).to.contain('add --trust backup')
-    expect((await run('new', `${dns} --trust backup`, 10)).stdout).to.contain('the guest exists')
-    await run('new', 'lxc stop dns --yes')
-    await run('new', 'lxc delete dns --yes')
-    expect(statuses(await recover(`${before} --only dns --trust backup`))).to.deep.equal({dns: 'healthy'})
-  })
-
   it("never recovers a guest from another guest's backup with a forged note", async () => {
     await loseGuestWithFiles()
     await cluster.simulator.advance(1)

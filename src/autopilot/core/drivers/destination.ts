@@ -86,36 +86,7 @@ export interface DeletionProbe {
 
 export type ProbeResult = {readonly isRefused: true} | {readonly isRefused: false; readonly reason: string}
 
-/**
- * Limits a recovery to the backups made before a break-in. Signatures are no help here: the intruder has the signing
- * key, and can sign a backdated backup.
- */
-export interface Cutoff {
-  /** When an intruder gained access, according to the user, in ms since 1970. */
-  readonly time: number
-  /**
-   * Hashes of each repository's snapshot list from before a break-in, given with `--fingerprint`. They are used to
-   * detect backdated snapshots that the intruder has added.
-   */
-  readonly fingerprints: readonly string[]
-  /**
-   * The destinations that the user still trusts after a break-in. Other destinations are used only if they are
-   * immutable.
-   */
-  readonly trusted: readonly string[]
-  /**
-   * The VMID of each service's guest, from the recovery bundle. After a break-in, backups are looked up by VMID,
-   * because the intruder could have edited the service name in a backup's notes.
-   */
-  readonly guests?: readonly {readonly service: string; readonly vmid: number}[]
-}
-
 export interface ListOptions {
-  /**
-   * If set, the listing omits backups that were uploaded after a break-in. An intruder can forge a backup's date, so
-   * this works only if the destination records upload times itself.
-   */
-  readonly cutoff?: Cutoff
   /**
    * The backups that are already recorded for this service and destination. If the service's guest was deleted, these
    * records show under which storage and VMID to look for its backups.

@@ -13,8 +13,6 @@ export interface Location {
 /** The name that disaster scenarios use for the machine that runs the autopilot. */
 export const THIS_MACHINE = 'this-computer'
 export const HOME = 'home'
-/** Name of the disaster scenario in which an attacker destroys everything that root on this machine can reach. */
-export const COMPROMISED = 'compromised'
 
 export function isLost({isElsewhere, with: names}: Location, lost: string): boolean {
   return lost === HOME ? !isElsewhere : names.includes(lost)

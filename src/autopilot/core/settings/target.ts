@@ -56,12 +56,6 @@ export function copyTargets({copies}: Pick<Destinations, 'copies'>, services: re
   )
 }
 
-/** Returns the names of all configured backup copies in the form `service@destination`, such as `photos@cloud`. */
-export function copyTargetNames(settings: AutopilotSettings): string[] {
-  const services = withExport(settings).filter(({backup}) => backup)
-  return copyTargets(settings, services).map(({name}) => name)
-}
-
 /** Pairs a service with each of its backup destinations, the primary one first. */
 export function targetsOf(settings: Destinations, service: ServiceSettings): Target[] {
   return [primaryTarget(settings, service), ...copyTargets(settings, [service])]

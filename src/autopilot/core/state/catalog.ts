@@ -158,18 +158,6 @@ export class Catalog {
   }
 
   /**
-   * For a destination whose disks are rotated, returns the backups last seen on the disks that are not connected,
-   * newest first.
-   */
-  replicasOnOtherMedia(target: Target): Replica[] {
-    const {address, medium = ''} = this.scan(target) ?? {}
-    if (address === undefined) return []
-    const sql = `select replica from replicas where service = ? and destination = ?
-      and address = ? and medium not in ('', ?) order by time desc, id`
-    return this.database.all(sql, ...this.#key(target), address, medium).flatMap((row) => parseReplica(row) ?? [])
-  }
-
-  /**
    * A destination's folder or URL can change. Returns the old ones at which the service has backups newer than `since`
    * (ms since 1970).
    */

@@ -21,7 +21,6 @@ import {
   listedOf,
   prunesItself,
   storageOf,
-  vmidBeforeBreakIn,
   type StorageContext,
 } from './volumes.js'
 
@@ -102,11 +101,7 @@ function locate(context: StorageContext, known: readonly Receipt[], isSearch: bo
     // destination, an unknown storage is not an error.
     if (storage.isErr() && !(destination.isPrimary && storage.error.kind === 'config-invalid'))
       return err(storage.error)
-    return ok({
-      guest: undefined,
-      storage: storage.unwrapOr(undefined),
-      vmid: vmidBeforeBreakIn(context) ?? service.vmid,
-    })
+    return ok({guest: undefined, storage: storage.unwrapOr(undefined), vmid: service.vmid})
   })
 }
 

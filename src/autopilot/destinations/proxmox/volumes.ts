@@ -74,16 +74,6 @@ export function storageOf(
 }
 
 /**
- * An intruder can edit the backup notes that say which service a backup belongs to. So a recovery after a break-in
- * finds backups by the guest's original VMID, which this returns. Undefined if there was no break-in, or the storage is
- * not immutable.
- */
-export function vmidBeforeBreakIn({autopilot, destination, service}: StorageContext): number | undefined {
-  if (!destination.isImmutable) return undefined
-  return autopilot.installation.cutoff?.guests?.find((guest) => guest.service === service.name)?.vmid
-}
-
-/**
  * Returns the complete backups with their run IDs, whoever made them. The safety copies of in-place restores are left
  * out, because they hold the state that the user wanted to get rid of.
  */

@@ -16,7 +16,6 @@ import {deletedSnapshotDamage} from './integrity.js'
 import {repositoryLogin} from './login.js'
 import {adoptRepository, ensureRepository, findRepository, locate, type OpenRepository} from './open.js'
 import {listFiles, payloadOf, type SnapshotRead} from './read.js'
-import {arrivedBy} from './server/cutoff.js'
 import {
   COMPLETE,
   contentsOf,
@@ -63,7 +62,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
       .map(() => withoutLogin(address))
   }
 
-  function list({batch, cutoff, known}: ListOptions): Async<Listing> {
+  function list({batch, known}: ListOptions): Async<Listing> {
     return safeTry(async function* () {
       const site = yield* locate(autopilot, destination, address, false)
       const opened = yield* findRepository(autopilot, site)
@@ -76,8 +75,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
 
       yield* opened.integrity.scanForListing()
       const all = yield* opened.repository.snapshots(batch)
-      const arrived = cutoff === undefined ? all : yield* arrivedBy(opened.repository, all, cutoff)
-      const snapshots = arrived.filter((snapshot) => isBackupOf(snapshot, service))
+      const snapshots = all.filter((snapshot) => isBackupOf(snapshot, service))
       const key = signingKeyOf(autopilot)
       const damageOf = opened.integrity.damageOf()
       const replicas = withoutDuplicates(snapshots, known).map((snapshot): Listed => {

@@ -269,8 +269,8 @@ export class Repository {
 }
 
 /** Lists all snapshots without a lock. Fails with `unexpected` if restic prints no list, and like `Restic.run`. */
-export function readSnapshots(restic: Restic, options: readonly string[] = []): Async<SnapshotRecord[]> {
-  return restic.run(['snapshots', '--json', '--no-lock', ...options]).andThen((text) => {
+function readSnapshots(restic: Restic): Async<SnapshotRecord[]> {
+  return restic.run(['snapshots', '--json', '--no-lock']).andThen((text) => {
     const values = parseJson(text.trimEnd().split('\n').at(-1) ?? '', z.nullable(z.array(z.unknown())))
     if (values === undefined) return fail('unexpected', 'restic snapshots returned no result')
     // Skip malformed snapshots, so that the valid ones are still listed.
@@ -291,7 +291,7 @@ function newestFile(files: SnapshotFiles): string | undefined {
  * Returns the flag that stops `restic prune` from filling the repository's disk. The limit is needed because restic
  * writes repacked data before it deletes anything.
  */
-export function repackLimit(folder: string | undefined): string[] {
+function repackLimit(folder: string | undefined): string[] {
   const free = folder === undefined ? undefined : freeBytes(folder)
   return free === undefined ? [] : [`--max-repack-size=${free < MIN_REPACK_BYTES ? 0 : Math.floor(free / 2)}`]
 }

@@ -16,9 +16,8 @@ import {printedKits, rememberKit, sectionDigest, unprintedKeys, unprintedPasswor
 import {backupStorages, withStorageSecrets} from '../bundle/storages.js'
 import {THIS_MACHINE, repositoryAddress} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
-import {bundleTargets, copyTargetNames, destinationsOf, isEncrypted, isInCluster} from '../../core/settings/target.js'
+import {bundleTargets, destinationsOf, isEncrypted, isInCluster} from '../../core/settings/target.js'
 import {readConfig, signingKeyText} from '../bundle/collect.js'
-import {BREAK_IN_NOTE} from '../../cli/cutoff.js'
 import {kitRisks, kitYaml, type KitContent} from './file.js'
 import {hostsInKit} from './hosts.js'
 import {sshInKit} from './ssh.js'
@@ -99,7 +98,6 @@ export function recoveryKit(
     const printed = {
       digests,
       ...defined({destination: destination?.name}),
-      ...(content.config !== undefined && {targets: copyTargetNames(settings)}),
       ...(name !== undefined && {isChosen: true as const}),
     }
     return ok({kit, remember: () => rememberKit(autopilot, printed, keys)})
@@ -297,7 +295,6 @@ export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): stri
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
     'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
     ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${command}`),
-    BREAK_IN_NOTE,
     ...hostNotes,
     ...missing.map((item) => `This kit lacks ${item}.`),
   ]

@@ -1,9 +1,9 @@
 import {scryptSync} from 'node:crypto'
-import {Result, ResultAsync} from 'neverthrow'
+import {Result} from 'neverthrow'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {destinationsOf, isEncrypted} from '../../core/settings/target.js'
-import {accessTo, smallText} from './access.js'
+import {accessTo} from './access.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 
 const PRINTED_KITS = new StoredValue<readonly PrintedKit[]>('printed-kits')
@@ -19,11 +19,6 @@ export interface PrintedKit {
   readonly destination?: string
   /** Set if the user printed the recovery kit for a specific destination, with `--destination`. */
   readonly isChosen?: true
-  /**
-   * The backup copies that were configured when the recovery kit was printed, as `SERVICE@DESTINATION`. Absent for kits
-   * without a config file, and for kits from older homelab versions.
-   */
-  readonly targets?: readonly string[]
   /**
    * A digest of each section of the recovery kit, used to detect that it must be reprinted. The digests are separate,
    * so that a section that cannot be read right now can be skipped.
@@ -79,25 +74,6 @@ export async function unprintedPasswords(autopilot: Autopilot): Promise<string[]
   }
 
   return encrypted.map(({name}) => name)
-}
-
-/**
- * Returns the printed recovery kits that are still valid: their signing key, addresses and credentials match the
- * current ones.
- */
-export async function currentKits(autopilot: Autopilot): Promise<PrintedKit[]> {
-  const kits: PrintedKit[] = []
-  const key = smallText(autopilot.installation.keyFile)?.trim()
-  for (const kit of printedKits(autopilot) ?? []) {
-    if (kit.digests['key'] !== sectionDigest(key)) continue
-    const opened = destinationsOf(autopilot.settings).filter(({backup, name}) =>
-      kit.destination === undefined ? isEncrypted(backup) : name === kit.destination,
-    )
-    const access = await ResultAsync.combine(opened.map((destination) => accessTo(autopilot, destination)))
-    if (access.isOk() && sectionDigest(access.value) === kit.digests['access']) kits.push(kit)
-  }
-
-  return kits
 }
 
 /**

@@ -1,7 +1,6 @@
 import type {Result} from 'neverthrow'
 import {isScalar, parseAllDocuments, visit, type visitor} from 'yaml'
 import type {Failure} from '../../../domain/failure.js'
-import {SIGNING_KEY} from '../../config/load.js'
 import type {NameMapping, Note} from './cluster/types.js'
 import type {RecoveryPlan, StepResult} from './types.js'
 import type {Bundle} from '../bundle/bundle.js'
@@ -18,10 +17,7 @@ const NO_JOBS: Note = {
  * Installs the recovered config file. Does not start the daemon, because only the user knows whether the previous
  * daemon has stopped. Fails with `refused` if a file cannot be written.
  */
-export function installAutopilot(
-  opened: OpenedRecovery,
-  {mapping, request}: RecoveryPlan,
-): Result<StepResult, Failure> {
+export function installAutopilot(opened: OpenedRecovery, {mapping}: RecoveryPlan): Result<StepResult, Failure> {
   return opened
     .install((text) => withMapping(text, mapping))
     .map((installed) => {
@@ -34,7 +30,6 @@ export function installAutopilot(
           message: `${file} already exists with different content, and was not overwritten`,
           hint: `The recovered config file is ${opened.configFile}`,
         })),
-        ...(request.before === undefined ? [] : [afterBreakIn(configFile)]),
         {
           subject: SUBJECT,
           message: 'scheduled backups have not been started',
@@ -43,14 +38,6 @@ export function installAutopilot(
       ]
       return {message: configFile, manual, ...(kept.length === 0 && {installedFile: configFile})}
     })
-}
-
-function afterBreakIn(configFile: string): Note {
-  return {
-    subject: SUBJECT,
-    message: `the old backup signing key was not restored, because it may have been stolen in the break-in, along with every secret in ${configFile}`,
-    hint: `Delete ${SIGNING_KEY} if the config folder has one, and replace all passwords, tokens and SSH keys. Then: homelab autopilot backup run && homelab autopilot recovery-kit`,
-  }
 }
 
 /** Returns the `homelab autopilot` arguments that start the autopilot the same way it ran before the disaster. */

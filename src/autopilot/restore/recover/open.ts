@@ -44,13 +44,8 @@ export interface OpenedRecovery {
    */
   readonly configFile: string
   /**
-   * The backup destination from which the config was recovered. Absent if the config came from the user's recovery kit.
-   */
-  readonly destination?: string | undefined
-  /**
-   * Installs the recovered config, secrets and backup signing key at their default paths. Safe to repeat. After a
-   * break-in, skips the signing key, because the intruder may have it. Returns undefined if there is no config to
-   * install.
+   * Installs the recovered config, secrets and backup signing key at their default paths. Safe to repeat. Returns
+   * undefined if there is no config to install.
    * @param edit transforms the text of each config file
    */
   install(edit?: (text: string) => string): Result<Installed | undefined, Failure>
@@ -113,7 +108,7 @@ function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string
       [...adaptConfig(files, context), ...keyFiles(key)],
       bundle,
     )
-    return ok({bundle, configFile, destination: name, install: () => ok({configFile: settings.file, kept: []})})
+    return ok({bundle, configFile, install: () => ok({configFile: settings.file, kept: []})})
   })
 }
 
@@ -127,7 +122,7 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
   const knownKey = kit.signing_key ?? smallText(path.join(configFolder(environment), SIGNING_KEY))
   return safeTry(async function* () {
     const removeSsh = yield* installSsh(kit, environment)
-    const named = usesDestination(kit, host) ? destinationConfig(kit) : undefined
+    const named = (kit.repository ?? kit.folder) === undefined ? undefined : destinationConfig(kit)
     const read = named && (await readFrom(host, `${folder}-bundle`, named, knownKey))
     // If opening the destination failed, remove the SSH settings that were added from the recovery kit. Otherwise a
     // mistyped key or host name would take precedence over the corrected one on the next try.
@@ -150,28 +145,18 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
       lacks: [...lacks, ...stored.skipped],
     }
     const configFile = yield* writeWorkingConfig(host, folder, files, bundle)
-    const installed = host.cutoff === undefined ? files : files.filter((file) => file.path !== SIGNING_KEY)
     const install = (edit = (text: string) => text): Result<Installed, Failure> =>
       writeFiles(
         configFolder(environment),
-        installed.map((file) => (isSettings(file) ? {...file, text: edit(file.text)} : file)),
+        files.map((file) => (isSettings(file) ? {...file, text: edit(file.text)} : file)),
         'keep',
         environment,
       ).map((kept) => ({
         configFile: path.join(configFolder(environment), AUTOPILOT_FILE),
         kept,
       }))
-    return ok({bundle, configFile, destination: isLost ? undefined : destination, install})
+    return ok({bundle, configFile, install})
   })
-}
-
-/**
- * True if the recovery should read the config from the backup destination instead of the recovery kit. After a
- * break-in, the kit is preferred, because the intruder may have tampered with the destination.
- */
-function usesDestination({config, destination = '', folder, repository}: KitContent, {cutoff}: RecoveryHost): boolean {
-  if ((repository ?? folder) === undefined) return false
-  return config === undefined || cutoff === undefined || cutoff.trusted.includes(destination)
 }
 
 function withAdvice(failed: Failure, advice: string | undefined): Failure {
@@ -315,13 +300,9 @@ function isSettings(file: ConfigFile): boolean {
   return file.path === AUTOPILOT_FILE || file.path.startsWith('services.d/')
 }
 
-/**
- * Returns the recovery's working folder. Each `--before` time gets its own folder, so that a retry with an earlier time
- * cannot pick up an attacker's files from the previous attempt.
- */
-function workingFolder({cutoff, environment}: RecoveryHost, source: string): string {
-  const key = cutoff === undefined ? source : `${source} ${cutoff.time}`
-  return path.join(recoveryFolder(environment), createHash('sha256').update(key).digest('hex').slice(0, 12))
+/** Returns the recovery's working folder. Each source has its own. */
+function workingFolder({environment}: RecoveryHost, source: string): string {
+  return path.join(recoveryFolder(environment), createHash('sha256').update(source).digest('hex').slice(0, 12))
 }
 
 function keyFiles(key: string | undefined): ConfigFile[] {

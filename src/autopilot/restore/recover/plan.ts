@@ -17,7 +17,7 @@ import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {hasIntactGuest, surveyHost} from './hosts.js'
 import {recoveredHost} from './ownership.js'
-import {restoredWithGuest, earlierRestore, hasSameCutoff} from './records.js'
+import {restoredWithGuest, earlierRestore} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
 import type {Backup} from '../../core/state/catalog-records.js'
@@ -75,8 +75,7 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
     const services: PlannedService[] = []
     for (const candidate of candidates) {
       const {found, service} = candidate
-      const continues = planning.isRehearsal !== true && hasSameCutoff(autopilot.state, service.name, request)
-      const restoreRun = continues ? earlierRestore(autopilot.state, service.name) : undefined
+      const restoreRun = planning.isRehearsal === true ? undefined : earlierRestore(autopilot.state, service.name)
       if (found.isErr() && !isAvailable(candidate)) services.push(blocked(service, found.error))
       else if (isInCluster(service)) services.push(planGuest(planning, candidate, cluster, restoreRun))
       else if (found.isOk()) services.push(await planFiles(planning, service, found.value, restoreRun))
@@ -212,7 +211,7 @@ function blocked(service: ServiceSettings, {hint, message}: Omit<Note, 'subject'
 }
 
 function planGuest(
-  {autopilot, bundle, isRehearsal, request}: Planning,
+  {autopilot, bundle, isRehearsal}: Planning,
   {found, service}: Candidate,
   cluster: ClusterPlan | undefined,
   restoreRun: string | undefined,
@@ -240,11 +239,6 @@ function planGuest(
   // configuration by which to recognize it.
   const isInterrupted = restoreRun !== undefined && autopilot.state.step(restoreRun, name)?.outcome !== 'ok'
   if (restoreRun !== undefined && (isInterrupted || placed.state === 'exists')) return {...planned, restoreRun}
-  if (placed.state === 'exists' && request.before !== undefined) {
-    const hint = 'Delete the guest, and run this recovery again'
-    return blocked(service, {message: 'the guest exists, and an intruder may have changed it', hint})
-  }
-
   if (placed.state === 'exists' && isRehearsal !== true) return {...planned, action: 'keep'}
   return placed.reason === undefined ? planned : blocked(service, placed.reason)
 }
@@ -259,10 +253,7 @@ async function planFiles(
   const {drivers, settings, state, timing} = autopilot
   const {name} = service
   if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
-  const hint =
-    planning.request.before === undefined
-      ? `To restore it anyway: ${restoreCommand(name, backup.id)}`
-      : 'Move the existing files elsewhere, and run this recovery again'
+  const hint = `To restore it anyway: ${restoreCommand(name, backup.id)}`
   const planned: PlannedService = {name, kind: 'files', action: 'restore', backup}
   if (isRehearsal === true) return planned
   const survey = await surveyHost(autopilot, service, backup, [])
@@ -277,9 +268,7 @@ async function planFiles(
   const {conflict, hostname} = survey.value
   const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
   if (conflict === undefined || host?.isOwn === true || restoredWithGuest(state, name) !== undefined) return timed
-  // Keep an existing guest instead of restoring it, except after a break-in, when it cannot be trusted.
-  if (planning.request.before === undefined && (await hasIntactGuest(autopilot, service, backup)))
-    return {...planned, action: 'keep'}
+  if (await hasIntactGuest(autopilot, service, backup)) return {...planned, action: 'keep'}
   return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
 }
 

@@ -4,13 +4,11 @@ import {err, ok, safeTry, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {Autopilot} from '../../core/autopilot.js'
+import type {Autopilot} from '../../core/autopilot.js'
 import {readTexts} from '../browse/exports.js'
-import type {Cutoff} from '../../core/drivers/destination.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {selectBackup} from '../../backup/catalog/selection.js'
 import {passwordFile, variablesFromShell} from '../../destinations/restic/login.js'
-import {forgerySignsAt} from '../../destinations/restic/server/cutoff.js'
 import {loadAutopilot} from '../../config/load.js'
 import {listBackups} from '../../backup/lookup.js'
 import {programEnvironment, storageVariables} from '../../core/programs/environment.js'
@@ -33,8 +31,6 @@ export interface RecoveryHost {
   readonly file?: string | undefined
   /** The name of the saved cluster connection, from the `--context` flag. */
   readonly context?: string | undefined
-  /** Limits which backups are trusted after a break-in. Set by the flags `--before`, `--fingerprint` and `--trust`. */
-  readonly cutoff?: Cutoff | undefined
   /** Returns the name of the given or else the current context; undefined if there is no saved one. */
   contextName(typed: string | undefined): Promise<string | undefined>
   /** Creates a read-only `Autopilot` instance with the given settings. */
@@ -107,18 +103,15 @@ function needsPassword(folder: string): boolean {
  */
 export function readBundle(
   host: RecoveryHost,
-  opened: Autopilot,
+  autopilot: Autopilot,
   target: Target,
   isEncrypted: boolean,
 ): Async<StoredBundle> {
-  const {backup: settings, name} = target.destination
-  const autopilot = withCutoff(opened, host.cutoff, name)
+  const {backup: settings} = target.destination
   const address = withoutLogin(repositoryAddress(settings) ?? settings.root ?? '')
   return safeTry(async function* () {
     const all = yield* listBackups(autopilot, target)
-    if (host.cutoff === undefined)
-      yield* await requireNoSigns(host, address, yield* forgerySignsAt(autopilot, target.destination))
-    let problem = noBundle(address, host.cutoff)
+    let problem = noBundle(address)
     for (let left = all; ;) {
       const backup = selectBackup(left, {}, autopilot.timing.now())
       if (backup === undefined) return err(problem)
@@ -142,45 +135,9 @@ export function readBundle(
   })
 }
 
-/**
- * Returns an `Autopilot` for recovering from a break-in. It ignores backups made after the break-in, and uses only
- * destinations that are immutable or trusted by the user.
- */
-export function withCutoff(
-  autopilot: Autopilot,
-  cutoff: Cutoff | undefined,
-  destination: string | undefined,
-): Autopilot {
-  if (cutoff === undefined) return autopilot
-  const trusted = [...cutoff.trusted, ...(destination === undefined ? [] : [destination])]
-  return new Autopilot({...autopilot.installation, cutoff: {...cutoff, trusted}})
-}
-
-function noBundle(address: string, cutoff: Cutoff | undefined): Failure {
-  if (cutoff !== undefined) {
-    const cutoffTime = new Date(cutoff.time).toISOString()
-    return failure('not-found', `${address} has no recovery bundle (config backup) from before ${cutoffTime}`, {
-      hint: 'Check the repository address and the --before time. --before uses the modification times of the repository files, so a copy of the repository must preserve them',
-    })
-  }
-
+function noBundle(address: string): Failure {
   return failure('not-found', `no recovery bundle (config backup) found in ${address}`, {
     hint: 'Check that the address is correct and the backup disk is mounted. A destination has no recovery bundle until the first backup has run',
-  })
-}
-
-async function requireNoSigns({trust}: RecoveryHost, address: string, signs: string[]): Promise<Result<void, Failure>> {
-  if (signs.length === 0) return ok()
-  const problem = `${address} may contain forged backups: ${signs.join('; ')}`
-  if (
-    await trust?.(
-      `${problem}. If there was a break-in, answer no and add --before WHEN. Use the newest backups anyway?`,
-    )
-  )
-    return ok()
-  return fail('refused', problem, {
-    hint: "If there was a break-in, add --before WHEN with a time before it. Otherwise check this machine's clock, and run the command in a terminal to confirm that you trust the backups",
-    details: {signs},
   })
 }
 

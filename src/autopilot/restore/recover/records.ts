@@ -1,5 +1,5 @@
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
-import {restoreStep, STEPS, type RecoveryPlan, type RecoveryRequest, type StepResult} from './types.js'
+import {restoreStep, STEPS, type RecoveryPlan, type StepResult} from './types.js'
 
 const RECENT_STEPS = 100
 
@@ -33,14 +33,11 @@ export function unfinishedRecovery(state: AutopilotState): string | undefined {
 
 /** Returns the command-line flags with which the user can resume a recovery. */
 export function recoveryArguments(state: AutopilotState, run: string): string[] {
-  const {before, fingerprints = [], map, only, source, trusted = []} = recordedPlan(state, run)!.request
+  const {map, only, source} = recordedPlan(state, run)!.request
   return [
     ...Object.entries(source).map(([flag, value]) => `--${flag}=${value}`),
     ...map.map((entry) => `--map=${entry}`),
     ...only.map((service) => `--only=${service}`),
-    ...(before === undefined ? [] : [`--before=${before}`]),
-    ...fingerprints.map((fingerprint) => `--fingerprint=${fingerprint}`),
-    ...trusted.map((destination) => `--trust=${destination}`),
   ]
 }
 
@@ -56,15 +53,6 @@ export function restoreSteps(state: AutopilotState, service: string): ServiceSte
 export function restoredWithGuest(state: AutopilotState, service: string): StepResult | undefined {
   const last = restoreSteps(state, service).find(({outcome}) => outcome === 'ok')?.result
   return last?.restoreRun === undefined && last?.isKept !== true ? last : undefined
-}
-
-/**
- * False if an earlier recovery restored this service with a different `--before` time. That restore must not be reused,
- * because its backup might date from after a break-in.
- */
-export function hasSameCutoff(state: AutopilotState, service: string, {before}: RecoveryRequest): boolean {
-  const step = restoreSteps(state, service).find(({result}) => result?.restoreRun !== undefined)
-  return step === undefined || recordedPlan(state, step.run)?.request.before === before
 }
 
 /**

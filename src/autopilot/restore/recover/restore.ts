@@ -96,7 +96,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
     if (host?.isOwn !== true) {
       const earlier = restoredWithGuest(autopilot.state, name)
       if (earlier !== undefined) return ok(earlier)
-      if (plan.request.before === undefined && (await hasIntactGuest(autopilot, service, backup))) return ok(KEPT)
+      if (await hasIntactGuest(autopilot, service, backup)) return ok(KEPT)
       return fail('refused', `${conflict}, and a recovery never overwrites data`, {hint})
     }
 

@@ -13,10 +13,8 @@ import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
-import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {Bundle} from '../bundle/bundle.js'
-import {destinationsOf} from '../../core/settings/target.js'
 import {distinct} from './cluster/mapping.js'
 import type {Note} from './cluster/types.js'
 import {missingStorages} from './storages.js'
@@ -33,27 +31,17 @@ type GuestBackup = Backup & {readonly vmid: number; readonly type: GuestType}
  * @param only search just this storage, and fail if it cannot be listed or has no guests
  */
 export function searchStorages(autopilot: Autopilot, bundle: Bundle, only: string | undefined): Async<Bundle> {
-  const {installation, settings, signal, timing} = autopilot
+  const {settings, signal, timing} = autopilot
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
-    const reads = ClusterReads.of(pve)
-    const definitions = yield* reads.definitions()
+    const definitions = yield* ClusterReads.of(pve).definitions()
     const enabled = definitions.filter((definition) => definition.enabled && definition.content.includes('backup'))
-    const trusted = await trustedStorages(autopilot, reads)
     const unsearched = (yield* missingStorages(pve, bundle)).map(({storage}) =>
       unsearchedNote(storage, 'it has not been added to this cluster'),
     )
     const warnings: Note[] = []
     const backups: Backup[] = []
     for (const storage of only === undefined ? enabled.map((definition) => definition.storage) : [only]) {
-      if (trusted?.includes(storage) === false) {
-        const note = unsearchedNote(storage, 'an intruder could have changed it')
-        const hint = 'If its destination was offline during the break-in, add --trust DESTINATION'
-        if (trusted.length === 0) unsearched.push({...note, hint})
-        else warnings.push({...note, hint})
-        continue
-      }
-
       const listed = await pve.service(BackupInventoryService).listWithHidden({storages: [storage]}, undefined, signal)
       if (listed.isErr() && only === undefined) {
         unsearched.push(unsearchedNote(storage, listed.error.message))
@@ -62,7 +50,7 @@ export function searchStorages(autopilot: Autopilot, bundle: Bundle, only: strin
 
       const {backups: found, unseen} = yield* listed
       unsearched.push(...unseen.map(({node, reason}) => unsearchedNote(storage, `${reason} (${node})`)))
-      backups.push(...found.filter(({time}) => Date.parse(time) <= (installation.cutoff?.time ?? Infinity)))
+      backups.push(...found)
     }
 
     warnings.push(...definitions.flatMap((definition) => keyWarnings(definition, backups)))
@@ -86,24 +74,8 @@ export function searchStorages(autopilot: Autopilot, bundle: Bundle, only: strin
     }
 
     const context = {services: settings.services, skipped: settings.skipped, now: timing.now()}
-    return ok(
-      withStoredGuests({...bundle, unsearched, warnings}, stored, {...context, isBreakIn: trusted !== undefined}),
-    )
+    return ok(withStoredGuests({...bundle, unsearched, warnings}, stored, context))
   })
-}
-
-/** After a break-in, returns the storages of the immutable and trusted destinations. Otherwise returns undefined. */
-async function trustedStorages(autopilot: Autopilot, reads: ClusterReads): Promise<string[] | undefined> {
-  const {cutoff} = autopilot.installation
-  if (cutoff === undefined) return undefined
-  const storages: string[] = []
-  for (const {backup, isImmutable, name} of destinationsOf(autopilot.settings)) {
-    if (isImmutable !== true && !cutoff.trusted.includes(name)) continue
-    const storage = await backupStorage(reads, backup, undefined)
-    if (storage.isOk()) storages.push(storage.value)
-  }
-
-  return storages
 }
 
 function hasGuest(backup: Backup): backup is GuestBackup {

@@ -38,7 +38,6 @@ interface Context {
   /** The enabled and the disabled services of the recovered config file. */
   readonly services: readonly ListedService[]
   readonly skipped: readonly ListedService[]
-  readonly isBreakIn: boolean
   readonly now: number
 }
 
@@ -82,10 +81,7 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
     )
     const service = listed?.name ?? newServiceName(named, taken)
     taken.add(service)
-    // An intruder can add a guest to an immutable storage, but cannot remove the real one.
-    const isExpected =
-      listed !== undefined && stored.filter((other) => isListedAs(listed, namedGuest(other))).length === 1
-    const doubt = fate.doubt ?? startRisk(guest, context.isBreakIn && !isExpected)
+    const doubt = fate.doubt ?? startRisk(guest)
     const shouldRun = values['template'] !== '1' && (listed !== undefined || values['onboot'] === '1')
     guests.push({
       service,
@@ -162,8 +158,7 @@ function fateByAge([newest, previous]: readonly number[], latest: number): Disco
 }
 
 /** Anyone who can write to a storage can plant a backup, and starting it can run its commands as root on the node. */
-function startRisk(guest: StoredGuest, mayBePlanted: boolean): string | undefined {
-  if (mayBePlanted) return 'an intruder may have planted its backup'
+function startRisk(guest: StoredGuest): string | undefined {
   const values = valuesOf(guest)
   if (values['tags']?.split(/[;, ]/).includes(DEPLOYED_TAG) === true) return 'it contains the old autopilot'
   // Most containers have these two features, which give no access to the node.

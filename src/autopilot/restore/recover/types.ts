@@ -13,10 +13,6 @@ export interface RecoveryRequest {
   readonly source: RecoverySource
   readonly map: readonly string[]
   readonly only: readonly string[]
-  /** After a break-in, only backups made before this time are restored. In ISO 8601. */
-  readonly before?: string
-  readonly fingerprints?: readonly string[]
-  readonly trusted?: readonly string[]
 }
 
 export interface PlannedService {

@@ -13,7 +13,7 @@ import {
 } from '../../backup/catalog/survival.js'
 import {namedStorage} from '../../destinations/proxmox/storage-choice.js'
 import {isRecentlyVerified, newestIntact} from '../../backup/lookup.js'
-import {COMPROMISED, THIS_MACHINE, HOME, hostLocation, type Location} from '../../core/settings/location.js'
+import {THIS_MACHINE, HOME, hostLocation, type Location} from '../../core/settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf, type Target} from '../../core/settings/target.js'
 import {NO_CLUSTER, readClusterMap, type ClusterMap} from './cluster-map.js'
@@ -41,7 +41,7 @@ export class Survival {
   /**
    * Predicts, for each service, whether the service or one of its backups would survive a disaster. Fails with
    * `not-found` if nothing depends on `lost`, and with the cluster's failure if guests cannot be located.
-   * @param lost what the disaster destroys: `home`, `this-computer`, `compromised`, or the name of a node, host,
+   * @param lost what the disaster destroys: `home`, `this-computer`, or the name of a node, host,
    * storage or destination
    */
   async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
@@ -57,7 +57,7 @@ export class Survival {
     const unknown = ({message}: Failure): Survivor[] =>
       services.map(({name}) => ({service: name, state: 'unknown', problem: message}))
     const general = await Promise.all(
-      [THIS_MACHINE, HOME, COMPROMISED].map(async (lost) => {
+      [THIS_MACHINE, HOME].map(async (lost) => {
         const result = await this.#after(services, lost, cluster)
         return {lost, survivors: result.isOk() ? result.value : unknown(result.error)}
       }),
@@ -87,14 +87,9 @@ export class Survival {
   ): Promise<Result<readonly Survivor[], Failure>> {
     // Even a service outside the cluster may store its backups on a guest, such as a NAS VM. So use the cluster's
     // layout whenever it is available.
-    const needsCluster = lost === COMPROMISED || services.some((service) => isInCluster(service))
+    const needsCluster = services.some((service) => isInCluster(service))
     if (cluster.isErr() && needsCluster) return err(cluster.error)
     const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    if (lost === COMPROMISED) {
-      const {survivorsOfCompromise} = await import('../bundle/compromise/survivors.js')
-      return ok(await survivorsOfCompromise(this.autopilot, services, locations))
-    }
-
     const unprinted = await unprintedPasswords(this.autopilot)
     const placements = services.map((service) => this.#placement(service, locations, unprinted))
 
@@ -221,9 +216,7 @@ function knownNames(placements: readonly Placement[]): string[] {
     location,
     ...replicas.flatMap((replica) => [replica.location, replica.keyLocation]),
   ])
-  return [
-    ...new Set([HOME, THIS_MACHINE, COMPROMISED, ...locations.flatMap((location) => location?.with ?? [])]),
-  ].sort()
+  return [...new Set([HOME, THIS_MACHINE, ...locations.flatMap((location) => location?.with ?? [])])].sort()
 }
 
 /**

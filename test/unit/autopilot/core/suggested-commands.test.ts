@@ -24,6 +24,6 @@ describe('suggested commands', () => {
     const getsFile = (command: string): boolean =>
       withConfigFile(`Run: homelab autopilot ${command}`, 'lab.yaml').includes('--file')
     const reading = ['dashboard', 'logs', 'recovery-kit', 'start db', 'token list']
-    expect([...reading, 'init', 'recover --from /mnt', 'repository prune /srv'].filter(getsFile)).to.deep.equal(reading)
+    expect([...reading, 'init', 'recover --from /mnt'].filter(getsFile)).to.deep.equal(reading)
   })
 })

@@ -389,14 +389,14 @@ describe('dashboard', () => {
       .and.contain('Copies 1/1')
   })
 
-  it('shows what would survive each disaster, including a break-in', async () => {
+  it('shows what would survive each disaster', async () => {
     const survivors = [{service: 'db', state: 'problem', isThere: false, problem: HOSTILE}] as const
-    const scenarios = Promise.resolve([{lost: 'compromised', survivors}])
+    const scenarios = Promise.resolve([{lost: 'home', survivors}])
     const stub = sinon.stub(Survival.prototype, 'scenarios').returns(scenarios)
     try {
       expect(await read('/backups')).to.contain('What would survive')
       while (!stub.called) await new Promise(setImmediate)
-      expect(await read('/backups')).to.match(/Break-in<.*1 service would be lost.*&lt;img/)
+      expect(await read('/backups')).to.match(/Whole site<.*1 service would be lost.*&lt;img/)
     } finally {
       stub.restore()
     }

@@ -2,13 +2,13 @@ import {dictionary} from '../../../../domain/dictionary.js'
 import {counted} from '../../../../domain/text/lines.js'
 import type {Survivor} from '../../../backup/catalog/survival.js'
 import type {Scenario} from '../../../restore/survival/survival.js'
-import {COMPROMISED, THIS_MACHINE, HOME} from '../../../core/settings/location.js'
+import {THIS_MACHINE, HOME} from '../../../core/settings/location.js'
 import {PRIMARY} from '../../../core/settings/target.js'
 import type {PageClock} from '../data/page-clock.js'
 import {State, TextWithCommands, type Tone} from './indicators.js'
 import {ServiceLinks} from './links.js'
 
-const DISASTERS = dictionary({[THIS_MACHINE]: 'This machine', [HOME]: 'Whole site', [COMPROMISED]: 'Break-in'})
+const DISASTERS = dictionary({[THIS_MACHINE]: 'This machine', [HOME]: 'Whole site'})
 
 /**
  * Shows which backups would survive a disaster, with one row for each machine or site that could be lost. The data is

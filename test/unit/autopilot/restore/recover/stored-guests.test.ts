@@ -5,7 +5,7 @@ import {DAY_MS} from '../../../../../src/domain/time/duration.js'
 
 const NOW = Date.parse('2026-06-01T00:00:00Z')
 const EMPTY: Bundle = {time: NOW, destination: 'backup', exportFiles: new Map(), guests: [], storages: [], lacks: []}
-const CONTEXT = {services: [], skipped: [], isBreakIn: false, now: NOW}
+const CONTEXT = {services: [], skipped: [], now: NOW}
 
 function vm(vmid: number, savedConfig: string, agesInDays = [0]): StoredGuest {
   const times = agesInDays.map((days) => NOW - days * DAY_MS)
@@ -42,19 +42,11 @@ describe('guests that a recovery finds on a storage', () => {
     expect(deleted.map(({vmid}) => vmid)).to.deep.equal([102])
   })
 
-  it('starts no template, old autopilot or guest with access to the node, and no unexpected guest after a break-in', () => {
+  it('starts no template, old autopilot or guest with access to the node', () => {
     const lines = ['', 'template: 1', 'tags: a;homelab-autopilot', 'args: -x', 'hookscript: nas:snippets/x']
     const stored = lines.map((line, index) => vm(100 + index, `onboot: 1\n${line}`))
-    const started = (isBreakIn: boolean) =>
-      withStoredGuests(EMPTY, stored, {...CONTEXT, isBreakIn}).guests.filter(({wasRunning}) => wasRunning)
-    expect(started(false).map(({vmid}) => vmid)).to.deep.equal([100])
-    expect(started(true)).to.deep.equal([])
-  })
-
-  it('starts neither of two guests that claim a configured name after a break-in', () => {
-    const context = {...CONTEXT, isBreakIn: true, services: [{name: 'web', type: 'vm'}]}
-    const {guests} = withStoredGuests(EMPTY, [vm(100, 'name: web'), vm(101, 'name: web')], context)
-    expect(guests.map(({wasRunning}) => wasRunning)).to.deep.equal([false, false])
+    const started = withStoredGuests(EMPTY, stored, CONTEXT).guests.filter(({wasRunning}) => wasRunning)
+    expect(started.map(({vmid}) => vmid)).to.deep.equal([100])
   })
 
   it("does not give a bundled guest another guest's backup with the same VMID", () => {

@@ -2,11 +2,11 @@ import {expect} from 'chai'
 import {dueMessage, type LastReceived} from '../../../../src/autopilot/notifications/due.js'
 import type {NotificationEvent} from '../../../../src/autopilot/core/settings/notification.js'
 import type {SubjectChange} from '../../../../src/autopilot/core/state/messages.js'
+import {nextStep} from '../../../../src/autopilot/core/alert.js'
 
 const MINUTE_MS = 60_000
 const RULES = {
   cooldownMs: 60 * MINUTE_MS,
-  remedy: 'To see more: homelab doctor',
   timeText: (time: number) => `minute ${time / MINUTE_MS}`,
 }
 
@@ -18,7 +18,7 @@ function story(events: Readonly<Record<number, [NotificationEvent, string]>>, mi
   for (let minute = 0; minute <= minutes; minute++) {
     const now = minute * MINUTE_MS
     const [event, text = ''] = events[minute] ?? []
-    if (event !== undefined) turns.push({at: now, event, text})
+    if (event !== undefined) turns.push({at: now, event, text, nextStep: SEE})
     const due = dueMessage(turns, told, now, RULES)
     if (due === undefined) continue
     told = {at: turns.at(-1)!.at, sentAt: now, phase: due.phase, isCertain: true}
@@ -31,7 +31,7 @@ function story(events: Readonly<Record<number, [NotificationEvent, string]>>, mi
 const down: [NotificationEvent, string] = ['service_down', 'refuses connections']
 const up: [NotificationEvent, string] = ['service_recovered', 'was down']
 const failed: [NotificationEvent, string] = ['backup_failed', 'the disk is full']
-const SEE = 'To see more: homelab doctor'
+const SEE = nextStep('To see more', 'doctor')
 
 describe('when a channel sends an alert', () => {
   it('an outage, a recovery and another outage each alert at once', () => {

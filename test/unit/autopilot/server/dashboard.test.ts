@@ -727,6 +727,7 @@ describe('dashboard', () => {
   })
 
   it('keeps mistakes of the program for its log', async () => {
+    expect((await ask('/runs/none', bearer)).status).to.equal(404)
     database.run('drop table runs')
     for (const path of ['/runs', '/api/v1/runs', '/metrics']) {
       const answer = await ask(path, bearer)
@@ -735,7 +736,6 @@ describe('dashboard', () => {
     }
 
     expect(errors.map(({message}) => message)).to.deep.equal(Array(3).fill('no such table: runs'))
-    expect((await ask('/runs/none', bearer)).status).to.equal(404)
     expect((await ask('/services/none', bearer)).status).to.equal(404)
   })
 })

@@ -4,7 +4,7 @@ import {expect} from 'chai'
 import {readPackages, readProblem} from '../../../../src/autopilot/updates/package-report.js'
 
 const recorded = (name: string): string =>
-  fs.readFileSync(path.join(__dirname, '../../fixtures/packages', `${name}.txt`), 'utf8')
+  fs.readFileSync(path.join(__dirname, '../../../fixtures/packages', `${name}.txt`), 'utf8')
 
 /** `nextcloud 1 > 2 kept back (old-lib would be removed)` */
 const read = (manager: Parameters<typeof readPackages>[0], text: string): string[] =>

@@ -7,10 +7,9 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
 import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
-import {isPlaceholder, type Finding, type Receipt} from '../../core/state/catalog-records.js'
+import {isPlaceholder, type Finding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {testHistory} from './test-outcome.js'
-import type {Condition} from './verdict.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
 export interface Evidence {

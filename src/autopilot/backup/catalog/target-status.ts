@@ -2,10 +2,10 @@ import {isInFuture} from '../../../domain/time/clock.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {primaryTarget, type Target} from '../../core/settings/target.js'
 import type {Catalog} from '../../core/state/catalog.js'
-import type {Observation, Receipt} from '../../core/state/catalog-records.js'
+import type {Observation, Receipt, Condition} from '../../core/state/catalog-records.js'
 import {maxReplicaAge, plannedOfflineMs} from './schedule.js'
 import {UNSIGNED} from './selection.js'
-import {isUsable, verdict, type Condition, type Verdict} from './verdict.js'
+import {isUsable, verdict, type Verdict} from './verdict.js'
 
 /**
  * The backup status of one service at one destination. The same rules apply to the primary destination and to copy

@@ -1,10 +1,4 @@
-import type {Damage, Measurement, Observation, Receipt, Replica} from '../../core/state/catalog-records.js'
-
-/**
- * The condition of a backup or copy, in the words that users see. docs/concepts/what-ok-means.md defines them. Any
- * further detail belongs in a reason text. Only the newest backup at a destination can be `stale`: see `targetStatus`.
- */
-export type Condition = 'damaged' | 'missing' | 'ok' | 'stale' | 'unverified'
+import type {Damage, Measurement, Observation, Receipt, Replica, Condition} from '../../core/state/catalog-records.js'
 
 export interface Assessment {
   readonly condition: Exclude<Condition, 'stale'>

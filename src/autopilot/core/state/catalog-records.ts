@@ -3,7 +3,6 @@ import type {Fault} from '../../../domain/audit/finding.js'
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import {isExternalRun} from '../settings/run.js'
-import type {Condition} from '../../backup/catalog/verdict.js'
 
 /**
  * The identifying details of a backup, which are known when it starts. They are the same for all copies of the backup.
@@ -281,3 +280,9 @@ export interface StoredHistory {
    */
   readonly gap?: {readonly after: number; readonly before: number}
 }
+
+/**
+ * The condition of a backup or copy, in the words that users see. docs/concepts/what-ok-means.md defines them. Any
+ * further detail belongs in a reason text. Only the newest backup at a destination can be `stale`: see `targetStatus`.
+ */
+export type Condition = 'damaged' | 'missing' | 'ok' | 'stale' | 'unverified'

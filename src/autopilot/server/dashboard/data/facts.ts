@@ -24,7 +24,7 @@ import {
 } from '../../../backup/catalog/status.js'
 import type {ServiceStep} from '../../../core/state/state.js'
 import type {Autopilot} from '../../../core/autopilot.js'
-import type {Condition} from '../../../backup/catalog/verdict.js'
+import type {Condition} from '../../../core/state/catalog-records.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

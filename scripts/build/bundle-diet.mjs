@@ -28,22 +28,17 @@ const rules = [
   {importer: '@oclif/core', instead: 'lazy', module: 'node:readline'},
 ]
 
-/** Creating the first `Intl.Segmenter` loads Unicode tables, which ASCII text does not need. */
-const lazySegmenter = [
-  ['const segmenter = new Intl.Segmenter();', 'let segmenter;'],
-  ['segmenter.segment(', '(segmenter ??= new Intl.Segmenter()).segment('],
-]
-
 /** Source patches for packages, applied in both the program and its tests. */
 export const patches = [
-  {file: /wrap-ansi[\\/]index\.js$/, importer: 'wrap-ansi', module: 'index.js', texts: lazySegmenter},
   {
     // The pattern for all emoji sequences is slow to parse, so it is built only for text that may be an emoji.
     file: /string-width[\\/]index\.js$/,
     importer: 'string-width',
     module: 'index.js',
     texts: [
-      ...lazySegmenter,
+      // Creating the first segmenter loads Unicode tables, which ASCII text does not need.
+      ['const segmenter = new Intl.Segmenter();', 'let segmenter;'],
+      ['segmenter.segment(', '(segmenter ??= new Intl.Segmenter()).segment('],
       [String.raw`const rgiEmojiRegex = /^\p{RGI_Emoji}$/v;`, 'let rgiEmojiRegex;'],
       [
         'rgiEmojiRegex.test(segment)',

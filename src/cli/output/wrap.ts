@@ -1,4 +1,3 @@
-import wrapAnsi from 'wrap-ansi'
 import {textWidth} from './text-width.js'
 
 /** Lines whose layout has a meaning: shell lines, comments, diffs, YAML mappings and table rows. */
@@ -38,16 +37,14 @@ export function terminalWidth(stream: {
 function wrapLine(line: string, width: number, hangingIndent: string): string[] {
   if (textWidth(line) <= width || PREFORMATTED.test(line)) return [line]
   const indent = ' '.repeat(line.search(/[^ ]|$/))
-  const parts = unbreakableParts(line)
-  // wrap-ansi gets a placeholder for each part. It would break a command at its spaces, and its Unicode normalization
-  // would change file names.
-  const placeholders = parts.map((part) => 'x'.repeat(Math.max(1, textWidth(part))))
-  const fill = (words: readonly string[], margin: string): string[] =>
-    words.length === 0 ? [] : wrapAnsi(words.join(' '), width - margin.length).split('\n')
-  const [first = '', ...rest] = fill(placeholders, indent)
-  const continued = fill(rest, indent + hangingIndent).map((row) => hangingIndent + row)
-  let next = 0
-  return [first, ...continued].map((row) => indent + row.replaceAll(/x+/g, () => parts[next++]!))
+  const [first = '', ...rest] = unbreakableParts(line)
+  const lines = [indent + first]
+  for (const part of rest) {
+    if (textWidth(`${lines.at(-1)} ${part}`) > width) lines.push(indent + hangingIndent + part)
+    else lines[lines.length - 1] += ` ${part}`
+  }
+
+  return lines
 }
 
 /** Splits a line into words and whole commands. Messages do not mark commands, so a command runs to the end of its clause. */

@@ -107,6 +107,12 @@ async function migrate(migration: VmMigration): Promise<void> {
       abort(migration, phase.value, error)
     }
 
+    const lockError = unlock(world, migration.to.node, vmid, 'migrate')
+    if (lockError !== undefined) {
+      info(migration, `ERROR: failed to clear migrate lock: ${lockError}`)
+      endWithProblems(migration)
+    }
+
     info(migration, `migration finished successfully (duration ${elapsed(migration)})`)
   })
   await attempt.catch((error: unknown) => {
@@ -153,15 +159,19 @@ function abort(migration: VmMigration, phase: number, error: unknown): never {
   info(migration, `aborting phase ${phase} - cleanup resources`)
   if (phase === 2) info(migration, 'migrate_cancel')
   stay(migration)
-  unlock(world, node, vmid, 'migrate')
+  const lockError = unlock(world, node, vmid, 'migrate')
+  if (lockError !== undefined) info(migration, `ERROR: ${lockError}`)
   if (phase === 1) refuse(migration, text)
+  return endWithProblems(migration)
+}
 
+function endWithProblems(migration: VmMigration): never {
   info(migration, `ERROR: migration finished with problems (duration ${elapsed(migration)})`)
   return die('migration problems')
 }
 
 async function moveOffline(migration: VmMigration): Promise<void> {
-  const {world, task, node, vmid, to} = migration
+  const {world, task, node, vmid} = migration
   begin(migration)
   const local = localVolumes(migration, loadVm(world, node, vmid), false)
   const moved = await sendVolumes(migration, local)
@@ -170,7 +180,6 @@ async function moveOffline(migration: VmMigration): Promise<void> {
   moveConfig(migration, moved, undefined)
   for (const {volume} of local) freeVolume(world, volumeKey(volume))
   await task.sleep(UNLOCK_SECONDS)
-  unlock(world, to.node, vmid, 'migrate')
 }
 
 function begin(migration: VmMigration): void {
@@ -223,7 +232,6 @@ async function moveOnline(migration: VmMigration, phase: {value: number}): Promi
   if (attached.length > 0) info(migration, 'stopping NBD storage migration server on target.')
   await task.sleep(3)
   for (const {volume} of local) freeVolume(world, volumeKey(volume))
-  unlock(world, to.node, vmid, 'migrate')
 }
 
 /** Checks that the connection to the target still exists. */

@@ -243,14 +243,18 @@ export async function resumeVm(world: World, node: string, vmid: number, task: T
   })
 }
 
-/** Removes the lock of a failed operation. */
-export function unlock(world: World, node: string, vmid: number, lock: string): void {
+/**
+ * Removes the lock of an operation. Without quorum the lock stays, as on a real node.
+ * @returns the error message if the lock stays
+ */
+export function unlock(world: World, node: string, vmid: number, lock: string): string | undefined {
   const guest = findVm(world, node, vmid)
-  if (guest?.config['lock'] !== lock) return
+  if (guest?.config['lock'] !== lock) return undefined
   try {
     updateVm(world, guest, {config: withOptions(guest.config, {lock: null})})
+    return undefined
   } catch (error) {
-    // without quorum the lock stays, as on a real node
     if (!errorText(error).includes('Permission denied')) throw error
+    return errorText(error)
   }
 }

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fc from 'fast-check'
 
 import {loadSchema} from '../../../src/schema/schema.js'
-import {live, operations} from '../../helpers/random-operations.js'
+import {live, operations, type Operation} from '../../helpers/random-operations.js'
 
 const schema = loadSchema('8.4')
 
@@ -14,5 +14,14 @@ describe('invariants of the simulated cluster', () => {
       }),
       {numRuns: 40, seed: 20_261_121},
     )
+  })
+
+  it('a migration that cannot remove its lock without quorum says so in its log', async () => {
+    const history: Operation[] = [
+      {kind: 'guest', vmid: 9002, call: {method: 'POST', path: 'migrate', params: {target: 'pve1'}}},
+      {kind: 'cut', node: 'pve3'},
+      {kind: 'advance', seconds: 400},
+    ]
+    expect(await live(schema, history)).to.deep.equal([])
   })
 })

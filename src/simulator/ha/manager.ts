@@ -1,6 +1,6 @@
 import {randomBytes} from 'node:crypto'
 
-import {chooseNode} from './placement.js'
+import {chooseNode, companionsOf} from './placement.js'
 import {resources, type Resource} from './resources.js'
 
 import type {World} from '../kernel/world.js'
@@ -133,7 +133,10 @@ class Round {
 
       if (!this.world.members().some(({node}) => node === target)) this.nodes[target] ??= 'unknown'
       if (!this.online.includes(target) || this.services[sid]?.node === target) continue
-      result.set(sid, {verb: verb === 'relocate' ? 'relocate' : 'migrate', target})
+      for (const moving of [sid, ...companionsOf(this.world, sid)]) {
+        if (this.services[moving]?.node !== target)
+          result.set(moving, {verb: verb === 'relocate' ? 'relocate' : 'migrate', target})
+      }
     }
 
     return result

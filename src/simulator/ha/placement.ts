@@ -59,6 +59,14 @@ export function rulesOf(world: World, sid: string): readonly {readonly [key: str
   )
 }
 
+/** Returns the IDs of the services that share a positive affinity rule with a service. */
+export function companionsOf(world: World, sid: string): readonly string[] {
+  return rulesOf(world, sid)
+    .filter((rule) => rule['type'] === 'resource-affinity' && rule['affinity'] === 'positive')
+    .flatMap((rule) => String(rule['resources']).split(','))
+    .filter((other) => other !== sid)
+}
+
 /**
  * Chooses the node of a service: the one it left because of maintenance, or else the present one, if no other is better.
  * Otherwise the best allowed one with the fewest services.
@@ -104,7 +112,8 @@ function withAffinity(
     const others = String(rule['resources'])
       .split(',')
       .filter((other) => other !== sid)
-    const occupied = new Set(others.flatMap((other) => (services[other] ? [services[other].node] : [])))
+    // A migrating service counts on its target. Otherwise a companion that arrives first would be sent back.
+    const occupied = new Set(others.flatMap((other) => services[other]?.target ?? services[other]?.node ?? []))
     const fitting = result.filter((node) => occupied.has(node) === (rule['affinity'] === 'positive'))
     if (rule['affinity'] === 'negative') result = fitting
     else if (occupied.size > 0 && fitting.length > 0) result = fitting

@@ -140,7 +140,11 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
       return
     }
 
-    if (drained.exitCode !== 0) faults.push(`the drain ends with ${drained.exitCode}: ${drained.stdout}`)
+    if (drained.exitCode !== 0) {
+      faults.push(`the drain ends with ${drained.exitCode}: ${drained.stdout}`)
+      return
+    }
+
     const touched = new Set([...plan.moves, ...plan.shutdowns].map(({vmid}: Row) => vmid))
     // The nodes are ranked again, and their load may have changed since the dry run.
     const moved = new Map((drained.json().moved as Row[]).map(({to, vmid}) => [vmid, to]))

@@ -380,6 +380,8 @@ export async function startRandomCluster({extras, fixture, pveVersion}: RandomFi
       masterNode: 'n1',
       timestamp: now,
       nodes: {[maintenance]: 'maintenance'},
+      // Without the request, the manager's next round would end the mode.
+      maintenance: [maintenance],
       seen: {},
       services: {},
     })

@@ -18,6 +18,7 @@ const PACKAGES = {
   caddy: 'caddy',
   chromium: 'chromium',
   curl: 'curl',
+  debootstrap: 'debootstrap',
   'docker-compose': 'docker-compose',
   'docker-registry': 'docker-registry',
   dockerd: 'docker.io',

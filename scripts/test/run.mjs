@@ -38,6 +38,7 @@ function mocha(args, {env = {}, isolated = false, jobs = JOBS} = {}) {
 }
 
 const installPrograms = () => node(['scripts/test/install-programs.mjs'])
+const buildBaseImage = () => spawnSync('scripts/test/base-image.sh', {cwd: ROOT, stdio: 'inherit'}).status === 0
 const containing = (text, files) =>
   files.filter((file) => fs.readFileSync(path.join(ROOT, file), 'utf8').includes(text))
 
@@ -69,7 +70,8 @@ const SUITES = {
   },
   conformance: () =>
     node(['test/conformance/single-node.mjs']) && node(['--import=tsx', 'test/conformance/cluster.mjs']),
-  soak: () => installPrograms() && mocha(['--timeout=1h', ...filesOf('soak')], {isolated: true, jobs: 1}),
+  soak: () =>
+    installPrograms() && buildBaseImage() && mocha(['--timeout=1h', ...filesOf('soak')], {isolated: true, jobs: 1}),
 }
 
 function chosenSuites() {

@@ -6,18 +6,20 @@ import {fileURLToPath} from 'node:url'
 import {describeAsRoot, TestDocker} from '../helpers/docker.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
+/** Built by `scripts/test/base-image.sh`. */
+const BASE_IMAGE = path.join(ROOT, 'node_modules/.cache/base-image.tar')
 
 describeAsRoot('the container image', () => {
   let docker: TestDocker
   before(async () => {
     docker = new TestDocker()
     await docker.start()
-    const base = docker.at('debian')
-    execFileSync('debootstrap', ['--variant=minbase', 'trixie', base], {stdio: 'ignore'})
-    execFileSync('tar', ['-cf', docker.at('debian.tar'), '-C', base, '--exclude=./proc/*', '--exclude=./sys/*', '.'])
-    docker.run('docker', 'import', docker.at('debian.tar'), 'debian:13-slim')
+    docker.run('docker', 'import', BASE_IMAGE, 'debian:13-slim')
+    // Only a registry can provide the pinned digest.
+    const dockerfile = docker.at('Dockerfile')
+    fs.writeFileSync(dockerfile, fs.readFileSync(path.join(ROOT, 'Dockerfile'), 'utf8').replace(/@sha256:\w+/, ''))
     execFileSync(process.execPath, ['scripts/release/standalone.mjs', 'amd64'], {cwd: ROOT})
-    docker.run('docker', 'build', '--network', 'host', '--tag', 'homelab', ROOT)
+    docker.run('docker', 'build', '--network', 'host', '--file', dockerfile, '--tag', 'homelab', ROOT)
   })
   after(() => docker.stop())
 

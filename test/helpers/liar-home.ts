@@ -9,7 +9,7 @@ import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
 import {withProblems} from '../../src/autopilot/cli/output/findings.js'
 import {BackupRuns} from '../../src/autopilot/backup/backup.js'
-import {heldBackups, knownBackups, listBackups, openBackup} from '../../src/autopilot/backup/lookup.js'
+import {knownBackups, listBackups, openBackup} from '../../src/autopilot/backup/lookup.js'
 import {CopyRuns} from '../../src/autopilot/backup/copy.js'
 import {RestoreRuns} from '../../src/autopilot/backup/restore.js'
 import {INTERACTIVE_BYTES, refreshTargets, verifyTarget} from '../../src/autopilot/backup/verify.js'
@@ -196,9 +196,11 @@ export class LiarHome {
 
   /** Returns the lost files that do not come back from any held backup. */
   async unrecoverable(service: LiarService, lost: Contents): Promise<string[]> {
-    await this.good(service)
+    const good = await this.good(service)
+    const findings = this.autopilot.catalog.openFindings(service.name)
+    const held = good.filter(({heldBy}) => findings.some(({id}) => heldBy?.includes(id)))
     let remaining = [...lost]
-    for (const {backup} of heldBackups(this.autopilot, this.serviceOf(service))) {
+    for (const backup of held) {
       const restored = await this.restore(service, backup)
       if (typeof restored !== 'string') remaining = remaining.filter(([file, digest]) => restored.get(file) !== digest)
     }

@@ -83,7 +83,7 @@ if (!existsSync(`${collections}/${COLLECTION}`)) {
   }
 }
 
-// Debian's restic is too old for `repair packs`. Without micromamba, the tests use only the restic on the PATH.
+// Debian's restic is old, and reports damage differently. Without micromamba, the tests use only the restic on the PATH.
 const currentRestic = fileURLToPath(new URL('../../node_modules/.cache/restic', import.meta.url))
 if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) {
   const args = ['create', '--yes', '--quiet', '--prefix', currentRestic, '--channel', 'conda-forge', 'restic']

@@ -103,7 +103,10 @@ const FAULTS: Readonly<Record<string, Fault>> = {
       const packs = fs.readdirSync(lab.at('attic/data'), {recursive: true, encoding: 'utf8'})
       const [pack] = packs.filter((name) => name.length > 60)
       fs.chmodSync(lab.at(`attic/data/${pack}`), 0o600)
-      return change(lab.at(`attic/data/${pack}`), flip)
+      const file = lab.at(`attic/data/${pack}`)
+      const intact = fs.readFileSync(file)
+      change(file, flip)
+      return () => fs.writeFileSync(file, intact)
     },
   },
   'older data under the same name': {
@@ -202,7 +205,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
       const pack = packOf(lab)
       const data = lab.s3.objects.get(pack)!
       lab.s3.objects.set(pack, flip(Buffer.from(data)))
-      // Only people can repair a repository on a server.
+      // Only people can repair a repository.
       return () => lab.s3.objects.set(pack, data)
     },
   },

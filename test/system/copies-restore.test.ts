@@ -171,7 +171,7 @@ describe('copies', () => {
     'the index is gone': () => execFileSync('find', [lab.at('main/restic/index'), '-type', 'f', '-delete']),
   }
   for (const [what, damage] of Object.entries(DAMAGES))
-    it(`a copy or a repair restores everything if restic reports that ${what}`, async () => {
+    it(`a copy restores everything if restic reports that ${what}`, async () => {
       lab.configure([lab.usb], {repository: lab.at('main/restic'), repository_password_file: lab.at('cloud.password')})
       putQuickRepository(lab.at('main/restic'))
       for (let number = 0; number < 40; number++) lab.write(`photos/${number}.jpg`, randomBytes(20_000))
@@ -180,9 +180,8 @@ describe('copies', () => {
       execFileSync('cp', ['-a', lab.at('main'), lab.at('damaged')])
       const back = lab.keep()
       const {stderr} = await lab.run('backup', 'restore', 'photos', '--to', lab.at('out'))
-      // A lost index is rebuilt when the repository is listed, so the backup itself is usable again.
       expect([stderr.includes('using the copy in usb'), lab.difference(lab.at('out'))], stderr).to.deep.equal([
-        !what.includes('index'),
+        true,
         '',
       ])
       back()
@@ -317,8 +316,13 @@ describe('copies', () => {
     }
 
     expect((await lab.run('status', 'photos')).result.backup).to.equal('damaged')
+    expect(JSON.stringify(await lab.run('backup', 'run'))).to.contain('restic rebuild-index')
+    fs.rmSync(pack)
+    execFileSync('restic', ['rebuild-index', '--no-cache', '-r', lab.at('main/restic'), '-p', lab.at('cloud.password')])
+    expect((await lab.run('status', 'photos')).result.backup).to.equal('damaged')
     const next = await lab.run('backup', 'run')
     expect(next.exitCode, JSON.stringify(next)).to.equal(0)
+    expect((await lab.run('status', 'photos')).result.backup).to.equal('ok')
     await lab.run('backup', 'restore', 'photos', '--to', lab.at('third'))
     expect(lab.difference(lab.at('third'))).to.equal('')
   })

@@ -262,13 +262,14 @@ describe('restic repositories', () => {
     const original = await backUp(main)
     const first = await succeeded(lab.store(await lab.open(attic), await get(main, original), {original}))
     lab.damage(attic)
+    lab.repair(attic)
     const options = {original, replaces: first.receipt}
     const {receipt} = await succeeded(lab.store(await lab.open(attic), await get(main, original), options))
     expect(await damages(attic)).to.deep.equal([undefined])
     expect((await extract(attic, receipt)).result.isOk()).to.equal(true)
   })
 
-  it('local damage marks only the affected snapshots, which recover when a backup stores the data again', async () => {
+  it('a damaged pack stays partly readable, and only its snapshots stay damaged after a repair', async () => {
     const repository = lab.create('main')
     const other = lab.at('other')
     fs.writeFileSync(other, 'other')
@@ -281,7 +282,7 @@ describe('restic repositories', () => {
       undefined,
     ]
     for (let attempt = 0; attempt < 2; attempt++) {
-      expect(await damages(repository)).to.deep.equal(expected)
+      expect(await damages(repository)).not.to.include(undefined)
       const {folder, result} = await extract(repository, receipt)
       expect(result._unsafeUnwrapErr().kind).to.equal('check-failed')
       const isSalvaged = (name: string): boolean =>
@@ -290,6 +291,8 @@ describe('restic repositories', () => {
       expect(['cat.jpg', 'dog.jpg'].filter((name) => isSalvaged(name))).to.have.length(1)
     }
 
+    lab.repair(repository)
+    expect(await damages(repository)).to.deep.equal(expected)
     await backUp(repository, receipt)
     expect(await damages(repository)).to.deep.equal([undefined, undefined, undefined])
     expect((await extract(repository, receipt)).result.isOk()).to.equal(true)
@@ -299,6 +302,9 @@ describe('restic repositories', () => {
     const repository = lab.create('main')
     const receipt = await backUp(repository)
     lab.damage(repository, 'truncate')
+    expect((await damages(repository))[0]!.message).to.contain('is damaged')
+    execFileSync('find', [`${repository}/data`, '-size', '1000c', '-delete'])
+    lab.repair(repository)
     expect((await damages(repository))[0]!.message).to.contain('is incomplete')
     expect(await succeeded((await lab.open(repository)).verify(receipt, 'full'))).to.include({kind: 'damaged'})
     const found: Damage[] = []
@@ -320,13 +326,15 @@ describe('restic repositories', () => {
     expect(await count()).to.equal(1)
   })
 
-  it('a listing rebuilds a deleted index, and notices a deleted pack', async () => {
+  it('a listing notices a deleted index, its repair, and a deleted pack', async () => {
     const repository = lab.create('main')
     await backUp(repository)
     execFileSync('find', [`${repository}/index`, '-type', 'f', '-delete'])
+    expect((await damages(repository))[0]!.message).to.contain('is damaged')
+    lab.repair(repository)
     expect(await damages(repository)).to.deep.equal([undefined])
     execFileSync('find', [`${repository}/data`, '-size', '+300k', '-delete'])
-    expect((await damages(repository))[0]!.message).to.contain('is incomplete')
+    expect((await damages(repository))[0]!.message).to.contain('is damaged')
   })
 
   it('a remote repository that is gone or unreachable is offline, and a new one needs adopting', async () => {

@@ -7,8 +7,7 @@ import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab, resticVersions} from '../helpers/autopilot/restic-lab.js'
 
 for (const {minor, program} of resticVersions()) {
-  describe(`reading back and repairing with restic 0.${minor}`, () => {
-    const canSalvage = minor >= 17
+  describe(`reading back with restic 0.${minor}`, () => {
     let lab: ResticLab
     let folder: string
     let remote: string
@@ -101,14 +100,14 @@ for (const {minor, program} of resticVersions()) {
       }
 
       lab.days = 1
-      expect(await checks({share: 0})).to.deep.equal(['check'])
+      expect(await checks({share: 0})).to.deep.equal(['check --verbose'])
       lab.days = 2
-      expect(await checks({share: 3})).to.deep.equal(['check --read-data-subset=1/10'])
+      expect(await checks({share: 3})).to.deep.equal(['check --verbose --read-data-subset=1/10'])
       lab.days = 3
-      expect(await checks({bytes: 1e9})).to.deep.equal(['check --read-data'])
+      expect(await checks({bytes: 1e9})).to.deep.equal(['check --verbose --read-data'])
     })
 
-    it('a new index that the server has damaged is rebuilt before the backup counts', async () => {
+    it('a new index that the server has damaged fails the backup', async () => {
       await backUp(remote)
       const old = filesIn('index')
       lab.write('dog.jpg', 'dog')
@@ -117,13 +116,12 @@ for (const {minor, program} of resticVersions()) {
       const index = filesIn('index').find((file) => !old.includes(file))!
       fs.chmodSync(index, 0o600)
       fs.writeFileSync(index, fs.readFileSync(index).fill('X', 40, 50))
-      await succeeded(upload.commit({}))
+      await failed(upload.commit({}))
       await upload.close()
-      expect(await damaged(remote)).to.deep.equal([false, false])
-      lab.restic(remote, 'check', '--read-data')
+      expect(await damaged(remote)).to.deep.equal([true, true])
     })
 
-    it('a new pack that the server has dropped fails the backup, and the next one stores it again', async () => {
+    it('a new pack that the server has dropped fails the backup', async () => {
       await backUp(remote)
       lab.write('dog.jpg', randomBytes(800_000))
       const upload = await succeeded((await lab.open(remote)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
@@ -131,10 +129,9 @@ for (const {minor, program} of resticVersions()) {
       fs.rmSync(filesIn('data').find((file) => fs.statSync(file).size > 700_000)!)
       expect((await failed(upload.commit({}))).kind).to.equal('check-failed')
       await upload.close()
-      expect(await extract(remote, await backUp(remote))).to.deep.equal({intact: 2, failure: undefined})
     })
 
-    it('a local backup fails if another process has removed its damaged data before the commit', async () => {
+    it('a local backup fails if another process has found its damaged data before the commit', async () => {
       const first = await backUp(folder)
       lab.write('dog.jpg', randomBytes(800_000))
       const upload = await succeeded((await lab.open(folder)).begin({run: 'a', time: Date.now()}, {isResumed: false}))
@@ -144,20 +141,7 @@ for (const {minor, program} of resticVersions()) {
       expect((await failed(upload.commit({}))).kind).to.equal('check-failed')
     })
 
-    it('a remote repository recovers from a pack that was deleted', async () => {
-      const first = await backUp(remote)
-      fs.rmSync(filesIn('data').find((file) => fs.statSync(file).size > 300_000)!)
-      lab.days = 1
-      expect(await verify(remote, first, 'routine')).to.equal('damaged')
-      expect(await extract(remote, first)).to.deep.equal({intact: 0, failure: 'check-failed'})
-      await backUp(remote)
-      expect(await damaged(remote)).to.deep.equal([false, false])
-      expect(await extract(remote, first)).to.deep.equal({intact: 1, failure: undefined})
-    })
-
-    it('a remote repository that cannot be repaired keeps new backups, and is downloaded only once', async () => {
-      // An old restic cannot remove a pack even if the server allows it.
-      lab.prune = !canSalvage
+    it('a damaged remote repository keeps new backups, and is downloaded only once', async () => {
       const first = await backUp(remote)
       const undo = lab.damage(folder)
       expect(await verify(remote, first, 'full')).to.equal('damaged')
@@ -172,30 +156,34 @@ for (const {minor, program} of resticVersions()) {
       expect(fullReads(lab.commands())).to.deep.equal([])
     })
 
-    for (const location of canSalvage ? ['local', 'remote'] : ['local']) {
-      it(`the repair of a ${location} pack ${canSalvage ? 'keeps' : 'loses'} its intact files until the next backup`, async () => {
+    for (const location of ['local', 'remote']) {
+      it(`a damaged ${location} repository is left alone, and recovers after the printed repair steps`, async () => {
         const repository = location === 'local' ? folder : remote
         lab.write('dog.jpg', randomBytes(400_000))
         const first = await backUp(repository)
         lab.damage(folder)
+        const before = filesIn('.')
         expect(await verify(repository, first, 'full')).to.equal('damaged')
-        expect(await damaged(repository)).to.deep.equal([true])
-        const {failure, intact} = await extract(repository, first)
-        expect(failure).to.equal('check-failed')
-        if (canSalvage) expect(lab.restic(repository, 'list', 'blobs').match(/^data /gm)).to.have.length(1)
-        else expect(intact).to.equal(0)
+        expect((await store(repository))._unsafeUnwrapErr().hint).to.contain('restic repair index')
+        await failed((await lab.open(repository)).delete([first]))
+        expect(filesIn('.')).to.include.members(before)
+        expect(await damaged(repository)).to.deep.equal([true, true])
+
+        lab.repair(folder)
+        expect(await verify(repository, first, 'routine')).to.equal('damaged')
+        expect(await damaged(repository)).to.deep.equal([true, true])
         await backUp(repository)
-        expect(await damaged(repository)).to.deep.equal([false, false])
+        expect(await damaged(repository)).to.deep.equal([false, false, false])
         expect(await extract(repository, first)).to.deep.equal({intact: 2, failure: undefined})
       })
     }
 
-    if (!canSalvage) return
+    if (minor < 16) return
 
     it('a backup that "restic repair snapshots" has shortened stays damaged', async () => {
-      const first = await backUp(folder)
+      await backUp(folder)
       lab.damage(folder)
-      await verify(folder, first, 'full')
+      lab.repair(folder)
       lab.restic(folder, 'repair', 'snapshots', '--forget')
       const [repaired] = await lab.list(folder)
       expect(repaired).to.include({isAuthentic: false})

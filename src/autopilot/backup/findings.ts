@@ -19,6 +19,7 @@ import {
 import type {Finding, FindingDraft, FindingKind} from '../core/state/catalog-records.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
+import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
 import {CLUSTER_EXPORT, primaryTarget, targetsOf, type Target} from '../core/settings/target.js'
 import {Outbox} from '../notifications/outbox.js'
 import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
@@ -184,7 +185,7 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
       message: `${count}${where}: ${damaged[0].reason}`,
       nextStep: isSuperseded
         ? `The newest ${backupOrCopy} is intact, but check the disk for errors`
-        : (serverRepairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
+        : (repairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
     })
   }
 
@@ -324,12 +325,21 @@ export function storeCommand({destination, service}: Target): string {
     : `homelab autopilot backup copy ${service.name} --to ${destination.name}`
 }
 
+/** The steps of restic's troubleshooting guide that work in every version since 0.14. */
+export const RESTIC_REPAIR_STEPS =
+  'Run `restic check --read-data`, move any damaged files that it names out of the repository, and run `restic repair index` (before restic 0.16: `restic rebuild-index`)'
+
 /**
- * Returns the advice for a damaged repository that only its server can repair. Copying again would not help, because
- * the copy would reuse the damaged data.
+ * Returns the advice for damage in a restic repository, or undefined for other destinations. Storing the data again is
+ * not enough, because restic would reuse the damaged data.
  */
-export function serverRepairHint(target: Target): string | undefined {
-  const {backup, isImmutable, name} = target.destination
-  if (!isImmutable || backup.repository === undefined) return undefined
-  return `${name} is immutable, so it cannot be repaired from this machine. On the backup server, run restic check --read-data and follow its advice. Then, on this machine, verify and store the data again: homelab autopilot backup verify ${target.service.name} --from ${name}; ${storeCommand(target)}`
+export function repairHint(target: Target): string | undefined {
+  const {backup, isImmutable, isPrimary, name} = target.destination
+  const address = repositoryAddress(backup)
+  if (address === undefined) return undefined
+  const where = isImmutable
+    ? `${name} is immutable, so repair it on the backup server`
+    : `Repair ${withoutLogin(address)}, unless you already have`
+  const verify = `homelab autopilot backup verify ${target.service.name}${isPrimary ? '' : ` --from ${name}`}`
+  return `${where}. ${RESTIC_REPAIR_STEPS}. Then store the data again and verify it: ${storeCommand(target)}; ${verify}`
 }

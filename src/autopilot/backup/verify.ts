@@ -13,7 +13,7 @@ import {assess} from './catalog/verdict.js'
 import {Transfers} from '../core/runs/transfers.js'
 import type {Target} from '../core/settings/target.js'
 import {formerAddressHint} from './lookup.js'
-import {serverRepairHint, reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
+import {repairHint, reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
 import {probeTargets} from './immutability.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {StoredValue} from '../core/state/stored-value.js'
@@ -204,7 +204,7 @@ export function verifyTarget(
   target: Target,
   all: boolean,
 ): Async<{readonly checked: readonly string[]}> {
-  const hint = serverRepairHint(target) ?? `To store the data again: ${storeCommand(target)}`
+  const hint = repairHint(target) ?? `To store the data again: ${storeCommand(target)}`
   return safeTry(async function* () {
     const {destination} = yield* scanTarget(autopilot, target)
     const own = autopilot.catalog.replicas(target).map((replica) => ({...replica.receipt, ...assess(replica)}))

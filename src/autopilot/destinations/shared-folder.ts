@@ -204,9 +204,9 @@ export class SharedFolder {
     return undefined
   }
 
-  /** Renames a file, or moves it to another folder. Symbolic links at the old or new name are never followed. */
-  rename(name: string, newName: string, newFolder: SharedFolder = this): void {
-    this.#at(name, (from) => newFolder.#at(newName, (to) => fs.renameSync(from, to)))
+  /** Renames a file. Symbolic links at the old or new name are never followed. */
+  rename(name: string, newName: string): void {
+    this.#at(name, (from) => this.#at(newName, (to) => fs.renameSync(from, to)))
   }
 
   /** Unlinks a file or link. Missing entries and folders are ignored. */

@@ -39,8 +39,6 @@ export class ResticLab {
   readonly tree: Payload = {tree: {paths: [this.source], exclude: [], excludedPaths: []}}
   /** The number of days that have passed. */
   days = 0
-  /** False for an append-only destination. */
-  prune = true
   readonly #env = {PATH: `${this.at('bin')}:${process.env['PATH']}`, HOME: this.home}
   readonly #startedAt = Date.now()
   readonly #values = new Map<string, unknown>()
@@ -97,7 +95,7 @@ export class ResticLab {
     }
     const repositoryPassword = () => okAsync(new Secret(QUICK_PASSWORD))
     const backup = {backend: 'restic', repository, repositoryPassword, ...settings}
-    const target = {name: 'photos', service: {name: 'photos'}, destination: {name: 'attic', backup, prune: this.prune}}
+    const target = {name: 'photos', service: {name: 'photos'}, destination: {name: 'attic', backup, prune: true}}
     const autopilot = new Autopilot(installation as unknown as Installation)
     return succeeded(resticRepository.open(target as unknown as Target, autopilot))
   }
@@ -138,6 +136,21 @@ export class ResticLab {
     fs.chmodSync(pack, 0o600)
     fs.writeFileSync(pack, fault === 'flip' ? Buffer.from(intact).fill('X', 1000, 1010) : intact.subarray(0, 1000))
     return () => fs.writeFileSync(pack, intact)
+  }
+
+  /** Follows the repair steps that the autopilot prints. */
+  repair(folder: string): void {
+    try {
+      this.restic(folder, 'check', '--read-data')
+    } catch (error) {
+      const report = (error as {stderr: string}).stderr
+      for (const file of fs.readdirSync(path.join(folder, 'data'), {recursive: true, encoding: 'utf8'}))
+        if (file.length > 64 && report.includes(path.basename(file).slice(0, 8)))
+          fs.rmSync(path.join(folder, 'data', file))
+    }
+
+    const minor = Number(this.restic(folder, 'version').split('.')[1])
+    this.restic(folder, ...(minor < 16 ? ['rebuild-index'] : ['repair', 'index']))
   }
 
   remove(): void {

@@ -149,6 +149,7 @@ function resticDestination(target: Target, autopilot: Autopilot, address: string
     return safeTry(async function* () {
       const opened = yield* find()
       if (opened === undefined || receipts.length === 0) return ok()
+      yield* opened.integrity.requireIntact()
       const ids = receipts.map(({id}) => id)
       const snapshots = yield* opened.repository.recentSnapshots(ids)
       const existing = ids.filter((id) =>

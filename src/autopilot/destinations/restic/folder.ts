@@ -2,7 +2,6 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {Result, ResultAsync} from 'neverthrow'
-import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {sha256Of} from '../../core/programs/streams.js'
@@ -10,10 +9,6 @@ import type {BackupSettings} from '../../core/settings/settings.js'
 import {freeBytes} from '../../core/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from '../shared-folder.js'
 
-/** The subfolder for damaged files and for the list of snapshots that have lost data. restic ignores it. */
-const DAMAGED = 'damaged'
-const DAMAGED_SNAPSHOTS = 'backups.json'
-const MAX_LIST_BYTES = 2 ** 24
 /** The filler file that reserves disk space for `restic prune`. restic ignores this file. */
 const RESERVE = 'homelab.reserve'
 const LOCKS_BYTES = 2 ** 16
@@ -49,11 +44,6 @@ export class RepositoryFolder {
 
   get path(): string {
     return path.join(this.root, ...this.subfolders)
-  }
-
-  /** The subfolder of a repository into which damaged files are moved. */
-  get damagedPath(): string {
-    return path.join(this.path, DAMAGED)
   }
 
   /** Opens the repository's folder or a subfolder. Throws filesystem errors, and returns undefined if it does not exist. */
@@ -138,32 +128,6 @@ export class RepositoryFolder {
    */
   async dropCache(files: readonly StoredFile[]): Promise<void> {
     for (const file of files) await this.#withFile(file, (folder) => folder.dropCache(file.id)).catch(() => {})
-  }
-
-  /** Moves damaged files out of the repository, so that later backups do not reuse their data. */
-  setAside(files: readonly StoredFile[]): Result<void, Failure> {
-    return this.#attempt('repair', () =>
-      this.creating([DAMAGED], (damaged) => {
-        for (const file of files)
-          this.within(foldersOf(file), (folder) => folder.stat(file.id) && folder.rename(file.id, file.id, damaged))
-      }),
-    )
-  }
-
-  /** Returns the IDs of the snapshots that have lost data. */
-  damagedSnapshots(): Set<string> {
-    try {
-      const text = this.within([DAMAGED], (folder) => folder.readText(DAMAGED_SNAPSHOTS, MAX_LIST_BYTES))
-      return new Set(z.parse(z.array(z.string()), JSON.parse(text ?? '[]')))
-    } catch {
-      return new Set()
-    }
-  }
-
-  setDamagedSnapshots(ids: Iterable<string>): Result<void, Failure> {
-    return this.#attempt('repair', () =>
-      this.creating([DAMAGED], (folder) => folder.replaceText(DAMAGED_SNAPSHOTS, JSON.stringify([...new Set(ids)]))),
-    )
   }
 
   #filesIn(kind: StoredFile['kind'], prefix?: string): ScannedFile[] {

@@ -4,18 +4,16 @@ import type {Clock} from '../../../domain/time/clock.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Damage} from '../../core/state/catalog-records.js'
-import {check, checkSlices, readChanged} from './checks.js'
-import type {CheckHistory} from './memory.js'
+import {RESTIC_REPAIR_STEPS} from '../../backup/findings.js'
+import {checkSlices, readChanged} from './checks.js'
 import {shortId, UNREADABLE} from './messages.js'
 import {Queue} from './queue.js'
-import {checkRemote, checkWritten, listPacks, readNewPacks} from './read-back/remote.js'
-import {completeness, type CheckedRepository} from './repair.js'
-
-const TROUBLESHOOTING = 'https://restic.readthedocs.io/en/stable/077_troubleshooting.html'
+import {check, checkWritten, listPacks, readNewPacks} from './read-back/packs.js'
+import {completeness, type CheckedRepository} from './inspect.js'
 
 /**
- * Finds, records and repairs damage in a restic repository. A check that finds damage usually still returns success, so
- * call `damageOf` afterwards. Only `prepareWrite`, `readBack` and `confirmStored` fail on damage.
+ * Finds and records damage in a restic repository. A check that finds damage usually still returns success, so
+ * call `damageOf` afterwards. Only `readBack`, `confirmStored` and `requireIntact` fail on damage.
  */
 export class Integrity {
   readonly #checked: CheckedRepository
@@ -31,14 +29,6 @@ export class Integrity {
     this.#checked = checked
   }
 
-  /**
-   * Where the list of damaged snapshots is saved. A local repository keeps the list in its own folder, so that the list
-   * survives the loss of the state database.
-   */
-  get #ledger(): Pick<CheckHistory, 'damagedSnapshots' | 'setDamagedSnapshots'> {
-    return this.#checked.repository.folder ?? this.#checked.memory
-  }
-
   /** A counter that increases whenever any process records damage in this repository. */
   get damageCount(): number {
     return this.#checked.memory.damageCount
@@ -47,8 +37,8 @@ export class Integrity {
   /** Returns a function that looks up whether a restic snapshot is known to be damaged, and how. */
   damageOf(): (id: string) => Damage | undefined {
     const {memory, unread} = this.#checked
-    const damaged = this.#ledger.damagedSnapshots()
-    const general = memory.damage === 'yes' ? damageMessage(this.#checked) : unread
+    const damaged = memory.damagedSnapshots()
+    const general = memory.damage !== 'no' ? damageMessage(this.#checked) : unread
     return (id) => {
       if (damaged.has(id)) return lostData(id)
       return general === undefined ? undefined : {message: general, isUncertain: true}
@@ -57,24 +47,19 @@ export class Integrity {
 
   /** Returns the IDs of the snapshots that have lost data. */
   damagedSnapshots(): ReadonlySet<string> {
-    return this.#ledger.damagedSnapshots()
+    return this.#checked.memory.damagedSnapshots()
   }
 
-  /**
-   * Records that a restic snapshot could not be read. The repository is not repaired yet, because a repair removes
-   * damaged pack files, which a second restore attempt may still need.
-   */
+  /** Records that a restic snapshot could not be read. */
   recordUnreadable(id: string, cause: string): void {
-    const {memory, repository} = this.#checked
-    const damaged = this.#ledger.damagedSnapshots()
-    // If a remote repository is already known to be damaged, do not record this read error as new damage. New damage
+    const {memory} = this.#checked
+    const damaged = memory.damagedSnapshots()
+    // If the repository is already known to be damaged, do not record this read error as new damage. New damage
     // would make the next check download the entire repository.
-    const isExplained = repository.folder === undefined && (damaged.has(id) || memory.damage === 'yes')
+    const isExplained = damaged.has(id) || memory.damage !== 'no'
     if (!isExplained) memory.recordDamage(cause)
     this.#checked.isComplete = false
-    // Mark the snapshot as damaged. A write error, as on a read-only disk, can be ignored, because the whole repository
-    // is already marked as damaged.
-    this.#ledger.setDamagedSnapshots([...damaged, id])
+    memory.setDamagedSnapshots([...damaged, id])
   }
 
   /**
@@ -113,7 +98,7 @@ export class Integrity {
         if (yield* checkWritten(checked)) return ok()
         const newest = (yield* checked.repository.recentSnapshots()).at(-1)
         const isIntact = newest === undefined || (yield* completeness(checked, newest.id)) === 'complete'
-        return isIntact ? ok() : checkRemote(checked, 'none')
+        return isIntact ? ok() : check(checked, 'none')
       }),
     )
   }
@@ -133,35 +118,31 @@ export class Integrity {
    */
   checkSnapshot(id: string): Async<Damage | undefined> {
     const checked = this.#checked
-    const {memory, repository} = checked
-    const ledger = this.#ledger
+    const {memory} = checked
     return this.#queue.add(() =>
       safeTry(async function* () {
         const found = yield* completeness(checked, id)
         if (found === 'deleted') return ok(deletedSnapshotDamage(id))
-        const damaged = ledger.damagedSnapshots()
+        const damaged = memory.damagedSnapshots()
         if (found === 'complete') {
           // Mark a snapshot as intact again only after the repository was repaired. Until then, restic's index still
           // lists the data in damaged pack files, so a damaged snapshot can look complete.
-          if (memory.damage === 'no' && damaged.delete(id)) ledger.setDamagedSnapshots(damaged)
+          if (memory.damage === 'no' && damaged.delete(id)) memory.setDamagedSnapshots(damaged)
           return ok(undefined)
         }
 
         if (damaged.has(id)) return ok(lostData(id))
         checked.isComplete = false
-        ledger.setDamagedSnapshots([...damaged, id])
-        const cause = lostData(id).message
-        if (repository.folder === undefined) memory.recordDamagedPacks(cause, memory.damagedPacks ?? [])
-        else if (!ledger.damagedSnapshots().has(id)) memory.recordDamage(cause)
+        memory.setDamagedSnapshots([...damaged, id])
+        memory.recordDamagedPacks(lostData(id).message, memory.damagedPacks ?? [])
         return ok(lostData(id))
       }),
     )
   }
 
   /**
-   * Runs the daily repository check before a backup. Fails with `check-failed` if a local repository is damaged and
-   * could not be repaired. Backups to a damaged remote repository continue: a repair might take weeks to arrange, and
-   * most newly backed-up files will still be restorable.
+   * Runs the daily repository check before a backup. Backups to a damaged repository continue: a repair might take
+   * weeks to arrange, and most newly backed-up files will still be restorable.
    */
   prepareWrite(): Async<void> {
     const checked = this.#checked
@@ -169,8 +150,7 @@ export class Integrity {
       this.#queue.add(() =>
         safeTry(async function* () {
           const {memory, repository} = checked
-          if (repository.folder !== undefined) return memory.damage === 'no' ? ok() : err(unrepaired(checked))
-          if (!memory.knowsPacks) memory.setReadPacks(yield* listPacks(checked))
+          if (repository.folder === undefined && !memory.knowsPacks) memory.setReadPacks(yield* listPacks(checked))
           return ok()
         }),
       ),
@@ -188,7 +168,7 @@ export class Integrity {
         const {folder, name} = checked.repository
         if (folder === undefined) return readNewPacks(checked, 'written')
         if ((yield* readChanged(checked, 'routine')).length > 0) return err(damagedWrite(name))
-        return checked.memory.damage === 'no' ? ok() : err(unrepaired(checked))
+        return ok()
       }),
     )
   }
@@ -202,9 +182,9 @@ export class Integrity {
     const checked = this.#checked
     const {memory, repository} = checked
     const {folder} = repository
-    // In a damaged remote repository, even a good new snapshot could fail verification and be discarded. So skip the
+    // In a damaged repository, even a good new snapshot could fail verification and be discarded. So skip the
     // verification, and let `requireIntact` report the damage.
-    const isLeftAlone = (): boolean => folder === undefined && memory.damage === 'yes'
+    const isLeftAlone = (): boolean => memory.damage !== 'no'
     const isDamaged = safeTry(
       async function* (this: Integrity) {
         if (isLeftAlone()) return ok(false)
@@ -226,7 +206,7 @@ export class Integrity {
    * data.
    */
   requireIntact(): Async<void> {
-    return this.#checked.memory.damage === 'yes' ? errAsync(unrepaired(this.#checked)) : okAsync()
+    return this.#checked.memory.damage !== 'no' ? errAsync(unrepaired(this.#checked)) : okAsync()
   }
 
   /**
@@ -243,8 +223,8 @@ export class Integrity {
   }
 
   /**
-   * Runs a repository check. Damage that cannot be repaired, for example on a read-only disk, is recorded instead of
-   * returned as an error.
+   * Runs a repository check. If restic fails on a local repository that is known to be damaged, that damage is
+   * reported instead of the error.
    */
   #run(work: () => Async<unknown>): Async<void> {
     const {memory, repository} = this.#checked
@@ -252,9 +232,8 @@ export class Integrity {
       .add(work)
       .map(() => undefined)
       .orElse((failed) => {
-        const isFailedRepair =
-          repository.folder !== undefined && failed.kind === 'task-failed' && memory.damage === 'yes'
-        return repository.checkMarker().andThen(() => (isFailedRepair ? ok() : err(failed)))
+        const isKnownDamage = repository.folder !== undefined && failed.kind === 'task-failed' && memory.damage !== 'no'
+        return repository.checkMarker().andThen(() => (isKnownDamage ? ok() : err(failed)))
       })
   }
 }
@@ -265,15 +244,13 @@ export function deletedSnapshotDamage(id: string): Damage {
 
 function damagedWrite(repository: string): Failure {
   return failure('check-failed', `the data just written to ${repository} is damaged`, {
-    hint: 'The disk may be failing. The next backup stores the data again',
+    hint: 'The disk may be failing. To check the repository: homelab autopilot backup verify',
   })
 }
 
 function unrepaired(checked: CheckedRepository): Failure {
-  const repairRequirements =
-    'The automatic repair needs permission to delete files, and restic 0.17 or newer for a remote repository'
   return failure('check-failed', damageMessage(checked), {
-    hint: `New backups may reuse the damaged data. ${repairRequirements}. To repair it yourself: ${TROUBLESHOOTING}`,
+    hint: `New backups may reuse the damaged data. ${RESTIC_REPAIR_STEPS}. Then back up again`,
   })
 }
 

@@ -3,7 +3,7 @@ import type {Rotation} from './read-back/slices.js'
 import {StoredValue, type ValueStore} from '../../core/state/stored-value.js'
 
 // Each is stored by repository, and described at its accessor in `CheckHistory`.
-const DAMAGE = new StoredValue<'located' | 'no' | 'yes'>('restic-damage')
+const DAMAGE = new StoredValue<'no' | 'yes'>('restic-damage')
 const DAMAGE_CAUSE = new StoredValue<string>('restic-damage-cause')
 const DAMAGE_COUNT = new StoredValue<number>('restic-damage-count')
 const DAMAGED_PACKS = new StoredValue<readonly DamagedPack[]>('restic-damaged-packs')
@@ -20,7 +20,7 @@ const LAST_SCAN = new StoredValue<LocalScan>('restic-last-scan')
 const PACK_DIGITS = 12
 
 /**
- * A damaged pack file in a remote restic repository. It counts as forged if its checksum is correct but its data does
+ * A damaged pack file in a restic repository. It counts as forged if its checksum is correct but its data does
  * not match the repository's index.
  */
 export interface DamagedPack {
@@ -48,16 +48,12 @@ export class CheckHistory {
     private readonly key: string,
   ) {}
 
-  /**
-   * Whether the repository has unrepaired damage.
-   * - `yes`: any snapshot may be affected.
-   * - `located`: the affected snapshots have been identified. A file in the repository's folder lists them.
-   */
-  get damage(): 'located' | 'no' | 'yes' {
+  /** Whether the repository has unrepaired damage, which may affect any snapshot. */
+  get damage(): 'no' | 'yes' {
     return DAMAGE.get(this.state, this.key) ?? 'no'
   }
 
-  set damage(value: 'located' | 'no' | 'yes') {
+  set damage(value: 'no' | 'yes') {
     if (value !== this.damage) DAMAGE.set(this.state, this.key, value)
   }
 
@@ -83,7 +79,7 @@ export class CheckHistory {
   }
 
   /**
-   * Records that specific packs in a remote repository are damaged. Unlike `recordDamage`, this does not make the next
+   * Records that specific packs are damaged. Unlike `recordDamage`, this does not make the next
    * check download the entire repository.
    */
   recordDamagedPacks(cause: string, packs: readonly DamagedPack[]): void {
@@ -93,7 +89,7 @@ export class CheckHistory {
   }
 
   /**
-   * The damaged pack files of a remote restic repository. Undefined if the repository is damaged, but the affected
+   * The damaged pack files of a restic repository. Undefined if the repository is damaged, but the affected
    * files are not known yet.
    */
   get damagedPacks(): readonly DamagedPack[] | undefined {
@@ -104,7 +100,7 @@ export class CheckHistory {
     DAMAGED_PACKS.set(this.state, this.key, packs)
   }
 
-  /** Returns the IDs of the snapshots in a remote repository that have lost data. */
+  /** Returns the IDs of the snapshots that have lost data. */
   damagedSnapshots(): Set<string> {
     return new Set(DAMAGED_SNAPSHOTS.get(this.state, this.key))
   }

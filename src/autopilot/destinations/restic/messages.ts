@@ -34,10 +34,13 @@ export const FOUND_DAMAGE =
 export const BROKEN_INDEX = /error loading index|LoadIndex returned errors|repository index is damaged/
 
 /**
- * Matches `restic check` errors about a damaged pack file or index file. Does not match errors about snapshots that
+ * Matches `restic check` errors about a damaged pack, index or snapshot file. Does not match errors about snapshots that
  * have lost data.
  */
-export const BROKEN_FILE = new RegExp(`^pack [\\da-f]{8}|Pack ID does not match|${BROKEN_INDEX.source}`, 'm')
+export const BROKEN_FILE = new RegExp(
+  `^pack [\\da-f]{8}|Pack ID does not match|ciphertext verification failed|nonce is invalid|invalid data returned|failed to load snapshot|${BROKEN_INDEX.source}`,
+  'm',
+)
 
 /**
  * Matches the `restic check` errors for a pack file that holds different data than the index says. Such a pack may be

@@ -197,11 +197,11 @@ export class Repository {
   }
 
   /** Rebuilds restic's index from the pack files that exist. */
-  rebuildIndex(options: readonly string[] = []): Async<void> {
+  rebuildIndex(): Async<void> {
     const {restic} = this
     return safeTry(async function* () {
       const command = (await restic.isAtLeast(16)) ? ['repair', 'index'] : ['rebuild-index']
-      yield* restic.run([...command, ...options])
+      yield* restic.run(command)
       return ok()
     })
   }

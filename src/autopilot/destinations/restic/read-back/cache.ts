@@ -44,20 +44,4 @@ export class CheckCache {
       if (codeOf(error) !== 'ENOENT' || fs.existsSync(cache)) this.folder = undefined
     }
   }
-
-  /**
-   * Returns an empty folder in which `restic repair packs` can save copies of the damaged packs. Returns undefined if
-   * the folder cannot be created.
-   */
-  emptyRepairFolder(): string | undefined {
-    if (this.folder === undefined) return undefined
-    const folder = path.join(this.folder, 'damaged')
-    try {
-      fs.rmSync(folder, {recursive: true, force: true})
-      fs.mkdirSync(folder, {recursive: true, mode: 0o700})
-      return folder
-    } catch {
-      return undefined
-    }
-  }
 }

@@ -7,8 +7,8 @@ import {startMeter} from '../../../core/programs/progress.js'
 import {packBytes} from '../login.js'
 import type {DamagedPack} from '../memory.js'
 import {BROKEN_FILE, BROKEN_INDEX, forgedPacks, shortId, shortIdsIn, UNREADABLE} from '../messages.js'
-import {canSalvage, incompleteSnapshots, runCheck, salvage, type CheckedRepository} from '../repair.js'
-import type {Selection} from './slices.js'
+import {incompleteSnapshots, runCheck, type CheckedRepository} from '../inspect.js'
+import {isSelected, type Selection} from './slices.js'
 
 /** Limits parallel downloads, because each restic process holds a complete pack in memory. */
 const PARALLEL_DOWNLOADS = 2
@@ -18,22 +18,18 @@ const PARALLEL_DOWNLOADS = 2
  */
 const PARTIAL_PACKS = 4
 /**
- * Maximum number of damaged pack files to repair automatically, because `restic repair packs` keeps a local copy of
- * each. If more are damaged, the user should inspect the server.
- */
-const MAX_SALVAGED_PACKS = 20
-/**
  * Matches the output of `restic check --verbose` for a pack file that is in no index. Backups never use such packs, and
  * the next prune deletes them.
  */
 const ORPHAN = /^pack ([\da-f]{8})[\da-f]*: not referenced in any index/gm
 
-/** The result of checking a remote repository. */
+/** The result of checking a repository. */
 interface CheckReport {
   /** The error output of restic; empty if it found no errors. */
   readonly errors: string
-  readonly damaged: readonly DamagedPack[]
   readonly hasNewDamage: boolean
+  /** True if files of the repository are corrupt or missing, so that new backups could refer to lost data. */
+  readonly needsRepair: boolean
 }
 
 /** Returns the IDs of all packs in a repository. Fails like `Restic.run`. */
@@ -42,30 +38,24 @@ export function listPacks({repository}: CheckedRepository): Async<string[]> {
 }
 
 /**
- * Checks a remote repository, and repairs it if the server allows that. Damage is not a failure: it is recorded in the
- * repository's check history. Returns the failures of `runCheck`.
+ * Checks a repository without changing it. Damage is not a failure: it is recorded in the repository's check history,
+ * until a later check finds it repaired. Returns the failures of `runCheck`.
+ * @param isUrgent fail instead of waiting for a locked repository
  */
-export function checkRemote(checked: CheckedRepository, wanted: Selection): Async<void> {
+export function check(checked: CheckedRepository, wanted: Selection, isUrgent = false): Async<void> {
   return safeTry(async function* () {
     const {memory} = checked
-    let selection = memory.damagedPacks === undefined ? 'all' : wanted
-    let found = yield* checkAndConfirmDamage(checked, selection)
+    const selection = memory.damagedPacks === undefined ? 'all' : wanted
+    let found = yield* checkAndConfirmDamage(checked, selection, isUrgent)
     // If the check found new damage, read the entire repository, because other packs may be damaged too. Damage that
     // was already known does not trigger this download.
     if (found.hasNewDamage && typeof selection !== 'string') {
       memory.recordDamage(memory.cause)
-      selection = 'all'
-      found = yield* checkAndConfirmDamage(checked, selection)
+      found = yield* checkAndConfirmDamage(checked, 'all', isUrgent)
     }
 
-    if (found.errors !== '' || found.damaged.length > 0) {
-      if (!(await repair(checked, found))) return ok()
-      // Check the repository again after the repair. If the index was damaged, the first check stopped before reading
-      // any data, so read the data this time.
-      found = yield* checkAndConfirmDamage(checked, BROKEN_INDEX.test(found.errors) ? selection : 'none')
-      if (found.damaged.length > 0 || BROKEN_FILE.test(found.errors)) return ok()
-    }
-
+    if (found.needsRepair) return ok()
+    // After a repair, snapshots lack the lost data until a backup stores it again.
     memory.setDamagedSnapshots(found.errors === '' ? [] : yield* incompleteSnapshots(checked))
     memory.damage = 'no'
     return ok()
@@ -74,7 +64,7 @@ export function checkRemote(checked: CheckedRepository, wanted: Selection): Asyn
 
 /**
  * Downloads and verifies the pack files that have not been verified yet, including those written by interrupted uploads
- * or by a prune. Returns the failures of `checkRemote`.
+ * or by a prune. Returns the failures of `check`.
  */
 export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'written'): Async<void> {
   return safeTry(async function* () {
@@ -87,7 +77,7 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
     // If most of restic's pack files are new, verify the whole repository, which takes only one restic process. The
     // extra download is acceptable, because there are fewer old packs than new ones.
     if (added.length > 0 && packs.length - added.length <= Math.max(0, added.length - PARTIAL_PACKS)) {
-      yield* checkRemote(checked, 'all')
+      yield* check(checked, 'all')
       memory.setReadPacks(packs)
       return ok()
     }
@@ -102,7 +92,7 @@ export function readNewPacks(checked: CheckedRepository, occasion: 'pruned' | 'w
     // Check the repository again if a new pack file is damaged, or if packs have disappeared without a prune. The new
     // backup might depend on those packs.
     const needsCheck = damaged.length > 0 || (isAnyGone && occasion !== 'pruned')
-    return needsCheck ? checkRemote(checked, 'none') : ok()
+    return needsCheck ? check(checked, 'none') : ok()
   })
 }
 
@@ -115,33 +105,43 @@ export function checkWritten(checked: CheckedRepository): Async<boolean> {
   // cause false reports of damaged files, so such reports are confirmed by a second check with a lock.
   return runCheck(checked, 'none', ['--no-lock', ...checked.cache.checkOptions]).andThen(({cause, stderr}) => {
     if (cause === undefined) return ok(true)
-    return BROKEN_FILE.test(stderr) ? checkRemote(checked, 'none').map(() => false) : ok(false)
+    return BROKEN_FILE.test(stderr) ? check(checked, 'none').map(() => false) : ok(false)
   })
 }
 
 /** Runs `restic check`, downloads the packs that it reports to confirm that they are damaged, and records them. */
-function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection): Async<CheckReport> {
+function checkAndConfirmDamage(
+  checked: CheckedRepository,
+  selection: Selection,
+  isUrgent: boolean,
+): Async<CheckReport> {
   return safeTry(async function* () {
     const {cache, memory} = checked
-    cache.evict(memory.damage === 'no' ? selection : 'all')
-    const {cause, stderr, stdout} = yield* runCheck(checked, selection, ['--verbose', ...cache.checkOptions])
+    const {folder} = checked.repository
+    if (folder === undefined) cache.evict(memory.damage === 'no' ? selection : 'all')
+    else await folder.dropCache((yield* folder.scan()).filter(({id}) => isSelected(selection, id)))
+    const options = folder === undefined ? cache.checkOptions : []
+    const {cause, stderr, stdout} = yield* runCheck(checked, selection, ['--verbose', ...options], isUrgent)
     const errors = cause === undefined ? '' : stderr
     const known = memory.damagedPacks ?? []
-    if (cause === undefined && known.length === 0) return ok({errors, damaged: [], hasNewDamage: false})
+    if (cause === undefined && known.length === 0) return ok({errors, hasNewDamage: false, needsRepair: false})
 
     // If the check found damage, record that now, because the following requests may fail.
     if (cause !== undefined && selection === 'all') memory.recordDamage(cause)
     else if (cause !== undefined) memory.recordDamagedPacks(cause, known)
+    // Without an index, restic has read no data, so its report says nothing about the packs.
+    if (BROKEN_INDEX.test(errors)) return ok({errors, hasNewDamage: false, needsRepair: true})
     const orphans = new Set([...stdout.matchAll(ORPHAN)].map(([, id]) => id))
-    const packs = (yield* listPacks(checked)).filter((id) => !orphans.has(shortId(id)))
+    // If an index file was lost, the data that snapshots lack is still in the orphans, which a prune would delete.
+    const mayLackIndex = errors !== '' && orphans.size > 0
+    const packs = (yield* listPacks(checked)).filter((id) => mayLackIndex || !orphans.has(shortId(id)))
     const remaining = new Set(packs)
     const earlier = yield* stillDamaged(
       checked,
       known.filter(({id}) => remaining.has(id)),
     )
 
-    // Download each reported pack to confirm the damage. restic also reports a pack after a network error, and
-    // repairing it would then discard intact data.
+    // Download each reported pack to confirm the damage. restic also reports a pack after a network error.
     const [mentioned, forged] = [shortIdsIn(errors), forgedPacks(errors)]
     const suspects = packs.filter((id) => mentioned.has(shortId(id)) && !earlier.some((pack) => pack.id === id))
     const mismatched = new Set(yield* findDamaged(checked, suspects))
@@ -150,7 +150,8 @@ function checkAndConfirmDamage(checked: CheckedRepository, selection: Selection)
       .map((id): DamagedPack => (mismatched.has(id) ? {id} : {id, isForged: true}))
     const damaged = [...earlier, ...added]
     memory.damagedPacks = damaged
-    return ok({errors, damaged, hasNewDamage: added.length > 0})
+    const needsRepair = damaged.length > 0 || mayLackIndex || BROKEN_FILE.test(errors)
+    return ok({errors, hasNewDamage: added.length > 0, needsRepair})
   })
 }
 
@@ -166,32 +167,6 @@ function stillDamaged(checked: CheckedRepository, packs: readonly DamagedPack[])
 
     return ok([])
   })
-}
-
-/**
- * Repairs a remote repository. Returns false if that is not possible, for example with a read-only login; the damage
- * then stays recorded.
- */
-async function repair(checked: CheckedRepository, {damaged, errors}: CheckReport): Promise<boolean> {
-  const {cache, destination, repository} = checked
-  // Do not try to repair on an append-only server, where each attempt would only add files.
-  if (!destination.prune) return false
-  const salvages = damaged.length > 0 && damaged.length <= MAX_SALVAGED_PACKS && (await canSalvage(repository))
-  const folder = salvages ? cache.emptyRepairFolder() : undefined
-  if (errors === '' && folder === undefined) return false
-  const repaired = await safeTry(async function* () {
-    // `restic repair packs` needs a readable index, so rebuild a broken one first. Do not rebuild it otherwise: that
-    // drops truncated packs, whose intact data could still be saved.
-    if (BROKEN_INDEX.test(errors)) yield* repository.rebuildIndex(['--no-cache'])
-    if (folder !== undefined) yield* salvage(repository, damaged, folder)
-    yield* repository.rebuildIndex(['--no-cache'])
-    if (folder === undefined) return ok([])
-    const packs = yield* listPacks(checked)
-    return readBackPacks(checked, packs, checked.memory.unreadPacks(packs))
-  })
-  if (repaired.isErr()) return false
-  checked.memory.damagedPacks = [...damaged, ...repaired.value.map((id) => ({id}))]
-  return true
 }
 
 /**
@@ -212,13 +187,18 @@ function readBackPacks(
 }
 
 /**
- * Downloads packs, and returns those whose checksum does not match their name. restic reads only one pack per process.
+ * Reads packs, and returns those whose checksum does not match their name. restic reads only one pack per process.
  */
 function findDamaged(
   {repository}: CheckedRepository,
   ids: readonly string[],
   onIntact?: (id: string) => void,
 ): Async<string[]> {
+  if (repository.folder !== undefined) {
+    const files = ids.map((id) => ({id, kind: 'data' as const}))
+    return repository.folder.findDamaged(files).map((damaged) => damaged.map(({id}) => id))
+  }
+
   const bytesPerPack = packBytes(repository.restic.login)
   const meter = startMeter({action: 'verifying', totalBytes: ids.length * bytesPerPack, isEstimate: true})
   let readPacks = 0

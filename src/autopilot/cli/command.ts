@@ -141,6 +141,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   readonly #databases = new Map<string, Database>()
   /** The warning shown when the state database fell back to memory. */
   #outage: string | undefined
+  /** True from replacing a damaged or older state database until the autopilot is first opened with the new one. */
+  #isRebuilding = false
   #isParsed = false
   #alone: Promise<AutopilotSettings> | undefined
   #loaded: Promise<AutopilotSettings> | undefined
@@ -325,6 +327,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       this.note(
         `this version starts a new state database and rebuilds it from your backups; the old one is kept as ${database.outdated}`,
       )
+    this.#isRebuilding ||= database.damaged !== undefined || database.outdated !== undefined
     this.#databases.set(file, database)
     return database
   }
@@ -392,6 +395,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       auditIgnore: async () => (await this.clusterContext(settings)).unwrapOr(undefined)?.auditIgnore,
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
     })
+    if (this.#isRebuilding) await expectCopyDisks(autopilot)
+    this.#isRebuilding = false
     return autopilot
   }
 
@@ -602,6 +607,16 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (context.isErr()) return err(context.error)
     const connected = await this.tryConnection(context.value)
     return connected.isErr() ? err(connected.error) : ok(this.pveOf(connected.value))
+  }
+}
+
+/** Blocks copies to unmarked folders. The primary destination is left out, so that new backups are still made. */
+async function expectCopyDisks(autopilot: Autopilot): Promise<void> {
+  const {expectMarker} = await import('../destinations/marker.js')
+  const {RepositoryFolder} = await import('../destinations/restic/folder.js')
+  for (const {backup} of autopilot.settings.copies) {
+    const root = RepositoryFolder.of(backup)?.root
+    if (root !== undefined) expectMarker(root, autopilot)
   }
 }
 

@@ -11,7 +11,10 @@ import {isFolderResponsive, unmounted} from '../core/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
 import {StoredValue} from '../core/state/stored-value.js'
 
-/** The marker IDs of the disks that a backup folder may be on, oldest first, by path. */
+/**
+ * The marker IDs of the disks that a backup folder may be on, oldest first, by path. An empty list means that the IDs
+ * were lost, so any disk with a marker is accepted.
+ */
 const ADOPTED_DISKS = new StoredValue<readonly string[]>('adopted-disks')
 
 /**
@@ -57,6 +60,8 @@ export function openMarkedFolder(
     const isFirstUse = firstDiskId(root, autopilot) === undefined
     let id = yield* readMarker(root)
     if (!isFirstUse && !isAdopted(root, id, autopilot)) return err(wrongDiskFailure(root, destination))
+    if (id === undefined && ADOPTED_DISKS.get(autopilot.state, root) !== undefined)
+      return err(wrongDiskFailure(root, destination))
     if (id === undefined) yield* requireMounted(root, destination)
     if (id === undefined && create && mayWrite) id = yield* writeMarker(root)
     if (id !== undefined && isFirstUse && mayWrite) recordMarkerId(root, id, autopilot)
@@ -97,6 +102,14 @@ export async function requireAdoption(root: string, destination: Named, autopilo
   if (opened.isOk() && opened.value.medium !== undefined) return false
   if (firstDiskId(root, autopilot) === undefined) recordMarkerId(root, randomUUID(), autopilot)
   return true
+}
+
+/**
+ * Records that a folder was in use before the state database was rebuilt. Otherwise the empty mount point of an
+ * unplugged disk would be set up as a new backup folder, and the real disk would be refused from then on.
+ */
+export function expectMarker(root: string, {state}: Autopilot): void {
+  if (ADOPTED_DISKS.get(state, root) === undefined) ADOPTED_DISKS.set(state, root, [])
 }
 
 /** Returns the command with which the user confirms that a destination now has a different disk or repository. */

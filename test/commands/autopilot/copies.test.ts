@@ -4,6 +4,8 @@ import os from 'node:os'
 import path from 'node:path'
 import {parse} from 'yaml'
 import sinon from 'sinon'
+import {Database} from '../../../src/autopilot/core/state/database.js'
+import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 
@@ -138,6 +140,24 @@ describe('copies at other destinations', () => {
       const {problem} = (await run('status', 'db')).result
       expect(problem).to.equal('vault is not immutable: the credentials of storage vault allow deleting backups')
     })
+  })
+
+  it('waits for a disk that was unplugged during an upgrade, and leaves its mount point empty', async () => {
+    configure({copies: [disk('usb', {max_age: '10d'})]})
+    await backUp(0)
+    fs.renameSync(at('usb'), at('drawer'))
+    fs.mkdirSync(at('usb'))
+    const database = Database.open(at('state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    database.run('pragma user_version = 23')
+    database.close()
+
+    await run('status')
+    await backUp(1)
+    expect(fs.readdirSync(at('usb'))).to.deep.equal([])
+
+    fs.renameSync(at('drawer'), at('usb'))
+    await backUp(2)
+    expect(await run('status')).to.include({exitCode: 0, stderr: ''})
   })
 
   it('a destination that was unreachable for two intervals sends an alert, and another when it returns', async () => {

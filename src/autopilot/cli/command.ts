@@ -367,7 +367,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       ...(!isDefaultFile(this.environment, settings.file) && {customFile: settings.file}),
       cacheFolder: path.join(this.config.cacheDir, 'autopilot'),
       stateFolder: await this.stateFolder(settings),
-      sharesStateFolder: hasSeveralDatabases(await this.stateFolder(settings)),
+      sharesStateFolder: hasSeveralDatabases(this.environment, await this.stateFolder(settings)),
       progressFolder: path.join(await this.stateFolder(settings), 'progress'),
       onProgress: (transfers) => this.progress.details(transferLines(transfers, this.runtime.stderr.columns ?? 80)),
       storageVariables: storageVariables(this.runtime.env),

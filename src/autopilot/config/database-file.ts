@@ -16,10 +16,16 @@ export function databaseName(environment: AppEnvironment, configFile: string): s
   return `autopilot-${createHash('sha256').update(configFile).digest('hex').slice(0, 12)}.db`
 }
 
-/** True if a state folder has the databases of several config files, or cannot be read. */
-export function hasSeveralDatabases(folder: string): boolean {
+/**
+ * True if a state folder has the databases of several config files, or cannot be read. `DEFAULT_DATABASE` counts only
+ * while its config file exists, because it stays behind when that file is moved.
+ */
+export function hasSeveralDatabases(environment: AppEnvironment, folder: string): boolean {
+  const hasDefaultFile = fs.existsSync(path.join(configFolder(environment), AUTOPILOT_FILE))
+  const isInUse = (name: string): boolean =>
+    name === DEFAULT_DATABASE ? hasDefaultFile : /^autopilot-[\da-f]+\.db$/.test(name)
   try {
-    return fs.readdirSync(folder).filter((name) => /^autopilot(?:-[\da-f]+)?\.db$/.test(name)).length > 1
+    return fs.readdirSync(folder).filter((name) => isInUse(name)).length > 1
   } catch {
     return true
   }

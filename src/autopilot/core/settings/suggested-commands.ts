@@ -4,7 +4,7 @@ import {shellWord} from '../../../domain/text/shell-words.js'
  * Matches a `homelab autopilot` command that a message suggests, as in "To retry: homelab autopilot resume". The match
  * ends with the sentence or line. Commands that need no config file are not matched.
  */
-const SUGGESTED = /(?<=: )homelab autopilot (?!(?:init|recover|schema)\b).+?(?=[.;,](?: |$)|$)/gm
+const SUGGESTED = /(?<=[:;] )homelab autopilot (?!(?:init|recover|schema)\b).+?(?=[.;,](?: |$)|$)/gm
 /**
  * Matches the commands that start a daemon. Never suggest them with `--local`, or the user could end up with two
  * daemons.

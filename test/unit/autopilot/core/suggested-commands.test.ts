@@ -15,6 +15,12 @@ describe('suggested commands', () => {
     expect(withConfigFile(text(''), undefined)).to.equal(text(''))
   })
 
+  it('both commands of a sequence get --file', () => {
+    expect(withConfigFile('Run: homelab autopilot backup run; homelab autopilot status', 'lab.yaml')).to.equal(
+      'Run: homelab autopilot backup run --file lab.yaml; homelab autopilot status --file lab.yaml',
+    )
+  })
+
   it('a suggestion to start the daemon gets --file, but not --local, which would allow a second daemon', () => {
     const hint = 'To start the daemon: homelab autopilot install --start'
     expect(withConfigFile(withLocalFlag(hint), 'lab.yaml')).to.equal(`${hint} --file lab.yaml`)

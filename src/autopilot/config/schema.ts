@@ -3,7 +3,7 @@ import type {$ZodType} from 'zod/v4/core'
 
 import {described, optional, titled} from '../../domain/described.js'
 import {EVENT_GROUPS, EVENT_NAMES} from '../core/settings/notification.js'
-import {COMPRESSIONS} from '../core/settings/settings.js'
+import {COMPRESSIONS, PRIORITIES, DEFAULT_TEST_SCHEDULE} from '../core/settings/settings.js'
 import {
   count,
   duration,
@@ -25,7 +25,6 @@ import {SERVICES} from '../platforms/service-kinds.js'
 import {fileSettings} from '../platforms/files/settings.js'
 import {PRESET_NAMES} from '../platforms/files/presets.js'
 import {parseExcept} from '../core/settings/known-guest.js'
-import {DEFAULT_TEST_SCHEDULE, PRIORITIES} from '../core/settings/test-choice.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {parseSize} from '../../domain/text/size.js'
 import {PACKAGE_MANAGERS} from '../core/settings/update.js'

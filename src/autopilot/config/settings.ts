@@ -18,8 +18,8 @@ import {
   type RestoreTestSettings,
   type ServiceChecks,
   type ServiceSettings,
+  DEFAULT_TEST_SCHEDULE,
 } from '../core/settings/settings.js'
-import {DEFAULT_TEST_SCHEDULE} from '../core/settings/test-choice.js'
 import type {KnownGuest} from '../core/settings/known-guest.js'
 import type {UpdateSettings} from '../core/settings/update.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'

@@ -5,9 +5,10 @@ import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {CANNOT_CHECK} from '../core/settings/health-check.js'
-import type {Health, Observation} from '../core/settings/health.js'
+import type {Observation} from './up-or-down.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../core/settings/monitored.js'
 import type {ClusterFacts} from './cluster-health.js'
+import type {Health} from '../core/settings/health.js'
 
 export const API = monitored('api')
 const QUORUM = monitored('quorum')

@@ -1,6 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {Observation} from '../core/settings/health.js'
+import type {Observation} from './up-or-down.js'
 import {monitored, serviceOf, type Monitored} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
 

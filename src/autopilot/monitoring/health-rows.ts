@@ -1,7 +1,7 @@
-import type {Health, HealthState} from '../core/settings/health.js'
 import {defined} from '../../domain/defined.js'
 import {serviceOf, SPACE} from '../core/settings/monitored.js'
 import type {ServiceChecks} from '../core/settings/settings.js'
+import type {HealthState, Health} from '../core/settings/health.js'
 
 export interface HealthRow {
   readonly name: string

@@ -5,11 +5,10 @@ import {
   isUndecided,
   isOlder,
   evaluateHealth,
-  type Health,
   type HealthChange,
   type HealthRules,
   type Observation,
-} from '../core/settings/health.js'
+} from './up-or-down.js'
 import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
 import type {ProblemEvent} from '../core/settings/notification.js'
 import {isInCluster, primaryTarget} from '../core/settings/target.js'
@@ -30,6 +29,7 @@ import {isExternal} from './checks/probe.js'
 import {isFolderResponsive, lowSpaceProblem} from '../core/backup-folder.js'
 import {healthStep, type Alert} from '../core/alert.js'
 import {Outbox} from '../notifications/outbox.js'
+import type {Health} from '../core/settings/health.js'
 
 const UPLINK = monitored('internet')
 

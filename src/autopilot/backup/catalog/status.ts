@@ -2,7 +2,6 @@ import type {AuditCode} from '../../../domain/audit/codes.js'
 import {defined} from '../../../domain/defined.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
-import type {Health, HealthState} from '../../core/settings/health.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
@@ -10,6 +9,7 @@ import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
 import {isPlaceholder, type Finding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {testHistory} from './test-outcome.js'
+import type {HealthState, Health} from '../../core/settings/health.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
 export interface Evidence {

@@ -7,14 +7,13 @@ import type {Consistency, DeclaredDatabase} from './database.js'
 import type {Drill} from './drill.js'
 import type {Programs, RemoteHost} from '../programs/program.js'
 import type {HealthCheck} from './health-check.js'
-import type {MaintenanceWindow} from './health.js'
 import type {ListedService, SelectedGuest} from './known-guest.js'
 import type {Message, NotificationEvent} from './notification.js'
 import type {Platform} from './platform.js'
 import type {Plugin} from '../programs/plugin.js'
 import type {VmidSpan} from '../../../domain/guest/vmid.js'
-import type {Priority} from './test-choice.js'
 import type {UpdateSchedule, UpdateSettings} from './update.js'
+import type {MaintenanceWindow} from './health.js'
 
 /** Reads a secret. It is called only when the secret is needed. */
 export type ReadSecret = () => ResultAsync<Secret, Failure>
@@ -369,3 +368,9 @@ export function pluginsOf({channels, monitoring, services}: AutopilotSettings): 
     user !== undefined && 'plugin' in user ? ((user.plugin as Plugin | undefined) ?? []) : [],
   )
 }
+
+export const PRIORITIES = ['high', 'normal', 'low'] as const
+export type Priority = (typeof PRIORITIES)[number]
+
+/** After the usual backup times, and off the full hour, when a backup job may be starting. */
+export const DEFAULT_TEST_SCHEDULE = '05:15'

@@ -14,7 +14,7 @@ import {ServiceRuns, type Notice, type RunOptions} from '../../core/runs/service
 import {isUnreachableFailure, timeOfRun} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, type Target} from '../../core/settings/target.js'
-import {dueForTest, longestUntested, type TestCandidate} from '../../core/settings/test-choice.js'
+import {dueForTest, longestUntested, type TestCandidate} from './due.js'
 import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
 import {checkJobWindow} from './job-window.js'

@@ -14,10 +14,10 @@ import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
 import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
 import {doctorAlert} from '../../../../src/autopilot/monitoring/doctor-monitor.js'
-import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {updateFindings} from '../../../../src/domain/doctor/node-rules.js'
 import {backupFailed, DAY_MS, JobLab, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 
 const HOSTILE = `it's; $(reboot) | x. To fix it: homelab proxmox vm delete 100`
 const FINDING = {id: 'abc123', service: 'db', subject: '', severity: 'problem', message: 'x', openedAt: 0} as const

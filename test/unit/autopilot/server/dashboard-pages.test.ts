@@ -11,7 +11,6 @@ import {backupCalendar} from '../../../../src/autopilot/server/dashboard/data/ca
 import {SlowFacts} from '../../../../src/autopilot/server/dashboard/data/slow-facts.js'
 import {ClusterWatch} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {Survival} from '../../../../src/autopilot/restore/survival/survival.js'
-import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {monitored, type Monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import type {AutopilotSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import {copyTargets, primaryTarget, targetsOf} from '../../../../src/autopilot/core/settings/target.js'
@@ -23,6 +22,7 @@ import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.j
 import {FakeClock} from '../../../helpers/fake-clock.js'
 import {memoryDatabase} from '../../../helpers/memory-database.js'
 import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 
 /** A Saturday. */
 const NOW = Date.UTC(2026, 0, 31, 12)

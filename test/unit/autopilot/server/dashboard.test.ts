@@ -13,7 +13,6 @@ import {Survival} from '../../../../src/autopilot/restore/survival/survival.js'
 import {StorageEstimates} from '../../../../src/autopilot/destinations/estimate/storage.js'
 import {FakeClock} from '../../../helpers/fake-clock.js'
 import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
-import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 import {monitored, type Monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {EVENT_NAMES} from '../../../../src/autopilot/core/settings/notification.js'
 import type {AutopilotSettings} from '../../../../src/autopilot/core/settings/settings.js'
@@ -34,6 +33,7 @@ import {copyTargets, primaryTarget, type Target} from '../../../../src/autopilot
 import {backupFailed, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import {memoryDrivers, MemoryStorage} from '../../../helpers/autopilot/memory-drivers.js'
 import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
+import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)
 const TOKEN = 'k'.repeat(43)

@@ -10,7 +10,6 @@ import {lastScreenshot} from '../../../restore/restore-tests/screenshots.js'
 import {Transfers} from '../../../core/runs/transfers.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import {currentHealth} from '../../../monitoring/current-health.js'
-import type {Health} from '../../../core/settings/health.js'
 import {healthRows, type HealthRow} from '../../../monitoring/health-rows.js'
 import {isOfService, monitored} from '../../../core/settings/monitored.js'
 import {knownBackups} from '../../../backup/lookup.js'
@@ -25,6 +24,7 @@ import {
 import type {ServiceStep} from '../../../core/state/state.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {Condition} from '../../../core/state/catalog-records.js'
+import type {Health} from '../../../core/settings/health.js'
 
 const MINUTE_MS = 60_000
 const HOUR_MS = 60 * MINUTE_MS

@@ -1,10 +1,5 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
-
-export const PRIORITIES = ['high', 'normal', 'low'] as const
-export type Priority = (typeof PRIORITIES)[number]
-
-/** After the usual backup times, and off the full hour, when a backup job may be starting. */
-export const DEFAULT_TEST_SCHEDULE = '05:15'
+import {PRIORITIES, type Priority} from '../../core/settings/settings.js'
 
 export interface TestCandidate {
   readonly priority: Priority

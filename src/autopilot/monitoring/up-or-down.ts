@@ -1,0 +1,174 @@
+import {defined} from '../../domain/defined.js'
+import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
+import {formatDuration} from '../../domain/time/duration.js'
+import {nextScheduled} from '../../domain/time/schedule.js'
+import {CANNOT_CHECK} from '../core/settings/health-check.js'
+import {monitored, SPACE, type Monitored} from '../core/settings/monitored.js'
+import type {ProblemEvent} from '../core/settings/notification.js'
+import type {Health, MaintenanceWindow} from '../core/settings/health.js'
+
+/** The result of one health check. */
+export interface Observation extends Monitored {
+  /** The type of alert to send if this check finds that the service is down. */
+  readonly event: ProblemEvent
+  readonly dependsOn: readonly Monitored[]
+  /**
+   * When the health check began, in ms since 1970. For a check that reads the cluster's resource list, this is when the
+   * list was fetched.
+   */
+  readonly at: number
+  /** Why the health check failed. Absent if it passed. */
+  readonly problem?: string
+  readonly responseMs?: number
+}
+
+export interface HealthRules {
+  readonly failureThreshold: number
+  readonly successThreshold: number
+  /** True if a service is in a maintenance window, so that its failures are expected. */
+  readonly inMaintenance: (item: Monitored) => boolean
+}
+
+export interface HealthChange {
+  readonly event: ProblemEvent | 'service_recovered'
+  readonly name: string
+  readonly text: string
+  readonly since: number
+}
+
+/**
+ * True if a health check result from time `at` is older than the stored result. False if the stored result is dated in
+ * the future, which means that a clock was wrong.
+ */
+export function isOlder(at: number, known: Pick<Health, 'checkedAt'> | undefined, now: number): boolean {
+  return known !== undefined && at < known.checkedAt && known.checkedAt <= now + CLOCK_TOLERANCE_MS
+}
+
+/**
+ * Computes the new health states from check results. Results older than the recorded state are ignored. A failure
+ * caused by a dependency is not reported separately.
+ */
+export function evaluateHealth(
+  all: readonly Observation[],
+  before: ReadonlyMap<string, Health>,
+  rules: HealthRules,
+  now: number,
+): {readonly health: readonly Health[]; readonly changes: readonly HealthChange[]} {
+  const observed = all.filter(({at, name}) => !isOlder(at, before.get(name), now))
+  const results = new Map(observed.map((observation) => [observation.name, observation]))
+  const fails = ({name}: Monitored): boolean => {
+    const result = results.get(name)
+    if (result !== undefined) return result.problem !== undefined && !isUnchecked(result)
+    const {state = 'up'} = before.get(name) ?? {}
+    return state !== 'up' && state !== 'unknown'
+  }
+  /**
+   * Follows the chain of failed dependencies to the root cause of an outage. If all dependencies are healthy, the
+   * failed service or node is itself the cause.
+   */
+  const rootOf = (failed: Monitored): Monitored => {
+    const result = results.get(failed.name)
+    if (result === undefined) return before.get(failed.name)?.cause ?? failed
+    const broken = result.dependsOn.find((dependency) => fails(dependency))
+    return broken === undefined ? failed : rootOf(broken)
+  }
+
+  const health = observed.map((observation): Health => {
+    const last = before.get(observation.name)
+    const {at, kind, key, name} = observation
+    const root = observation.problem === undefined ? observation : rootOf(observation)
+    const {count, state} = next(observation, last, root, rules)
+    const broken = state === 'down' || state === 'failing' || state === 'unknown'
+    const same = last?.state === state || (broken && last?.state === 'failing')
+    return {
+      kind,
+      key,
+      name,
+      state,
+      count,
+      since: same ? last.since : at,
+      checkedAt: at,
+      ...defined({
+        problem: observation.problem ?? (state === 'down' ? last?.problem : undefined),
+        cause: root.name === name ? undefined : monitored(root.kind, root.key),
+        responseMs: observation.responseMs,
+      }),
+    }
+  })
+  const after = new Map([...before, ...health.map((entry) => [entry.name, entry] as const)])
+  return {health, changes: observed.flatMap(({event}, at) => changeOf(event, health[at], before, after))}
+}
+
+const MAX_NAMED = 10
+/** Health checks that start failing within this interval of each other count as the same outage. */
+const TOGETHER_MS = 60_000
+
+function changeOf(
+  event: ProblemEvent,
+  current: Health | undefined,
+  before: ReadonlyMap<string, Health>,
+  all: ReadonlyMap<string, Health>,
+): HealthChange[] {
+  const last = current && before.get(current.name)
+  if (current === undefined || current.state === last?.state) return []
+  if (current.state === 'up' && last?.state === 'down') {
+    const duration = formatDuration((current.since - last.since) / 1000)
+    const text = `${SPACE.has(current.kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
+    return [{event: 'service_recovered', name: current.name, since: current.since, text}]
+  }
+
+  if (current.state === 'up' && last?.state === 'unknown')
+    return [
+      {
+        event: 'service_recovered',
+        name: current.name,
+        since: current.since,
+        text: 'the health check can run again, and it passes',
+      },
+    ]
+  if (current.state === 'unknown')
+    return [{event: 'check_failed', name: current.name, since: current.since, text: current.problem ?? ''}]
+  if (current.state !== 'down') return []
+  const affected = [...all.values()]
+    .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
+    .map(({name}) => name)
+  const more = affected.length > MAX_NAMED ? ` and ${affected.length - MAX_NAMED} more` : ''
+  const names = affected.length === 0 ? '' : `\nAffected: ${affected.slice(0, MAX_NAMED).join(', ')}${more}`
+  return [{event, name: current.name, since: current.since, text: `${current.problem}${names}`}]
+}
+
+function next(
+  observation: Observation,
+  last: Health | undefined,
+  root: Monitored,
+  rules: HealthRules,
+): Pick<Health, 'count' | 'state'> {
+  const {name, problem} = observation
+  if (last?.state === 'down') {
+    const count = problem === undefined ? last.count + 1 : 0
+    return count >= rules.successThreshold ? {state: 'up', count: 0} : {state: 'down', count}
+  }
+
+  if (problem === undefined) return {state: 'up', count: 0}
+  // Do not count failed health checks during maintenance or while a dependency is down. This gives the service time to
+  // start afterwards.
+  if (rules.inMaintenance(observation) || rules.inMaintenance(root)) return {state: 'maintenance', count: 0}
+  if (root.name !== name) return {state: 'unreachable', count: 0}
+  if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
+  const count = (last?.state === 'failing' ? last.count : 0) + 1
+  if (count < rules.failureThreshold) return {state: 'failing', count}
+  return {state: isUnchecked(observation) ? 'unknown' : 'down', count: 0}
+}
+
+const isUnchecked = ({problem}: Observation): boolean => problem?.startsWith(CANNOT_CHECK) === true
+
+/** True if a health check must be repeated before it is clear whether the service is up or down. */
+export function isUndecided({cause, count, state}: Health, all: ReadonlyMap<string, Health>): boolean {
+  if (state === 'unreachable') return cause !== undefined && all.get(cause.name)?.state === 'up'
+  return state === 'failing' || (state === 'down' && count > 0)
+}
+
+export function isOpen({durationMs, schedule}: MaintenanceWindow, now: number, timeZone: string): boolean {
+  const start = nextScheduled(schedule, (now - durationMs) / 1000, timeZone)
+  return start !== undefined && start * 1000 <= now
+}

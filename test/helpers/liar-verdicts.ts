@@ -63,8 +63,8 @@ const FAULTS: readonly ReplicaFault[] = [
     name: 'manifest, tags or notes forged',
     inject: ({newest, tamperer}) => tamperer.forge(newest),
     expected: NEWEST_DAMAGED,
-    // Only its tags or notes connect such a replica with its service, and restic also gives it a new ID.
-    looksLike: {'Proxmox storage': NEWEST_DELETED, 'restic repository': NEWEST_DELETED},
+    // A guest's backups count whatever their notes say. Only its tags connect a restic snapshot with its service.
+    looksLike: {'Proxmox storage': INTACT, 'restic repository': NEWEST_DELETED},
   },
   {name: 'newest deleted', inject: ({newest, tamperer}) => tamperer.delete(newest), expected: NEWEST_DELETED},
   {

@@ -16,6 +16,8 @@ interface Fault {
   break(lab: CopyLab): () => void
   /** The expected message of the next copy or `status`. */
   readonly says: RegExp
+  /** Set if only rereading old data reveals the fault. The nightly checks may take 28 days for that. */
+  readonly needsVerify?: true
 }
 
 const mount = (lab: CopyLab, options: string): (() => void) => {
@@ -200,6 +202,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'a damaged pack': {
     place: 'cloud',
+    needsVerify: true,
     says: /damaged/,
     break(lab) {
       const pack = packOf(lab)
@@ -269,6 +272,7 @@ describe('copies under injected faults', function () {
       }
       const {now} = lab
       lab.now = () => now() + 1.5 * DAY_MS
+      if (fault.needsVerify) await lab.run('backup', 'verify', 'photos', '--from', fault.place)
       const status = () => lab.run('status', 'photos')
       const said = JSON.stringify([await status(), await lab.run('backup', 'run'), await status()])
       repair()

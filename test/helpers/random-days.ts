@@ -85,10 +85,14 @@ class World {
   readonly broken: string[] = []
   /** Each backup that was ever made. */
   readonly made: StoredReplica[] = []
+  /** When each backup was completed. Its receipt has the time at which it began. */
+  readonly completedAt = new Map<StoredReplica, number>()
   readonly processes = new Set<Process>()
   readonly storage = new MemoryStorage('nas')
   /** The backups that users have chosen for a restore. If they were damaged, the restore could never finish. */
   readonly chosen = new Set<string>()
+  /** The corrupt backups that the status has reported. Deleting one of them resolves its problem. */
+  readonly reportedDamaged = new Set<StoredReplica>()
   offlineUntil = 0
   /** The periods in which the daemon ran and the storage was reachable. */
   readonly calm: {readonly from: number; readonly to: number}[] = []
@@ -101,6 +105,7 @@ class World {
   ) {
     this.storage.onStore = (replica) => {
       this.made.push(replica)
+      this.completedAt.set(replica, this.now)
       if (replica.contents.revision === undefined)
         this.broken.push(`${replica.service} was backed up in the middle of a restore`)
     }
@@ -303,9 +308,17 @@ async function checkPromise(world: World): Promise<void> {
   const command = world.start()
   const {autopilot} = command
   await refreshTargets(autopilot, primaryTargets(SETTINGS))
-  const okNames = serviceStatus(autopilot, world.now).flatMap(({name, state}) => (state === 'ok' ? name : []))
-  for (const service of SETTINGS.services.filter(({name}) => okNames.includes(name))) {
-    const latest = world.made.findLast((replica) => replica.service === service.name)
+  const statuses = serviceStatus(autopilot, world.now)
+  for (const service of SETTINGS.services) {
+    const {state} = statuses.find(({name}) => name === service.name)!
+    const stored = world.storage.of(service.name)
+    if (state === 'problem') {
+      for (const replica of stored.filter(({isCorrupt}) => isCorrupt)) world.reportedDamaged.add(replica)
+    }
+
+    if (state !== 'ok') continue
+    const isCleanedUp = (replica: StoredReplica) => world.reportedDamaged.has(replica) && !stored.includes(replica)
+    const latest = world.made.findLast((replica) => replica.service === service.name && !isCleanedUp(replica))
     const restored = await chooseBackup(autopilot, service)
       .andThen((backup) => openBackup(autopilot, service, backup))
       .andThen(readPayload)
@@ -318,13 +331,14 @@ async function checkPromise(world: World): Promise<void> {
   world.processes.delete(command)
 }
 
-/** Hours in which a backup was possible and none was made. */
-function missing({calm, made}: World): string[] {
+/** Hours in which a backup was possible and none was made. A backup that is still running replaces the scheduled one. */
+function missing({calm, completedAt, made}: World): string[] {
   const hours = [1, 2, 3, 4].map((hour) => START + 30 * MINUTE + (hour - 1) * HOUR)
   return hours.flatMap((from) => {
     const isPossible = calm.some((period) => Math.min(period.to, from + HOUR) - Math.max(period.from, from) >= ENOUGH)
+    const inHour = made.filter((replica) => completedAt.get(replica)! >= from && replica.receipt.time <= from + HOUR)
     return NAMES.flatMap((name) =>
-      !isPossible || made.some(({receipt: {time}, service}) => service === name && time >= from && time <= from + HOUR)
+      !isPossible || inHour.some(({service}) => service === name)
         ? []
         : [`${name} was not backed up from ${new Date(from).toISOString().slice(11, 16)}`],
     )

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type {Dice} from './random-clusters.js'
 import {diskIn, filesOf, type LiarPart, type LiarService} from './liar-services.js'
+import {repairRepository} from './autopilot/restic-repair.js'
 
 export interface FaultPlace {
   readonly die: Dice
@@ -28,6 +29,8 @@ export interface LiarFault {
   after?(place: FaultPlace): void
   /** Undoes damage that would also affect other services. */
   repair?(place: FaultPlace): void
+  /** Runs after the status was checked, for damage that would also affect the next service. */
+  cleanUp?(place: FaultPlace): void
   /** An alert about the fault must contain one of these words. */
   names(place: FaultPlace): readonly string[]
 }
@@ -135,6 +138,7 @@ export const FAULTS: readonly LiarFault[] = [
       )
       changeByte(die, files.at(-1)!)
     },
+    cleanUp: ({root}) => repairRepository(path.join(root, 'restic')),
     names: () => ['damaged'],
   },
   {

@@ -163,6 +163,7 @@ async function goWrong(home: LiarHome, service: LiarService, die: Dice, report: 
   if (!isNamed) report.silent.push(`${title}: ${said}`)
   const lies = await home.lies(service, await promised(home, service, status))
   report.differences.push(...lies.map((line) => `${title}: ${line}`))
+  fault.cleanUp?.(place)
   if (!fault.losesFiles) return
 
   // Without a hold, these backups would displace all earlier ones.

@@ -14,6 +14,7 @@ import {GuestArchiveLab} from '../helpers/guest-archive-lab.js'
 import {PROGRAM, RUNTIME} from '../helpers/program.js'
 import {dice} from '../helpers/random-clusters.js'
 import {S3Server} from '../helpers/s3-server.js'
+import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 
 describe('copies', () => {
   let certificate: TestCertificate
@@ -450,13 +451,15 @@ describe('copies', () => {
     }
   })
 
-  it('copies that lose data on a disk are made again', async () => {
+  it('copies that lose data on a disk are made again after a repair', async () => {
     lab.configure([lab.attic])
     await lab.run('backup', 'run')
     const pack = execFileSync('find', [lab.at('attic/data'), '-size', '+300k'], {encoding: 'utf8'}).trim()
     fs.chmodSync(pack, 0o600)
     fs.truncateSync(pack, 100)
     expect(await lab.copies()).to.deep.equal({attic: 'damaged'})
+    expect((await lab.run('backup', 'copy')).exitCode).to.equal(10)
+    repairRepository(lab.at('attic'))
     expect((await lab.run('backup', 'copy')).exitCode).to.equal(0)
     expect(await lab.copies()).to.deep.equal({attic: 'ok'})
     const restored = await lab.run('backup', 'restore', 'photos', '--from', 'attic', '--to', lab.at('restored'))

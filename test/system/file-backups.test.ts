@@ -17,6 +17,7 @@ import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
 import {memoryDatabase} from '../helpers/memory-database.js'
+import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 
 const MIB = 1024 * 1024
 const DAY_MS = 86_400_000
@@ -359,7 +360,7 @@ describe('file backups', () => {
         () => false,
       )
 
-    it('a backup stores damaged data again, and only backups that still lack data stay damaged', async () => {
+    it('a backup finds old damage, and after a repair only backups that still lack data stay damaged', async () => {
       lab.write('gone', randomBytes(2 * MIB))
       const first = await backUp()
       fs.rmSync(path.join(lab.source, 'gone'))
@@ -370,21 +371,13 @@ describe('file backups', () => {
       const slice = Number.parseInt(path.basename(largePacks()[0]!).slice(0, 2), 16) % 28
       const day = 28 * Math.ceil((Date.now() / DAY_MS + 1) / 28) + slice
       lab.timing = {...lab.timing, now: () => day * DAY_MS}
+      expect((await failed(lab.backUp())).kind).to.equal('check-failed')
+      repairRepository(lab.at('backups/restic'))
       const third = await backUp()
       expect(await isRestorable(third)).to.equal(true)
       const damaged = (await list()).filter(({state}) => state === 'damaged')
       expect(damaged.map(({id}) => id)).to.deep.equal([first])
       expect([await isRestorable(first), await isRestorable(second)]).to.deep.equal([false, true])
-    })
-
-    it('verification removes damaged packs, so that the next backup can be restored', async () => {
-      await backUp()
-      for (const pack of largePacks()) flipBit(pack)
-      expect((await failed(lab.verify())).kind).to.equal('check-failed')
-      expect((await list())[0]).to.include({state: 'damaged'})
-      const next = await backUp()
-      await succeeded(lab.verify())
-      expect(await isRestorable(next)).to.equal(true)
     })
 
     it('a listing that notices a deleted pack does not wait for the lock of another backup', async () => {

@@ -7,6 +7,7 @@ import {filesOf, type LiarService} from '../helpers/liar-services.js'
 import {liarTrials, retentionTrials} from '../helpers/liar-trials.js'
 import {runVerdictTrial, verdictTrials} from '../helpers/liar-verdicts.js'
 import {dice} from '../helpers/random-clusters.js'
+import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 
 const SAMPLE = {seed: 1, trials: 8}
 const NOTHING = {differences: [], silent: [], falseAlarms: []}
@@ -45,7 +46,8 @@ describe('backups with injected faults', () => {
       )
       changeByte(dice(1), largest!)
       expect([await state(), await home.lies(service)]).to.deep.equal(['problem', []])
-      expect(home.alertsOf(service).join('\n')).to.contain('is incomplete, because some of its data was damaged')
+      expect(home.alertsOf(service).join('\n')).to.contain('restic check --read-data')
+      repairRepository(home.at('backups/restic'))
       home.now += 3_600_000
       // The only backup is damaged, but its receipt still has the number of files.
       fs.renameSync(folder, `${folder}.kept`)

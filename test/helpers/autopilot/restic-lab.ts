@@ -16,6 +16,7 @@ import {systemClock} from '../../../src/domain/time/clock.js'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../copy-lab.js'
 import {succeeded, type DataFault} from './destination-contract.js'
+import {repairRepository} from './restic-repair.js'
 
 /** Where `scripts/test/install-programs.mjs` installs conda-forge's restic. */
 const CURRENT_RESTIC = path.resolve('node_modules/.cache/restic/bin/restic')
@@ -138,19 +139,8 @@ export class ResticLab {
     return () => fs.writeFileSync(pack, intact)
   }
 
-  /** Follows the repair steps that the autopilot prints. */
   repair(folder: string): void {
-    try {
-      this.restic(folder, 'check', '--read-data')
-    } catch (error) {
-      const report = (error as {stderr: string}).stderr
-      for (const file of fs.readdirSync(path.join(folder, 'data'), {recursive: true, encoding: 'utf8'}))
-        if (file.length > 64 && report.includes(path.basename(file).slice(0, 8)))
-          fs.rmSync(path.join(folder, 'data', file))
-    }
-
-    const minor = Number(this.restic(folder, 'version').split('.')[1])
-    this.restic(folder, ...(minor < 16 ? ['rebuild-index'] : ['repair', 'index']))
+    repairRepository(folder, this.#env['PATH'])
   }
 
   remove(): void {

@@ -53,7 +53,7 @@ import {deploymentOf, type DeploymentRecord} from './remote/records.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
 import {loadForwarding, WIRING} from '../wiring.js'
-import {localZone} from '../../config/process/time-zone.js'
+import {localZone} from '../../domain/time/zone.js'
 
 export const autopilotFlags = {
   file: textFlag('Path to the autopilot config file. Default: homelab-autopilot.yaml in the config folder.', 'FILE'),

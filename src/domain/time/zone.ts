@@ -89,3 +89,8 @@ export function isoWeekOf({year, month, day}: Pick<ZonedTime, 'day' | 'month' | 
   const dayOfYear = (thursday.getTime() - Date.UTC(thursday.getUTCFullYear(), 0, 1)) / 86_400_000
   return {year: thursday.getUTCFullYear(), week: Math.floor(dayOfYear / 7) + 1}
 }
+
+/** Time zone of this machine. */
+export function localZone(): string {
+  return new Intl.DateTimeFormat().resolvedOptions().timeZone
+}

@@ -21,7 +21,7 @@ import {BUNDLE_FOLDER, BUNDLE_INDEX, parseIndex, type BundleIndex} from '../bund
 import type {KitContent} from '../kit/file.js'
 import {resticPassword} from './restic-password.js'
 import {destinationConfig} from './working-config.js'
-import {localZone} from '../../../config/process/time-zone.js'
+import {localZone} from '../../../domain/time/zone.js'
 
 /** The flags and callbacks that a command passes to `openRecovery`. */
 export interface RecoveryHost {

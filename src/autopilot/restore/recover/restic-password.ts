@@ -3,7 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import {secretOf} from '../../core/config-context.js'
-import {localZone} from '../../../config/process/time-zone.js'
+import {localZone} from '../../../domain/time/zone.js'
 
 /**
  * Returns the password from restic's environment variables; undefined if none is set. Fails with `config-invalid` if

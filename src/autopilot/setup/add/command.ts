@@ -13,7 +13,7 @@ import type {Fields} from '../../platforms/service-kind.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {AutopilotCommand} from '../../cli/command.js'
-import {localZone} from '../../../config/process/time-zone.js'
+import {localZone} from '../../../domain/time/zone.js'
 
 export const addFlags = {
   ...dryRunFlag,

@@ -6,9 +6,8 @@ import {SnapshotRemovalCommand} from '../../../cli/snapshot/removal-command.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import type {PruneDecision, PruneRequest} from '../../../domain/snapshot/pruning.js'
 import {keepsAll} from '../../../domain/backup/retention.js'
-import {isTimeZone} from '../../../domain/time/zone.js'
+import {isTimeZone, localZone} from '../../../domain/time/zone.js'
 import {SnapshotDeleteService, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
-import {localZone} from '../../../config/process/time-zone.js'
 
 interface PruneFlags extends GuestActionFlags, KeepFlagValues {
   readonly 'older-than'?: number

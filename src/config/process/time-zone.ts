@@ -1,4 +1,0 @@
-/** Time zone of this machine. */
-export function localZone(): string {
-  return new Intl.DateTimeFormat().resolvedOptions().timeZone
-}

@@ -1,3 +1,4 @@
+import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {addBackupServer} from '../../helpers/backup-server.js'
@@ -65,6 +66,17 @@ const STRICTEST: Scenario = {
   steps: [],
 }
 
+/** Lets a day pass, and waits until its jobs have ended, so that their work is not taken for that of the next command. */
+async function passNight({simulator}: TestCluster): Promise<void> {
+  await simulator.advance(DAY_SECONDS)
+  const tasks = () => [...simulator.world.store.of('tasks').values()]
+  // At instant speed, the scheduler has a timer of 100 ms, which always fires before this one.
+  do await sleep(150)
+  while (tasks().some(({status}) => status === undefined))
+  // A backup in the same second as the job's would get the same name.
+  await simulator.advance(60)
+}
+
 /** Makes manual backups, and sets up the jobs, retention rules and privileges. */
 async function prepare(cluster: TestCluster, {jobs, storages}: Scenario): Promise<void> {
   const {simulator} = cluster
@@ -76,7 +88,7 @@ async function prepare(cluster: TestCluster, {jobs, storages}: Scenario): Promis
     await proxmox(
       `job create ${guests.join(' ')} --id job${index} --storage ${storage} --schedule 02:00 --keep-last ${keepLast}`,
     )
-    await simulator.advance(DAY_SECONDS)
+    await passNight(cluster)
     if (!isEnabled) await proxmox(`job set job${index} --disable`)
   }
 
@@ -102,7 +114,7 @@ async function play(cluster: TestCluster, home: ConfigFolder, scenario: Scenario
   let deletedCount = 0
 
   for (const step of ['backup run', ...scenario.steps, 'backup run']) {
-    await simulator.advance(step === 'night' ? DAY_SECONDS : 60)
+    await (step === 'night' ? passNight(cluster) : simulator.advance(60))
     if (step === 'night') continue
     if (step === 'damage') {
       for (const name of STORAGES)

@@ -38,25 +38,36 @@ interface ReplicaFault {
 const INTACT: Verdict = {state: 'ok', findings: [], verified: ['newest', 'older']}
 const NEWEST_DAMAGED: Verdict = {state: 'problem', findings: ['replica-damaged'], verified: ['older']}
 const NEWEST_DELETED: Verdict = {state: 'problem', findings: ['history-deleted'], verified: ['older']}
+/** Until someone repairs a repository, all its backups count as damaged, including new ones. */
+const REPOSITORY_DAMAGED: Verdict = {...NEWEST_DAMAGED, verified: []}
+const IN_SHARED_DATA = {'restic repository': REPOSITORY_DAMAGED}
 const NEEDS_READ = {'Proxmox storage': 'the API cannot read a guest archive, and reports only its size'}
 
 const FAULTS: readonly ReplicaFault[] = [
-  {name: 'truncated', inject: ({newest, tamperer}) => tamperer.truncate(newest), expected: NEWEST_DAMAGED},
+  {
+    name: 'truncated',
+    inject: ({newest, tamperer}) => tamperer.truncate(newest),
+    expected: NEWEST_DAMAGED,
+    looksLike: IN_SHARED_DATA,
+  },
   {
     name: 'bit flipped',
     inject: ({newest, tamperer}) => tamperer.flipBit(newest, 'changed'),
+    looksLike: IN_SHARED_DATA,
     expected: NEWEST_DAMAGED,
     notOn: NEEDS_READ,
   },
   {
     name: 'bit flipped with the same mtime',
     inject: ({newest, tamperer}) => tamperer.flipBit(newest, 'kept'),
+    looksLike: IN_SHARED_DATA,
     expected: NEWEST_DAMAGED,
     notOn: NEEDS_READ,
   },
   {
     name: 'replaced by an older replica',
     inject: ({newest, older, tamperer}) => tamperer.replace(newest, older),
+    looksLike: IN_SHARED_DATA,
     expected: NEWEST_DAMAGED,
   },
   {
@@ -180,10 +191,14 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
 
   if (findings.some((finding) => finding.destination !== copy)) deviations.push('a finding names another destination')
   const alerts = home.alertsOf(service)
-  if (alerts.length !== (fault.alerts ?? expected.findings.length)) deviations.push(`alerts: ${JSON.stringify(alerts)}`)
+  const isNightFailed = observer === 'the next night' && expected === REPOSITORY_DAMAGED
+  const failureAlerts = isNightFailed && copy === undefined ? 1 : 0
+  if (alerts.length !== (fault.alerts ?? expected.findings.length) + failureAlerts)
+    deviations.push(`alerts: ${JSON.stringify(alerts)}`)
   if (expected.state === 'unknown') return deviations
 
   const hasNewReplica = verified.some(({id}) => id !== newest.id && id !== older.id)
-  if (observer === 'the next night' && !hasNewReplica) deviations.push(`no new replica: ${complaints.join('; ')}`)
+  if (observer === 'the next night' && !isNightFailed && !hasNewReplica)
+    deviations.push(`no new replica: ${complaints.join('; ')}`)
   return [...deviations, ...(await site.lies(verified))]
 }

@@ -27,6 +27,7 @@ import {DEFAULTS} from './autopilot-settings.js'
 import {memoryDatabase} from './memory-database.js'
 import {dice, type Dice} from './random-clusters.js'
 import {StubAutopilot} from './stub-autopilot.js'
+import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 
 const MINUTE = 60_000
 const HOUR = 60 * MINUTE
@@ -91,8 +92,8 @@ class World {
   readonly storage = new MemoryStorage('nas')
   /** The backups that users have chosen for a restore. If they were damaged, the restore could never finish. */
   readonly chosen = new Set<string>()
-  /** The corrupt backups that the status has reported. Deleting one of them resolves its problem. */
-  readonly reportedDamaged = new Set<StoredReplica>()
+  /** The corrupt backups that were deleted after their damage was reported, which resolves the problem. */
+  readonly cleanedUp = new Set<StoredReplica>()
   offlineUntil = 0
   /** The periods in which the daemon ran and the storage was reachable. */
   readonly calm: {readonly from: number; readonly to: number}[] = []
@@ -252,6 +253,11 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
     if (replica !== undefined) harm(replica)
     void checkPromise(world)
   }
+  const remove = (replica: StoredReplica): void => {
+    const findings = new Catalog(database, () => world.now).openFindings(replica.service)
+    if (replica.isCorrupt && findings.some(({kind}) => kind === 'replica-damaged')) world.cleanedUp.add(replica)
+    world.storage.remove(replica)
+  }
   const acts: readonly (() => void)[] = [
     () => void new BackupRuns(world.start().autopilot).start([random.pick(SETTINGS.services)], options),
     () => void restore(random.pick(SETTINGS.services), world.start()),
@@ -268,7 +274,7 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
       review()
     },
     () => sabotage((replica) => Object.assign(replica, {isCorrupt: true, fingerprint: 'overwritten'})),
-    () => sabotage((replica) => world.storage.remove(replica)),
+    () => sabotage(remove),
     () => void checkPromise(world),
     () => {
       const killed = random.pick([...world.processes])
@@ -311,14 +317,8 @@ async function checkPromise(world: World): Promise<void> {
   const statuses = serviceStatus(autopilot, world.now)
   for (const service of SETTINGS.services) {
     const {state} = statuses.find(({name}) => name === service.name)!
-    const stored = world.storage.of(service.name)
-    if (state === 'problem') {
-      for (const replica of stored.filter(({isCorrupt}) => isCorrupt)) world.reportedDamaged.add(replica)
-    }
-
     if (state !== 'ok') continue
-    const isCleanedUp = (replica: StoredReplica) => world.reportedDamaged.has(replica) && !stored.includes(replica)
-    const latest = world.made.findLast((replica) => replica.service === service.name && !isCleanedUp(replica))
+    const latest = world.made.findLast((replica) => replica.service === service.name && !world.cleanedUp.has(replica))
     const restored = await chooseBackup(autopilot, service)
       .andThen((backup) => openBackup(autopilot, service, backup))
       .andThen(readPayload)

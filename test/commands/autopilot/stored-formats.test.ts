@@ -37,7 +37,7 @@ describe('an archive folder of version 0.1.0', function () {
   it('a signed backup of version 0.1.0 is verified, listed and restored without its state database', async () => {
     await backup('verify')
     const [listed] = (await backup('list', 'photos')).json<object[]>()
-    expect(listed).to.include({id: '2026-12-28T10-11-39Z-20261228-101139-xm7y', state: 'verified'})
+    expect(listed).to.include({id: '2026-12-28T10-11-39Z-20261228-101139-xm7y', state: 'ok'})
     expect((await backup('files', 'photos')).stdout).to.contain('beach.jpg')
 
     await backup('restore', 'photos', '--to', path.join(home, 'restored'))

@@ -373,6 +373,8 @@ describe('file backups', () => {
       lab.timing = {...lab.timing, now: () => day * DAY_MS}
       expect((await failed(lab.backUp())).kind).to.equal('check-failed')
       repairRepository(lab.at('backups/restic'))
+      // The failed backup was stored too. With the same time, retention could keep it instead of the next one.
+      lab.timing = {...lab.timing, now: () => day * DAY_MS + 60_000}
       const third = await backUp()
       expect(await isRestorable(third)).to.equal(true)
       const damaged = (await list()).filter(({state}) => state === 'damaged')

@@ -20,7 +20,7 @@ import type {Updater} from './settings/update.js'
 /** `create` lets a command create missing backup folders and the backup signing key. `read` only uses existing ones. */
 export type FolderUse = 'create' | 'read'
 
-/** What earlier folders need from later ones. `wiring.ts` has the implementations. */
+/** The dependencies that the import order forbids importing directly. `wiring.ts` has the implementations. */
 export interface Wiring {
   /** The class that creates backup sources and destinations. Each `Autopilot` has its own instance. */
   readonly drivers: new (autopilot: Autopilot) => Drivers

@@ -270,7 +270,7 @@ export interface Backup extends Receipt {
   readonly heldBy?: readonly string[]
 }
 
-/** What the catalog needs from the data that one comparison of backups leaves for the next. */
+/** The fields of a service's comparison history that the catalog reads. */
 export interface StoredHistory {
   /** See `Summary.baselines`. */
   readonly baselines: readonly Hold[]

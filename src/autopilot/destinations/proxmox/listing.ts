@@ -38,7 +38,7 @@ interface Location {
 }
 
 /**
- * Lists the backups of a guest, whoever made them, newest first. Fails with `config-invalid` if the storage is
+ * Lists all backups of a guest, newest first. Fails with `config-invalid` if the storage is
  * not configured or is also used by another destination, or with the failure of a cluster request.
  */
 export function listBackups(context: StorageContext, {known, withOthers = false}: ListOptions): Async<Listing> {

@@ -27,7 +27,7 @@ export interface Ownership {
 const MAX_CONFIG_READS = 64
 
 /**
- * Decides by their saved configurations which backups belong to this guest, whoever made them. A matching VMID is not
+ * Decides by their saved configurations which backups belong to this guest. A matching VMID is not
  * enough, because VMIDs get reused and other servers may share the storage.
  * @param guest undefined if the guest was deleted
  * @param volumes the backups with the guest's VMID, newest first

@@ -74,7 +74,7 @@ export function storageOf(
 }
 
 /**
- * Returns the complete backups with their run IDs, whoever made them. The safety copies of in-place restores are left
+ * Returns all complete backups with their run IDs. The safety copies of in-place restores are left
  * out, because they hold the state that the user wanted to get rid of.
  */
 export function guestVolumes(

@@ -203,8 +203,19 @@ export interface FindingDraft {
    */
   readonly nextStep: string
   readonly holds?: readonly Hold[]
+  /** How the user can declare the cause intended. Absent if no setting can. */
+  readonly ignore?: IgnoreRule
   /** Set for the kind `audit`. */
   readonly audit?: AuditDetails
+}
+
+/** An entry for one of a service's lists in the config file, which `autopilot ignore` writes. */
+export interface IgnoreRule {
+  readonly setting: 'not_backed_up' | 'volatile'
+  /** The path or component that the finding is about. It comes from a backup, so it is untrusted and not a pattern. */
+  readonly subject: string
+  /** The nearest parent folder that still exists. Set if `subject` was deleted, so that ignoring it would be useless. */
+  readonly parent?: string
 }
 
 export interface AuditDetails {

@@ -57,6 +57,15 @@ export function isUsable({condition}: Pick<Assessment, 'condition'>): boolean {
 }
 
 /**
+ * Returns what was wrong with a backup's contents when it was made, such as an unmounted disk, or undefined. The
+ * components are checked too, because backups of version 0.1.0 omit acknowledged findings.
+ */
+export function problemOf({components = [], findings = []}: Receipt): string | undefined {
+  const finding = findings.find(({severity}) => severity === 'problem')
+  return finding?.message ?? components.find(({problem}) => problem !== undefined)?.problem
+}
+
+/**
  * Derives the condition of a backup from its check results, regardless of their age. A damaged backup counts as intact
  * again only after a read that matches its recorded size and checksum.
  */

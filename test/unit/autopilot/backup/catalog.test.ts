@@ -12,7 +12,7 @@ import type {
 } from '../../../../src/autopilot/core/state/catalog-records.js'
 import {expiredReplicas} from '../../../../src/autopilot/backup/catalog/retention.js'
 import {selectBackup} from '../../../../src/autopilot/backup/catalog/selection.js'
-import {assess, isUsable, verdict} from '../../../../src/autopilot/backup/catalog/verdict.js'
+import {assess, isUsable, problemOf, verdict} from '../../../../src/autopilot/backup/catalog/verdict.js'
 import {primaryTarget} from '../../../../src/autopilot/core/settings/target.js'
 import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
 import {memoryDatabase} from '../../../helpers/memory-database.js'
@@ -202,6 +202,32 @@ describe('findings', () => {
     expect([82, 83].map((days) => isReminderDue(finding, NOW + days * DAY_MS))).to.eql([false, true])
     expect(holdExpiry(finding, NOW + 200 * DAY_MS)).to.equal(NOW + 207 * DAY_MS)
     expect(holdExpiry({...finding, severity: 'problem'}, NOW)).to.equal(undefined)
+  })
+})
+
+describe('the problem of a backup', () => {
+  const finding = (severity: Finding['severity'], message: string): Finding => {
+    return {
+      id: 'a',
+      service: 'photos',
+      openedAt: NOW,
+      kind: 'component-empty',
+      subject: '/a',
+      severity,
+      message,
+      nextStep: '',
+    }
+  }
+  const components = [{name: '/a'}, {name: 'db', problem: 'the dump failed'}]
+
+  it('a notice is not a problem of the backup', () => {
+    expect(problemOf({...RECEIPT, findings: [finding('notice', 'files were deleted')]})).to.equal(undefined)
+  })
+
+  it("a backup's problem comes from its findings, or else from its components", () => {
+    const findings = [finding('notice', 'files were deleted'), finding('problem', '/a is empty')]
+    expect(problemOf({...RECEIPT, findings, components})).to.equal('/a is empty')
+    expect(problemOf({...RECEIPT, components})).to.equal('the dump failed')
   })
 })
 

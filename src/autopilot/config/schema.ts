@@ -489,6 +489,10 @@ const commonService = {
     duration,
     'Age at which the newest backup of this service counts as too old, such as `7d` for a laptop that is often offline. Default: `backup.max_age`.',
   ),
+  not_backed_up: optional(
+    z.array(text),
+    'Disks, mounts or paths that are absent from the backups on purpose, such as `scsi1` or `/srv/media`. The autopilot does not report them as missing. This key excludes nothing from a backup.',
+  ),
   ...fileSettings,
   unit: optional(
     text,

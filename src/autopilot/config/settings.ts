@@ -355,6 +355,7 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
     exclude: exclude.map((pattern) => (/[*?[][^/]*\/+$/.test(pattern) ? pattern : pattern.replace(/(.)\/+$/, '$1'))),
     ...defined({
       volatile: raw.volatile?.map((pattern) => pattern.replace(/(.)\/+$/, '$1')),
+      notBackedUp: raw.not_backed_up?.map((component) => component.replace(/(.)\/+$/, '$1')),
       update: update && updateOf({host, ...update}, plugin, reading),
     }),
     ...(test?.enabled !== false && {

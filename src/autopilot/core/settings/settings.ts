@@ -66,6 +66,8 @@ export interface ServiceSettings {
    * raise no data loss alert.
    */
   readonly volatile?: readonly string[]
+  /** Disks, mounts and paths that are absent from the backups on purpose, by their exact names. */
+  readonly notBackedUp?: readonly string[]
   /** File name pattern that identifies SQLite databases among the service's files. */
   readonly sqlite?: string
   readonly databases?: readonly DeclaredDatabase[]

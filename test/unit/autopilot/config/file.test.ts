@@ -102,6 +102,15 @@ describe('the autopilot config file', () => {
     ])
   })
 
+  it('guests and folders can list the components that are not backed up on purpose', async () => {
+    const {services} = (
+      await load(`services:
+  - {name: a, type: generic, backup_paths: [/a], not_backed_up: [/a/media/]}
+  - {name: b, type: vm, not_backed_up: [scsi1]}`)
+    )._unsafeUnwrap()
+    expect(services.map(({notBackedUp}) => notBackedUp)).to.deep.equal([['/a/media'], ['scsi1']])
+  })
+
   it('a project config file that links to an endless device is ignored', async () => {
     const cwd = path.join(folder, 'project')
     fs.mkdirSync(cwd)

@@ -31,7 +31,7 @@ export function inline(value: unknown): string {
   const document = new Document(value)
   visit(document, {
     Scalar(_key, node) {
-      if (String(node.value).includes('\n')) node.type = Scalar.QUOTE_DOUBLE
+      if (/[\p{Cc}\p{Bidi_Control}\p{Zl}\p{Zp}]/u.test(String(node.value))) node.type = Scalar.QUOTE_DOUBLE
     },
   })
   const style = {
@@ -40,7 +40,15 @@ export function inline(value: unknown): string {
     flowCollectionPadding: false,
     lineWidth: 0,
   } as const
-  return document.toString(style).trimEnd()
+  return escapeControls(document.toString(style).trimEnd())
+}
+
+/** Escapes the control characters that JSON and YAML leave in double-quoted strings, because terminals act on them. */
+export function escapeControls(text: string): string {
+  return text.replaceAll(
+    /[\u007F-\u009F\p{Bidi_Control}\p{Zl}\p{Zp}]/gu,
+    (character) => `\\u${character.codePointAt(0)!.toString(16).padStart(4, '0')}`,
+  )
 }
 
 /**

@@ -2,7 +2,7 @@ import {isDeepStrictEqual} from 'node:util'
 import {ok, Result} from 'neverthrow'
 import {isMap, isNode, isScalar, isSeq, parseAllDocuments, type Pair, type YAMLMap, type YAMLSeq} from 'yaml'
 import {fail, type Failure} from '../../domain/failure.js'
-import {inline} from './draft.js'
+import {escapeControls, inline} from './draft.js'
 
 type Path = readonly (number | string)[]
 type Container = Record<number | string, unknown>
@@ -35,7 +35,7 @@ export function insertSetting(text: string, {keys, service, value}: Insertion): 
     const [index, ...path] = [...parent, ...keys]
     const wanted = withValue(before, [...parent, ...keys], value)
     const after = Result.fromThrowable(JSON.parse)(text).isOk()
-      ? `${JSON.stringify(valueAt(wanted, [0]), undefined, /^[\t ]+/m.exec(text)?.[0])}\n`
+      ? `${escapeControls(JSON.stringify(valueAt(wanted, [0]), undefined, /^[\t ]+/m.exec(text)?.[0]))}\n`
       : insertInto(text, documentsOf(text)[Number(index)]?.contents, path, value)
     if (after !== undefined && isDeepStrictEqual(valuesOf(after), wanted)) return ok(after)
   }
@@ -119,8 +119,9 @@ function insertInto(text: string, node: unknown, path: Path, value: unknown): st
   const [key, ...rest] = path
   if (isSeq(node)) {
     if (key !== undefined) return insertInto(text, node.items[Number(key)], rest, value)
-    const items = [value].flat().map((item) => inline(item))
-    return node.flow ? appendInline(text, node, items.join(', ')) : appendLines(text, node, blockLines([], value))
+    // Format the items as a list, because commas and brackets need quotes only there.
+    const items = inline([value].flat()).slice(1, -1)
+    return node.flow ? appendInline(text, node, items) : appendLines(text, node, blockLines([], value))
   }
 
   if (!isMap(node) || key === undefined) return undefined

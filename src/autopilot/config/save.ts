@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {approvedProject, changedSinceApproval} from '../../config/approved-copy.js'
 import {digestOf, isFile} from '../../config/autopilot-files.js'
 import {withFileLock} from '../../config/file-lock.js'
@@ -9,8 +9,8 @@ import {approve} from '../../config/project-approval.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {decodeText} from '../../domain/text/decode.js'
-import {valuesOf} from './insert.js'
-import {existingText} from './load.js'
+import {definesService, insertSetting, valuesOf, type Insertion} from './insert.js'
+import {existingText, serviceFiles, type AutopilotOptions} from './load.js'
 import {holdsPlainSecret} from './settings.js'
 
 /**
@@ -52,6 +52,33 @@ export function checkEditable(file: string, environment: AppEnvironment): Result
   } catch (error) {
     return err(unwritable(file, error))
   }
+}
+
+/**
+ * Returns the file that defines a service: the config file, or a file in `services.d`. Returns undefined if the service
+ * is not defined.
+ */
+export function fileWithService(configFile: string, name: string | undefined): string | undefined {
+  if (name === undefined) return undefined
+  return [configFile, ...serviceFiles(configFile)].find((file) => definesService(existingText(file) ?? '', name))
+}
+
+/** The new text of the config file, or of a file in `services.d`. */
+export interface EditedFile {
+  readonly file: string
+  readonly text: string
+  /** The options with which `loadAutopilot` validates the new text. */
+  readonly unsaved: Pick<AutopilotOptions, 'serviceTexts' | 'text'>
+}
+
+/** Adds settings to the text of the file that defines their service, without saving it. Fails like `insertSetting`. */
+export function withInsertions(configFile: string, insertions: readonly Insertion[]): Result<EditedFile, Failure> {
+  return safeTry(function* () {
+    const file = fileWithService(configFile, insertions[0]?.service) ?? configFile
+    let text = existingText(file) ?? ''
+    for (const insertion of insertions) text = yield* insertSetting(text, insertion)
+    return ok({file, text, unsaved: file === configFile ? {text} : {serviceTexts: new Map([[file, text]])}})
+  })
 }
 
 function unwritable(file: string, error: unknown): Failure {

@@ -6,9 +6,16 @@ import type {Secret} from '../../../domain/text/secret.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {inline} from '../../config/draft.js'
-import {definesService, insertSetting, type Insertion} from '../../config/insert.js'
-import {existingText, loadAutopilot, serviceFiles} from '../../config/load.js'
-import {changeConfig, checkEditable, overwriteConfig, unusedSecretFile, writeSecret} from '../../config/save.js'
+import type {Insertion} from '../../config/insert.js'
+import {loadAutopilot} from '../../config/load.js'
+import {
+  changeConfig,
+  checkEditable,
+  overwriteConfig,
+  unusedSecretFile,
+  withInsertions,
+  writeSecret,
+} from '../../config/save.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -172,11 +179,8 @@ export abstract class AddCommand extends AutopilotCommand {
     return safeTry(async function* () {
       const current = yield* loaded
       const insertions = yield* addition.insertions(current, secretKeys)
-      const file = fileWithService(current.file, insertions[0]?.service) ?? current.file
-      let text = existingText(file) ?? ''
-      for (const insertion of insertions) text = yield* insertSetting(text, insertion)
-      const changed = file === current.file ? {text} : {serviceTexts: new Map([[file, text]])}
-      const settings = yield* loadAutopilot(environment, {...options, ...changed, file: current.file}).mapErr(
+      const {file, text, unsaved} = yield* withInsertions(current.file, insertions)
+      const settings = yield* loadAutopilot(environment, {...options, ...unsaved, file: current.file}).mapErr(
         (invalid): Failure => ({
           ...invalid,
           kind: 'usage',
@@ -187,15 +191,6 @@ export abstract class AddCommand extends AutopilotCommand {
       return ok({file, text, insertions, settings})
     })
   }
-}
-
-/**
- * Returns the file that defines a service: the config file, or a file in `services.d`. Returns undefined if the service
- * is not defined.
- */
-export function fileWithService(configFile: string, name: string | undefined): string | undefined {
-  if (name === undefined) return undefined
-  return [configFile, ...serviceFiles(configFile)].find((file) => definesService(existingText(file) ?? '', name))
 }
 
 /** Fails with `usage` if a name is invalid, and with `already-exists` if it is taken. */

@@ -1,0 +1,136 @@
+import path from 'node:path'
+import {ok, safeTry, type Result} from 'neverthrow'
+import type {AppEnvironment} from '../../config/locations.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {didYouMean} from '../../domain/text/suggest.js'
+import {adviceFor, canAcknowledge} from '../backup/catalog/findings.js'
+import {acknowledge} from '../backup/findings.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import type {Finding, IgnoreRule} from '../core/state/catalog-records.js'
+import {isDeployed} from '../platforms/proxmox/deployed.js'
+import {inline} from './draft.js'
+import type {Insertion} from './insert.js'
+import {loadAutopilot} from './load.js'
+import {changeConfig, checkEditable, fileWithService, overwriteConfig, withInsertions, type EditedFile} from './save.js'
+
+/** The entry in the config file that declares the cause of a finding intended. */
+export interface IgnorePlan {
+  readonly finding: Finding
+  readonly service: ServiceSettings
+  readonly setting: IgnoreRule['setting']
+  /** The chosen path or component. */
+  readonly subject: string
+  /** The finding's path or component, followed by its parent folders. */
+  readonly choices: readonly string[]
+  /** `subject` as it is written in the config file. */
+  readonly entry: string
+  /** The setting as YAML, such as `volatile: [/srv/inbox]`. */
+  readonly line: string
+  /** True if the service already has the entry. */
+  readonly isListed: boolean
+  /** A sentence that says which alerts stop. */
+  readonly effect: string
+}
+
+/**
+ * Returns the entry that declares the cause of a finding intended. Fails with `not-found` for an unknown ID, with
+ * `refused` if no setting applies to the finding, and with `usage` if `chosen` is not among the choices.
+ * @param chosen the finding's path or one of its parents. Default: the nearest one that still exists.
+ */
+export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: string): Result<IgnorePlan, Failure> {
+  const finding = catalog.findings().find((candidate) => candidate.id === id)
+  if (finding === undefined) {
+    const ids = catalog.openFindings().map((open) => open.id)
+    return fail('not-found', `finding "${id}" not found`, {
+      hint: didYouMean(id, ids) || 'To list the open findings: homelab autopilot status',
+    })
+  }
+
+  const {ignore} = finding
+  const service = settings.services.find(({name}) => name === finding.service)
+  if (ignore === undefined || service === undefined)
+    return fail('refused', `finding ${id} cannot be ignored, because no setting applies to it: ${finding.message}`, {
+      hint: adviceFor(finding).join('. '),
+    })
+
+  const {setting} = ignore
+  const usual = ignore.parent ?? ignore.subject
+  const choices = [...new Set([ignore.subject, ...parentsOf(ignore.subject), usual])]
+  const subject = chosen?.replace(/(.)\/+$/, '$1') ?? usual
+  if (!choices.includes(subject))
+    return fail('usage', `--path: "${subject}" is neither the subject of finding ${id} nor one of its parents`, {
+      hint: `Choose one of: ${choices.join(', ')}`,
+    })
+
+  const isVolatile = setting === 'volatile'
+  const entry = isVolatile ? literalPattern(subject) : subject
+  const listed = isVolatile ? service.volatile : service.notBackedUp
+  return ok({
+    finding,
+    service,
+    setting,
+    subject,
+    choices,
+    entry,
+    line: `${setting}: ${inline([entry])}`,
+    isListed: listed?.includes(entry) === true,
+    effect: isVolatile
+      ? `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up.`
+      : `The absence of ${inline(subject)} from the backups of ${service.name} will no longer be reported.`,
+  })
+}
+
+/**
+ * Returns the validated text of the file with the new entry, and saves nothing. Fails with `refused` in the container
+ * of a deployed autopilot, and with the failures of `checkEditable`, `insertSetting` and `loadAutopilot`.
+ */
+export function previewIgnore(autopilot: Autopilot, plan: IgnorePlan, environment: AppEnvironment): Async<EditedFile> {
+  const {settings, signal, state} = autopilot
+  const {file, timeZone} = settings
+  return safeTry(async function* () {
+    // The next deployment would overwrite a change to the container's copy.
+    if (!plan.isListed && (await isDeployed(autopilot)))
+      return fail('refused', 'the autopilot is deployed, and its container has only a copy of the config file', {
+        hint: `Add ${plan.line} to the service ${plan.service.name} with homelab autopilot edit. Then run: homelab autopilot deploy`,
+      })
+    yield* checkEditable(file, environment)
+    const edited = yield* withInsertions(file, plan.isListed ? [] : [insertionOf(file, plan)])
+    const guests = settings.guests === undefined ? [] : state.guests()
+    yield* loadAutopilot(environment, {file, timeZone, signal, guests, onUnapproved() {}, ...edited.unsaved})
+    return ok(edited)
+  })
+}
+
+/**
+ * Saves the entry, acknowledges the finding if it is a notice, and returns the path of the changed file. Fails like
+ * `previewIgnore` and `changeConfig`.
+ */
+export function applyIgnore(autopilot: Autopilot, plan: IgnorePlan, environment: AppEnvironment): Async<string> {
+  return changeConfig(autopilot.settings.file, environment, () =>
+    previewIgnore(autopilot, plan, environment).map(({file, text}) => {
+      if (!plan.isListed) overwriteConfig(file, text, environment)
+      if (canAcknowledge(plan.finding)) acknowledge(autopilot, plan.finding)
+      return file
+    }),
+  )
+}
+
+function insertionOf(configFile: string, {entry, service: {name, type, vmid}, setting}: IgnorePlan): Insertion {
+  // With `guests: all`, a guest has no entry until it needs settings of its own.
+  return fileWithService(configFile, name) === undefined
+    ? {keys: ['services'], value: [{name, type, vmid, [setting]: [entry]}]}
+    : {service: name, keys: [setting], value: [entry]}
+}
+
+/** Returns the parent folders of an absolute path, nearest first and without `/`. */
+function parentsOf(subject: string): string[] {
+  const parent = path.posix.dirname(subject)
+  return parent.startsWith('/') && parent !== '/' ? [parent, ...parentsOf(parent)] : []
+}
+
+/** Escapes wildcards, and the brace of `${NAME}`, which the validation of the config file would reject as a variable. */
+function literalPattern(subject: string): string {
+  return subject.replaceAll(/[*?\\]|(?<=\$)\{/g, String.raw`\$&`)
+}

@@ -1,0 +1,77 @@
+import {Args} from '@oclif/core'
+
+import {canAcknowledge} from '../../autopilot/backup/catalog/findings.js'
+import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {applyIgnore, planIgnore, previewIgnore} from '../../autopilot/config/ignore.js'
+import type {Typed} from '../../cli/ask-missing.js'
+import {confirm} from '../../cli/change.js'
+import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
+import type {Question} from '../../cli/terminal/questions.js'
+
+export default class AutopilotIgnore extends AutopilotCommand {
+  static override summary = 'Declare the cause of a finding intended, in the config file.'
+  static override description = [
+    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. A notice is then acknowledged, and a problem ends with the next backup.',
+    'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`. A deployed autopilot only prints the entry for you to add.',
+  ].join('\n\n')
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> 3fa91c',
+    {
+      description: 'Ignore a parent folder',
+      command: '<%= config.bin %> <%= command.id %> 3fa91c --path /srv/downloads',
+    },
+  ]
+  static override args = {id: Args.string({description: 'ID of the finding.', ignoreStdin: true, required: true})}
+  static override flags = {
+    path: textFlag(
+      'Folder to ignore: that of the finding, or one of its parents. Default: the nearest that still exists.',
+      'FOLDER',
+    ),
+    ...dryRunFlag,
+    ...confirmFlags,
+  }
+
+  protected override readonly needsCurrentFile = true
+  protected override readonly needsGuests = false
+
+  protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
+    const isAnswered = flags['path'] !== undefined || flags['yes'] === true
+    if (isAnswered || typeof args['id'] !== 'string' || this.deploymentRecord() !== undefined) return []
+    const {choices, subject} = this.unwrap(planIgnore(await this.open(), args['id']))
+    if (choices.length === 1) return []
+    const folders = choices.map((folder) => ({value: folder, text: folder}))
+    return [{key: '--path', ask: 'Folder to ignore:', choices: () => folders, usual: () => subject}]
+  }
+
+  async run(): Promise<object> {
+    const {args, flags} = await this.parse(AutopilotIgnore)
+    const autopilot = await this.open()
+    const plan = this.unwrap(planIgnore(autopilot, args.id, flags.path))
+    const {effect, entry, finding, isListed, line, service, setting} = plan
+    const {file} = await this.unwrap(previewIgnore(autopilot, plan, this.environment))
+    const describe = (verb: string): string[] => [
+      isListed ? `${service.name} already has this entry:` : `${verb} to the service ${service.name} in ${file}:`,
+      `  ${line}`,
+      effect,
+    ]
+    const isNotice = canAcknowledge(finding)
+    const result = {id: finding.id, service: service.name, file, setting, entry}
+    if (flags['dry-run']) {
+      const text = [...describe('would add'), ...(isNotice ? [`would acknowledge ${finding.id}`] : [])].join('\n')
+      return this.present({...result, changed: false, dryRun: true}, {text, nameKey: 'id', verbatim: true})
+    }
+
+    if (this.prompt.possible && !flags.yes) {
+      for (const text of describe('would add')) this.note(text)
+      await confirm(this, 'Save this entry?', flags)
+    }
+
+    await this.unwrap(applyIgnore(autopilot, plan, this.environment))
+    const next = `homelab autopilot backup run ${service.name}${this.fileWords}`
+    const outcome = isNotice ? `acknowledged ${finding.id}` : `The next backup closes ${finding.id}: ${next}`
+    return this.present(
+      {...result, changed: !isListed, acknowledged: isNotice, ...(!isNotice && {next})},
+      {text: [...describe('added'), outcome].join('\n'), nameKey: 'id', verbatim: true},
+    )
+  }
+}

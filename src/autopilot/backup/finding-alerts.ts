@@ -23,6 +23,7 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'files-lost': () => 'files deleted or overwritten',
   'guest-replaced': () => 'guest was replaced',
   'history-deleted': (noun) => `${plural(noun)} were deleted`,
+  'installation-cloned': () => 'another machine writes to your backups',
   'low-space': () => 'not enough space',
   'not-immutable': () => 'copies are not protected from deletion',
   'not-restorable': () => 'guests cannot be restored with the current credentials',

@@ -30,6 +30,7 @@ export const CONTENT_FINDINGS = FINDING_KINDS.filter(
       'access-missing',
       'audit',
       'data-uncovered',
+      'installation-cloned',
       'low-space',
       'not-immutable',
       'not-restorable',

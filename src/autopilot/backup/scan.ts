@@ -21,6 +21,7 @@ import {assess} from './catalog/verdict.js'
 import {addressOf} from '../core/programs/program.js'
 import {isExternalRun, isUnreachableFailure} from '../core/settings/run.js'
 import {isSharedDestination, sharedDestination, targetsBefore, targetsOf, type Target} from '../core/settings/target.js'
+import {isFromClone, reportClone} from './clones.js'
 import {applyFindings, reviewTarget} from './findings.js'
 
 /**
@@ -266,10 +267,10 @@ function recordDeletedReplicas(
 
 /**
  * Returns where a listed backup comes from, such as another machine. Undefined if it belongs to this service and
- * installation.
+ * installation. A clone of this machine is also reported to the user.
  */
 function originOf(
-  {settings}: Autopilot,
+  autopilot: Autopilot,
   {service}: Target,
   listed: Listed,
   own: readonly Receipt[],
@@ -282,7 +283,14 @@ function originOf(
     return isNamed ? `another computer (${computer.slice(0, MAX_NAME_LENGTH)})` : 'an unknown computer'
   }
 
-  if (configFile === undefined || configFile === settings.file) return undefined
+  if (configFile === undefined) return undefined
+  if (configFile === autopilot.settings.file) {
+    if (!isFromClone(listed.receipt, own)) return undefined
+    const name = computer!.slice(0, MAX_NAME_LENGTH)
+    reportClone(autopilot, name)
+    return `another computer (${name})`
+  }
+
   // The backup was made with a different config file, which may be ours under an old name. Assume so if that file no
   // longer exists, unless all of our known backups came from other files.
   const isPredecessor = own.length === 0 || own.some((receipt) => receipt.configFile === configFile)

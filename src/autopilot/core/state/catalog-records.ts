@@ -164,6 +164,7 @@ export const FINDING_KINDS = [
   // Problems with a backup destination.
   'backup-too-old',
   'history-deleted',
+  'installation-cloned',
   'low-space',
   'not-immutable',
   'prune-failed',

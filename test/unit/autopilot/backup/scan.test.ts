@@ -288,6 +288,32 @@ describe('scanning a destination', () => {
       expect(lab.primary.replicas).to.include.members(foreign).and.to.have.length(6)
     })
 
+    it('a clone of this machine is reported once, and its backups are not restored by default', async () => {
+      const [own] = await lab.nights(1)
+      const clone = {configFile: lab.autopilot.settings.file, computer: 'clone', sizeBytes: 100 * MIB}
+      for (const day of [1, 2]) {
+        lab.clock.advance(DAY_MS / 4)
+        lab.primary.plant('db', {...clone, id: `clone-${day}`, time: lab.clock.now()})
+        expect((await list())[0]?.from).to.equal('another computer (clone)')
+      }
+
+      expect((await chooseBackup(lab.autopilot, serviceNamed('db')))._unsafeUnwrap().run).to.equal(own)
+      const alerts = await lab.alerts()
+      expect(alerts).to.have.length(1)
+      expect(alerts[0]).to.contain('the machine clone has stored backups')
+      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      await lab.night()
+      expect(lab.findings()).to.deep.equal([])
+    })
+
+    it('backups from before the installation moved to this machine are its own', async () => {
+      const former = {configFile: lab.autopilot.settings.file, computer: 'former', sizeBytes: 100 * MIB}
+      await lab.night()
+      lab.primary.plant('db', {...former, ...january(1)})
+      expect((await list()).map(({from}) => from)).to.deep.equal([undefined, undefined])
+      expect(lab.findings()).to.deep.equal([])
+    })
+
     it('backups that another installation makes of the same guest are never deleted', async () => {
       await lab.night()
       const other = lab.primary.plant('db', {

@@ -24,6 +24,7 @@ import {stateAlert} from '../core/alert.js'
 import {Outbox} from '../notifications/outbox.js'
 import {changedSinceApproval, outdatedText} from '../../config/approved-copy.js'
 import {
+  destinationsFile,
   findAutopilotFile,
   isDefaultFile,
   isRecoveryFile,
@@ -374,6 +375,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       // Keep the backup signing key outside the state folder. If that folder is lost, the key is needed to rebuild it
       // from the signed backups.
       keyFile: signingKeyFile(this.environment, settings.file),
+      destinationsFile: destinationsFile(this.environment, settings.file),
       bundle: async (current, destination) => {
         const {collectBundle} = await import('../restore/bundle/collect.js')
         const cluster = (await this.clusterContext(current.settings)).unwrapOr(undefined)

@@ -70,12 +70,22 @@ export function isRecoveryFile(environment: AppEnvironment, file: string): boole
   return file.startsWith(`${recoveryFolder(environment)}${path.sep}`)
 }
 
-/**
- * Returns the path of the signing key for a config file. During a recovery, the recovered key is next to the temporary
- * config file.
- */
+/** Returns the path of the signing key for a config file. */
 export function signingKeyFile(environment: AppEnvironment, file: string): string {
-  return path.join(isRecoveryFile(environment, file) ? path.dirname(file) : configFolder(environment), SIGNING_KEY)
+  return path.join(installationFolder(environment, file), SIGNING_KEY)
+}
+
+/** Returns the path of the file that remembers which disks and repositories the destinations are. */
+export function destinationsFile(environment: AppEnvironment, file: string): string {
+  return path.join(installationFolder(environment, file), 'known-destinations.json')
+}
+
+/**
+ * Returns the folder for files that must outlive the state database. A recovery uses the folder of its temporary config
+ * file.
+ */
+function installationFolder(environment: AppEnvironment, file: string): string {
+  return isRecoveryFile(environment, file) ? path.dirname(file) : configFolder(environment)
 }
 
 /** True if commands find a config file at this path without `--file`. */

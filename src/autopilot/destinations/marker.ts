@@ -2,6 +2,7 @@ import {createHash, randomUUID} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, Result, safeTry} from 'neverthrow'
+import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -9,13 +10,13 @@ import type {Async} from '../core/drivers/payload.js'
 import type {DestinationSettings} from '../core/settings/settings.js'
 import {isFolderResponsive, unmounted} from '../core/backup-folder.js'
 import {codeOf, SharedFolder, UnexpectedEntry} from './shared-folder.js'
-import {StoredValue} from '../core/state/stored-value.js'
+import {KnownIds} from './known-ids.js'
 
 /**
  * The marker IDs of the disks that a backup folder may be on, oldest first, by path. An empty list means that the IDs
  * were lost, so any disk with a marker is accepted.
  */
-const ADOPTED_DISKS = new StoredValue<readonly string[]>('adopted-disks')
+const ADOPTED_DISKS = new KnownIds('adopted-disks', z.array(z.string()))
 
 /**
  * The name of the marker file that holds a backup folder's unique ID. If this file is missing from a known folder, its
@@ -60,11 +61,11 @@ export function openMarkedFolder(
     const isFirstUse = firstDiskId(root, autopilot) === undefined
     let id = yield* readMarker(root)
     if (!isFirstUse && !isAdopted(root, id, autopilot)) return err(wrongDiskFailure(root, destination))
-    if (id === undefined && ADOPTED_DISKS.get(autopilot.state, root) !== undefined)
+    if (id === undefined && ADOPTED_DISKS.get(autopilot, root) !== undefined)
       return err(wrongDiskFailure(root, destination))
     if (id === undefined) yield* requireMounted(root, destination)
     if (id === undefined && create && mayWrite) id = yield* writeMarker(root)
-    if (id !== undefined && isFirstUse && mayWrite) recordMarkerId(root, id, autopilot)
+    if (id !== undefined && mayWrite) recordMarkerId(root, id, autopilot)
 
     const device = yield* attempt(root, 'read', () => deviceOf(root))
     const check = (): Result<void, Failure> =>
@@ -105,11 +106,12 @@ export async function requireAdoption(root: string, destination: Named, autopilo
 }
 
 /**
- * Records that a folder was in use before the state database was rebuilt. Otherwise the empty mount point of an
- * unplugged disk would be set up as a new backup folder, and the real disk would be refused from then on.
+ * Records that a folder was in use before the state database was rebuilt, if the config folder lacks its ID too.
+ * Otherwise the empty mount point of an unplugged disk would be set up as a new backup folder, and the real disk would
+ * be refused from then on.
  */
-export function expectMarker(root: string, {state}: Autopilot): void {
-  if (ADOPTED_DISKS.get(state, root) === undefined) ADOPTED_DISKS.set(state, root, [])
+export function expectMarker(root: string, autopilot: Autopilot): void {
+  if (ADOPTED_DISKS.get(autopilot, root) === undefined) ADOPTED_DISKS.set(autopilot, root, [])
 }
 
 /** Returns the command with which the user confirms that a destination now has a different disk or repository. */
@@ -135,18 +137,18 @@ class FolderProbes {
  * Records that the disk with this ID may be used for a backup folder. A folder can have several disks, which the user
  * rotates.
  */
-function recordMarkerId(root: string, id: string, {state}: Autopilot): void {
-  const adopted = ADOPTED_DISKS.get(state, root) ?? []
-  if (!adopted.includes(id)) ADOPTED_DISKS.set(state, root, [...adopted, id])
+function recordMarkerId(root: string, id: string, autopilot: Autopilot): void {
+  const adopted = ADOPTED_DISKS.get(autopilot, root) ?? []
+  ADOPTED_DISKS.set(autopilot, root, [...new Set([...adopted, id])])
 }
 
-function isAdopted(root: string, id: string | undefined, {state}: Autopilot): boolean {
-  return id !== undefined && ADOPTED_DISKS.get(state, root)?.includes(id) === true
+function isAdopted(root: string, id: string | undefined, autopilot: Autopilot): boolean {
+  return id !== undefined && ADOPTED_DISKS.get(autopilot, root)?.includes(id) === true
 }
 
 /** Returns the marker ID of the first disk that was used for a backup folder, or undefined before its first use. */
-export function firstDiskId(root: string, {state}: Autopilot): string | undefined {
-  return ADOPTED_DISKS.get(state, root)?.[0]
+export function firstDiskId(root: string, autopilot: Autopilot): string | undefined {
+  return ADOPTED_DISKS.get(autopilot, root)?.[0]
 }
 
 /**

@@ -42,6 +42,7 @@ export class ArchiveLab {
     const autopilot = new Autopilot({
       folderUse,
       keyFile: this.at(keyFile),
+      destinationsFile: this.at('known-destinations.json'),
       programs: new Programs(this.env),
       signal: new AbortController().signal,
       timing: this.clock,

@@ -1,8 +1,10 @@
 import path from 'node:path'
 import {err, ok, safeTry} from 'neverthrow'
+import * as z from 'zod/mini'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
+import {KnownIds} from '../known-ids.js'
 import {adoptFolder, firstDiskId, openMarkedFolder} from '../marker.js'
 import {RepositoryFolder} from './folder.js'
 import {Integrity} from './integrity.js'
@@ -11,10 +13,9 @@ import {CheckHistory, stateKey} from './memory.js'
 import {Queue} from './queue.js'
 import {CheckCache} from './read-back/cache.js'
 import {Repository, type RepositoryLocation} from './repository.js'
-import {StoredValue} from '../../core/state/stored-value.js'
 
 /** The ID of the remote repository that is expected at an address, by `stateKey`. */
-const REPOSITORY_ID = new StoredValue<string>('repository-id')
+const REPOSITORY_ID = new KnownIds('repository-id', z.string())
 
 /** An open restic repository, together with its integrity checks. */
 export interface OpenRepository {
@@ -100,8 +101,8 @@ export function adoptRepository(autopilot: Autopilot, destination: DestinationSe
     const repository = yield* newRepository(autopilot, {destination, address})
     const id = (yield* repository.identify())?.id ?? ANY_REPOSITORY
     // The repository was not actually replaced, so keep the records of its checks and known damage.
-    if (id === REPOSITORY_ID.get(state, key)) return ok()
-    REPOSITORY_ID.set(state, key, id)
+    if (id === REPOSITORY_ID.get(autopilot, key)) return ok()
+    REPOSITORY_ID.set(autopilot, key, id)
     new CheckHistory(state, key).reset()
     autopilot.part(Repositories).opened.delete(key)
     return ok()
@@ -119,7 +120,7 @@ function connect(autopilot: Autopilot, site: RepositoryLocation): Async<OpenRepo
     if (local !== undefined) return ok(register(autopilot, site, repository, undefined))
 
     const found = yield* repository.identify()
-    const knownId = REPOSITORY_ID.get(autopilot.state, stateKey(site.address)) ?? ANY_REPOSITORY
+    const knownId = REPOSITORY_ID.get(autopilot, stateKey(site.address)) ?? ANY_REPOSITORY
     if (found === undefined) return knownId === ANY_REPOSITORY ? ok(undefined) : err(repository.gone('none'))
     if (knownId !== ANY_REPOSITORY && found.id !== knownId) return err(repository.gone('another one'))
     return ok(register(autopilot, site, repository, found.id))
@@ -140,7 +141,7 @@ function register(
 ): OpenRepository {
   const {state, timing} = autopilot
   const key = memoryKey(autopilot, site)
-  if (id !== undefined) REPOSITORY_ID.set(state, key, id)
+  if (id !== undefined) REPOSITORY_ID.set(autopilot, key, id)
   const {cacheFolder} = autopilot.installation
   const cache = new CheckCache(cacheFolder && id && path.join(cacheFolder, 'restic-checks', id))
   const checked = {repository, destination: site.destination, memory: new CheckHistory(state, key), cache}

@@ -389,6 +389,35 @@ describe('archive folders', () => {
       expect(isUnreachableFailure(await failed((await lab.open('usb')).list({known: []})))).to.equal(true)
     })
 
+    it('an empty mount point is refused after the state is lost, and adopted disks stay known', async () => {
+      await backUp()
+      fs.renameSync(lab.at('backup'), lab.at('first-disk'))
+      fs.mkdirSync(lab.at('backup'))
+      lab.values.clear()
+      const refusal = await failed(store(await lab.open(), labelOf(2), lab.payload(2)))
+      expect(refusal.hint).to.match(/homelab autopilot backup adopt$/)
+      expect(fs.readdirSync(lab.at('backup'))).to.deep.equal([])
+
+      await succeeded((await lab.open()).adopt!())
+      lab.values.clear()
+      expect((await list()).replicas).to.have.length(0)
+      fs.renameSync(lab.at('backup'), lab.at('second-disk'))
+      fs.renameSync(lab.at('first-disk'), lab.at('backup'))
+      expect((await list()).replicas).to.have.length(1)
+    })
+
+    it('a damaged file of known destinations is rewritten, and an unwritable one stops no backup', async () => {
+      await backUp()
+      const file = lab.at('known-destinations.json')
+      const intact = fs.readFileSync(file, 'utf8')
+      fs.writeFileSync(file, '{"adopted-disks": 1')
+      await list()
+      expect(fs.readFileSync(file, 'utf8')).to.equal(intact)
+      fs.rmSync(file)
+      fs.mkdirSync(file)
+      await succeeded(store(await lab.open(), labelOf(2), lab.payload(2)))
+    })
+
     it('a disk that disappears after a replica was opened does not make it damaged', async () => {
       const receipt = await backUp()
       const payload = await succeeded((await lab.open()).get(receipt, ({message}) => expect.fail(message)))

@@ -1,0 +1,54 @@
+import {randomUUID} from 'node:crypto'
+import fs from 'node:fs'
+import path from 'node:path'
+import {Result} from 'neverthrow'
+import * as z from 'zod/mini'
+import {replaceFile} from '../../config/replace-file.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {StoredValue} from '../core/state/stored-value.js'
+
+/** The contents of `Installation.destinationsFile`: values by name and key. */
+const fileSchema = z.record(z.string(), z.record(z.string(), z.unknown()))
+type Contents = z.infer<typeof fileSchema>
+
+/**
+ * Remembers which disk or repository belongs to a destination, both in the state database and in the config folder. A
+ * scan cannot rebuild this knowledge, because an empty mount point looks like a new destination. Either record is
+ * enough, so errors in reading or writing the file are ignored.
+ */
+export class KnownIds<T> {
+  readonly #stored: StoredValue<T>
+
+  constructor(
+    private readonly name: string,
+    private readonly schema: z.ZodMiniType<T>,
+  ) {
+    this.#stored = new StoredValue(name)
+  }
+
+  get({installation, state}: Autopilot, key: string): T | undefined {
+    return (
+      this.#stored.get(state, key) ?? this.schema.safeParse(read(installation.destinationsFile)[this.name]?.[key]).data
+    )
+  }
+
+  /** Stores a value. An unchanged value causes no disk write, and a read-only run never writes the file. */
+  set({installation: {destinationsFile, folderUse}, state}: Autopilot, key: string, value: T): void {
+    this.#stored.set(state, key, value)
+    if (destinationsFile === undefined || folderUse === 'read') return
+    const contents = read(destinationsFile)
+    const values = contents[this.name]
+    if (JSON.stringify(values?.[key]) === JSON.stringify(value)) return
+    Result.fromThrowable(write)(destinationsFile, {...contents, [this.name]: {...values, [key]: value}})
+  }
+}
+
+function read(file: string | undefined): Contents {
+  if (file === undefined) return {}
+  return Result.fromThrowable(() => fileSchema.parse(JSON.parse(fs.readFileSync(file, 'utf8'))))().unwrapOr({})
+}
+
+function write(file: string, contents: Contents): void {
+  fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
+  replaceFile(file, `${JSON.stringify(contents, undefined, 2)}\n`, randomUUID())
+}

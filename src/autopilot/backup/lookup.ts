@@ -60,16 +60,24 @@ export function listBackups(autopilot: Autopilot, target: Target, options: ScanO
 }
 
 /**
- * Returns the requested backup, by default the newest usable one. Searches the primary destination first, and the
- * others only if they may have a newer or more trustworthy backup. Fails with `not-found`, or with the failure of the
- * first destination searched.
+ * Returns the requested backup, by default the newest usable one, even if its contents have a problem. Returns the
+ * failures of `searchBackups`.
+ */
+export function chooseBackup(...search: Parameters<typeof searchBackups>): Async<Backup> {
+  return searchBackups(...search).map(({newest}) => newest)
+}
+
+/**
+ * Returns the requested backup, by default the newest usable one, and all backups that the search found. Searches the
+ * primary destination first, and the others only if they may have a newer or more trustworthy backup. Fails with
+ * `not-found`, or with the failure of the first destination searched.
  * @param choice set `from` to search only the destination with that name
  */
-export function chooseBackup(
+export function searchBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
   {from, ...choice}: BackupChoice & {readonly from?: string} = {},
-): Async<Backup> {
+): Async<{readonly newest: Backup; readonly found: readonly Backup[]}> {
   const {settings, timing} = autopilot
   const primary = primaryTarget(settings, service)
   return safeTry(async function* () {
@@ -91,8 +99,8 @@ export function chooseBackup(
     // with the same service name.
     if (best() === undefined && from === undefined && choice.id === undefined)
       found.push(...(await listBackups(autopilot, primary, {withOthers: true}).unwrapOr([])))
-    const chosen = best()
-    if (chosen !== undefined) return ok(chosen)
+    const newest = best()
+    if (newest !== undefined) return ok({newest, found})
 
     const [first = primary] = targets
     const main = failures.get(first) ?? notFound(autopilot, primary, choice, from)

@@ -4,13 +4,13 @@ import {ResultAsync, type Result} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
 import {momentFlag, textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
+import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
 import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
-import {findPath} from '../restore/browse/listing.js'
+import {chooseForRestore} from '../restore/choice.js'
 import type {Async} from '../core/drivers/payload.js'
 import type {RestoreResult} from '../core/drivers/restorer.js'
 import {backupWarnings} from '../backup/catalog/selection.js'
@@ -70,50 +70,57 @@ export interface RestoreCommand extends BackupCommand {
 
 /** Returns the backup selected by the flags, and warns if it is unverified or otherwise doubtful. */
 export async function chosenBackup(context: BackupCommand): Promise<Backup> {
-  const {autopilot, command, flags, service} = context
+  const {autopilot, command, service} = context
+  return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, requestOf(context))))
+}
+
+function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: string; from?: string} {
   const before = flags.before && momentAt(flags.before, autopilot.timing.now()).getTime()
-  const choice = defined({before, id: flags.backup, from: flags.from})
-  return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, choice)))
+  return defined({before, id: flags.backup, from: flags.from})
 }
 
 /**
- * Chooses the backup to restore, by default the newest. If data loss was detected, also offers the user a backup from
- * before the loss.
- * @param mayAsk false to print a warning and use the newest backup instead of asking
+ * Chooses the backup to restore, and explains the choice. If that backup lacks requested data, the command will exit
+ * with `partial`. If a notice reports lost data, also offers the user the backup from before the loss.
+ * @param mayAsk false to print a warning about such a notice instead of asking
  */
 export async function backupToRestore(context: RestoreCommand, mayAsk: boolean): Promise<Backup> {
   const {autopilot, command, flags, service} = context
-  const newest = await chosenBackup(context)
-  if (flags.backup !== undefined || flags.before !== undefined) return newest
-  const held = heldBefore(autopilot, service, newest)
+  const choose = (request: ReturnType<typeof requestOf>) =>
+    command.unwrap(chooseForRestore(autopilot, service, {...request, ...defined({path: flags.path})}))
+  let choice = await choose(requestOf(context))
+  const isExplicit = flags.backup !== undefined || flags.before !== undefined
+  const held = isExplicit ? undefined : await acceptedHeld(context, choice.backup, mayAsk)
+  // With `--from`, look up the held backup by its time, because its ID differs from one destination to the next.
+  if (held !== undefined)
+    choice = await choose(flags.from === undefined ? {id: held.id} : {before: held.time, from: flags.from})
+
+  const {backup, isIncomplete, problem, skipped} = choice
+  if (skipped !== undefined) await command.warning(`${skipped}. Using ${datedId(backup)}`)
+  if (problem !== undefined) await command.warning(isIncomplete ? `the restore is incomplete: ${problem}` : problem)
+  if (isIncomplete && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
+  return withDoubts(context, backup)
+}
+
+/** Returns the held backup that the user prefers to `chosen`, if any. */
+async function acceptedHeld(context: RestoreCommand, chosen: Backup, mayAsk: boolean): Promise<Backup | undefined> {
+  const {autopilot, command, service} = context
+  const held = heldBefore(autopilot, service, chosen)
   if (!mayAsk || !command.prompt.possible) {
-    for (const hold of held)
-      await command.warning(`restoring the newest backup despite a problem: ${heldWarning(hold)}`)
-    return newest
+    for (const hold of held) await command.warning(heldWarning(hold))
+    return undefined
   }
 
   for (const backup of new Map(held.map((hold) => [hold.backup.id, hold.backup])).values()) {
     for (const {finding} of held.filter((hold) => hold.backup.id === backup.id))
       await command.warning(`${finding.message} (finding ${finding.id})`)
-    command.note(`newest backup: ${datedId(newest)}`)
+    command.note(`chosen backup: ${datedId(chosen)}`)
     command.note(`held backup:   ${datedId(backup)}`)
     const question = 'Restore the held backup instead? It was kept because it was made before the data changed.'
-    const suggested = (await lacksPath(context, newest)) && !(await lacksPath(context, backup))
-    if (!(await command.unwrap(command.prompt.confirm(question, '--backup', suggested)))) continue
-    // If `--from` names a destination, look up the backup there by its time, because its ID differs from one
-    // destination to the next.
-    const choice = flags.from === undefined ? {id: backup.id} : {before: backup.time, from: flags.from}
-    return withDoubts(context, await command.unwrap(chooseBackup(autopilot, service, choice)))
+    if (await command.unwrap(command.prompt.confirm(question, '--backup', false))) return backup
   }
 
-  return newest
-}
-
-/** True if `--path` names a file or folder that is not in the backup. */
-async function lacksPath({autopilot, flags, service}: RestoreCommand, backup: Backup): Promise<boolean> {
-  if (flags.path === undefined) return false
-  const found = await findPath(autopilot, service, backup, {wanted: flags.path})
-  return found.isErr() && found.error.kind === 'not-found'
+  return undefined
 }
 
 async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Backup): Promise<Backup> {

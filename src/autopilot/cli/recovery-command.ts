@@ -76,7 +76,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
   /** Asks whether to restore the backup from before a data loss. */
   protected async prefersHeld(service: string, {backup, finding}: HeldBackup): Promise<boolean> {
     await this.warning(`${service}: ${finding.message}`)
-    const question = `Restore the earlier backup ${datedId(backup)} instead of the newest one?`
+    const question = `Restore the earlier backup ${datedId(backup)} instead?`
     return this.unwrap(this.prompt.confirm(question, '--yes', false))
   }
 

@@ -9,7 +9,9 @@ import type {RestoreCapabilities, RestoreTarget} from '../core/drivers/restorer.
 import {backupWarnings} from '../backup/catalog/selection.js'
 import {PageClock} from '../server/dashboard/data/page-clock.js'
 import type {ActionPlan, Field} from '../server/dashboard/site.js'
-import {chooseBackup, knownBackups} from '../backup/lookup.js'
+import {problemOf} from '../backup/catalog/verdict.js'
+import {knownBackups} from '../backup/lookup.js'
+import {chooseForRestore} from '../restore/choice.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {primaryTarget} from '../core/settings/target.js'
@@ -51,13 +53,14 @@ export function planRestore(
   const {capabilities} = autopilot.drivers.source(service)
   const {fields, flags, target} = targetOf(form, capabilities, `${service.name}-restored`, home)
   return safeTry(async function* () {
-    const backup = yield* chooseBackup(autopilot, service, defined({id}))
+    const {backup, problem, skipped} = yield* chooseForRestore(autopilot, service, defined({id}))
     const order = {...target, from: backup}
     const {confirmation, text, warnings} = yield* autopilot.part(RestoreRuns).preview(service, order, id !== undefined)
     const held = heldBefore(autopilot, service, backup).map((hold) => heldWarning(hold))
+    const reasons = [skipped, problem].filter((reason) => reason !== undefined)
     return ok({
       text,
-      warnings: [...backupWarnings(backup, autopilot.timing.now()), ...held, ...warnings],
+      warnings: [...reasons, ...backupWarnings(backup, autopilot.timing.now()), ...held, ...warnings],
       command: command('backup', 'restore', service.name, '--backup', backup.id, ...flags),
       fields: [backupField(autopilot, service, backup), ...fields],
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
@@ -75,8 +78,14 @@ function backupField(autopilot: Autopilot, service: ServiceSettings, chosen: Bac
   const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
   const options = [chosen, ...known.filter(({id}) => id !== chosen.id)]
     .sort((a, b) => b.time - a.time)
-    .map(({heldBy, id, state, time}) => {
-      const words = [clock.dateAndAge(time), heldBy !== undefined && 'held', state !== 'ok' && state]
+    .map((backup) => {
+      const {heldBy, id, state, time} = backup
+      const words = [
+        clock.dateAndAge(time),
+        heldBy && 'held',
+        state !== 'ok' && state,
+        problemOf(backup) && 'has a problem',
+      ]
       return [id, words.filter(Boolean).join(', ')] as const
     })
   return {name: 'backup', label: 'Backup', value: chosen.id, options}

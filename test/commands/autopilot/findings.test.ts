@@ -120,17 +120,47 @@ describe('autopilot findings', () => {
       answer(cluster, ['autopilot', 'backup', 'restore', 'photos', '--to', at(folder), ...flags], options(), answers)
     try {
       const {stderr} = await restore('held', ['y'])
-      expect(stderr).to.contain(`newest backup: ${newest.backup}`).and.contain(`held backup:   ${held.backup}`)
+      expect(stderr).to.contain(`chosen backup: ${newest.backup}`).and.contain(`held backup:   ${held.backup}`)
       await restore('newest', ['n'])
-      expect((await restore('unasked', [], '--yes')).stderr).to.contain('restoring the newest backup')
+      expect((await restore('unasked', [], '--yes')).stderr).to.contain(`--backup ${held.backup}`)
       expect(['held', 'newest', 'unasked'].map(restored)).to.deep.equal([PHOTOS, ['a.jpg'], ['a.jpg']])
-      // Enter accepts the held backup only for a file that the newest backup lacks.
-      await restore('lost', [''], '--path', PHOTOS[1]!)
-      expect(fs.readdirSync(at('lost'))).to.deep.equal([PHOTOS[1]])
-      expect((await restore('kept', [''], '--path', 'a.jpg')).stderr).to.contain('(y/N)')
     } finally {
       await cluster.stop()
     }
+  })
+
+  it('restore skips newer backups that are empty or lack the path, and says so', async () => {
+    const good = await backUp()
+    fs.renameSync(at('photos'), at('unmounted'))
+    fs.mkdirSync(at('photos'))
+    day = 1
+    await run('backup', 'run')
+    const whole = await run('backup', 'restore', 'photos', '--to', at('whole'))
+    expect([whole.exitCode, restored('whole')]).to.deep.equal([0, PHOTOS])
+    expect(whole.stderr)
+      .to.match(/skipped the newer backup .* is empty/)
+      .and.contain(`Using ${good.backup}`)
+    const single = await run('backup', 'restore', 'photos', '--path', 'a.jpg', '--to', at('single'))
+    expect([single.exitCode, fs.readdirSync(at('single'))]).to.deep.equal([0, ['a.jpg']])
+    expect(single.stderr).to.contain('it does not contain the requested path')
+  })
+
+  it('restore and recover exit with 9 if every backup lacks a folder', async () => {
+    fs.mkdirSync(at('nas'))
+    const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos'), at('nas')]}]
+    fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({backup: {root: at('backups')}, services}))
+    await run('backup', 'run')
+    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--to', at('whole'))
+    expect([exitCode, restored('whole')]).to.deep.equal([EXIT_CODES.partial, PHOTOS])
+    expect(stderr).to.match(/the restore is incomplete: .*nas is empty/)
+    expect((await run('backup', 'restore', 'photos', '--path', 'a.jpg', '--to', at('single'))).exitCode).to.equal(0)
+
+    fs.rmSync(at('photos'), {recursive: true})
+    const recover = (flag: string) => run('recover', '--from', at('backups'), '--only', 'photos', flag)
+    expect((await recover('--dry-run')).exitCode).to.equal(EXIT_CODES['check-failed'])
+    const recovered = await recover('--yes')
+    expect([recovered.exitCode, fs.readdirSync(at('photos')).sort()]).to.deep.equal([EXIT_CODES.partial, PHOTOS])
+    expect(recovered.stdout).to.match(/Restored, but data is missing:\n.*nas is empty/)
   })
 
   it('backup adopt accepts a new disk, which --accept-changes does not', async () => {

@@ -13,6 +13,7 @@ import {PRIMARY} from '../../core/settings/target.js'
 const HEADINGS: Readonly<Record<ServiceReport['status'], string>> = {
   healthy: 'Recovered and healthy',
   unchecked: 'Recovered, but health not checked',
+  incomplete: 'Restored, but data is missing',
   unhealthy: 'Restored, but not working',
   failed: 'Not recovered',
   open: 'Not finished',
@@ -20,18 +21,19 @@ const HEADINGS: Readonly<Record<ServiceReport['status'], string>> = {
 
 /** True if a recovery plan has no problems and can restore every selected service. */
 export function isComplete({problems, services, unsearched = []}: RecoveryPlan): boolean {
-  return problems.length === 0 && unsearched.length === 0 && services.every(({action}) => action !== 'blocked')
+  const isRestorable = services.every(({action, problem}) => action !== 'blocked' && problem === undefined)
+  return problems.length === 0 && unsearched.length === 0 && isRestorable
 }
 
 /** Returns the JSON output for a recovery plan. */
 export function planDocument(plan: RecoveryPlan): object {
   const {bundle, deleted = [], manual, mapping, problems, unsearched = [], warnings} = plan
-  const services = plan.services.map(({action, backup, discovery, guest, kind, name, reason}) => ({
+  const services = plan.services.map(({action, backup, discovery, guest, kind, name, problem, reason}) => ({
     service: name,
     kind,
     action,
     ...defined({deleted: discovery?.deleted}),
-    ...defined({vmid: guest?.vmid, node: guest?.node, message: reason?.message, hint: reason?.hint}),
+    ...defined({vmid: guest?.vmid, node: guest?.node, message: reason?.message ?? problem, hint: reason?.hint}),
     ...(backup && {
       backup: backup.id,
       backupTime: new Date(backup.time).toISOString(),
@@ -108,7 +110,7 @@ function section(heading: string, items: readonly string[]): string[] {
   return items.length === 0 ? [] : ['', `${heading}:`, ...items.map((item) => `  - ${item.replaceAll('\n', '\n    ')}`)]
 }
 
-function plannedLine({backup, discovery, guest, isLate, kind, name, restoreRun}: PlannedService): string {
+function plannedLine({backup, discovery, guest, isLate, kind, name, problem, restoreRun}: PlannedService): string {
   const details = [
     backup === undefined
       ? 'the backup to restore will be chosen once the backup storages are added to the cluster'
@@ -118,6 +120,7 @@ function plannedLine({backup, discovery, guest, isLate, kind, name, restoreRun}:
     kind === 'system' && 'restored to a folder, not in place',
     isLate && 'restored after the guests have started',
     restoreRun && 'resumes the restore that an earlier recovery started',
+    problem,
   ]
   return `${name}: ${details.filter(Boolean).join(', ')}`
 }

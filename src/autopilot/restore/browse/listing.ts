@@ -67,6 +67,7 @@ export function findPath(
       const relativePathNote =
         isExact || service.paths.length === 0 ? '' : `Relative paths are resolved from ${service.paths.join(' or ')}. `
       return fail('not-found', `${shortBackupId(backup.id)} does not contain ${wanted}`, {
+        isDefinite: true,
         hint: `${relativePathNote}If the file was deleted, choose an older backup with --before. To list the files: homelab autopilot backup files ${service.name}`,
       })
     }

@@ -14,6 +14,7 @@ import {isNewer, selectBackup, shortBackupId, UNSIGNED} from '../../backup/catal
 import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
 import {listBackups} from '../../backup/lookup.js'
 import type {BundledGuest} from '../bundle/bundle.js'
+import {chooseAmong, type Choice} from '../choice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf, type Target} from '../../core/settings/target.js'
 
@@ -23,10 +24,9 @@ export interface HeldBackup {
   readonly backup: Backup
 }
 
-export interface FoundBackups {
-  readonly newest: Backup
+export interface FoundBackups extends Choice {
   /**
-   * The oldest backup that is kept because of an unacknowledged alert about lost data. It may have data that the newest
+   * The oldest backup that is kept because of an unacknowledged alert about lost data. It may have data that the chosen
    * backup lacks.
    */
   readonly held?: HeldBackup | undefined
@@ -40,7 +40,7 @@ interface Search {
 }
 
 /**
- * Finds the newest good backup at any reachable destination. Fails with `not-found` if there is none. Fails with
+ * Chooses among the backups at all reachable destinations. Fails with `not-found` if there is none. Fails with
  * `refused` if only unsigned backups are left, because a forged guest backup could run a hook script as root on the
  * node.
  */
@@ -69,32 +69,37 @@ export function findBackups(
 
     // The search of all Proxmox storages covers more than the configured destinations.
     if (stored !== undefined && !found.some(({id}) => id === stored.id)) found.push(stored)
-    let newest = selectBackup(found, {}, timing.now())
-    while (newest !== undefined && guest !== undefined && (await hasOtherIdentity(autopilot, newest, guest))) {
-      found.splice(found.indexOf(newest), 1)
-      newest = selectBackup(found, {}, timing.now())
+    const choose = async (): Promise<Choice | undefined> => {
+      const newest = selectBackup(found, {}, timing.now())
+      return newest && chooseAmong(found, newest)
+    }
+    let choice = await choose()
+    while (choice !== undefined && guest !== undefined && (await hasOtherIdentity(autopilot, choice.backup, guest))) {
+      found.splice(found.indexOf(choice.backup), 1)
+      choice = await choose()
     }
 
-    if (newest === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
-    if (unsigned.has(newest)) {
-      const hint = `To restore it anyway: ${restoreCommand(service.name, newest.id)}`
-      return err(failure('refused', `${shortBackupId(newest.id)} ${UNSIGNED}`, {hint}))
+    if (choice === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
+    const chosen = choice.backup
+    if (unsigned.has(chosen)) {
+      const hint = `To restore it anyway: ${restoreCommand(service.name, chosen.id)}`
+      return err(failure('refused', `${shortBackupId(chosen.id)} ${UNSIGNED}`, {hint}))
     }
 
     // The state database lists problems only for backups made with this config file. For any other backup, read the
     // problems from its metadata.
     const findings = [
       ...catalog.openFindings(service.name),
-      ...(newest.from === undefined ? [] : (newest.findings ?? [])),
+      ...(chosen.from === undefined ? [] : (chosen.findings ?? [])),
     ]
     const held = findings.flatMap((finding) =>
       (finding.holds ?? []).flatMap(({run, time}) => {
         const ofRun = found.filter((backup) => backup.run === run)
         const backup = selectBackup(ofRun, {}, timing.now()) ?? selectBackup(found, {before: time}, timing.now())
-        return backup !== undefined && !unsigned.has(backup) && isNewer(newest, backup) ? {finding, backup} : []
+        return backup !== undefined && !unsigned.has(backup) && isNewer(chosen, backup) ? {finding, backup} : []
       }),
     )
-    return ok({newest, held: held.sort((a, b) => a.backup.time - b.backup.time)[0]})
+    return ok({...choice, held: held.sort((a, b) => a.backup.time - b.backup.time)[0]})
   }
   return new ResultAsync(find())
 }

@@ -11,6 +11,7 @@ import {leftOutText} from '../../core/settings/component.js'
 import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, PRIMARY} from '../../core/settings/target.js'
+import {chooseAmong, type Choice} from '../choice.js'
 import {findBackups, restoreCommand, type HeldBackup} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
@@ -33,7 +34,7 @@ export interface Planning {
   readonly isRehearsal?: boolean
   /**
    * Called if a service had a data loss alert. Returns true if the user wants the backup from before the loss. Without
-   * this callback, the newest backup is restored.
+   * this callback, the report only names that backup.
    */
   readonly prefersHeld?: ((service: string, held: HeldBackup) => Promise<boolean>) | undefined
 }
@@ -63,7 +64,13 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
 
     const manual = generalNotes(planning)
     const candidates: Candidate[] = []
-    for (const service of selected) candidates.push({service, found: await chooseFor(planning, service, manual)})
+    const choices = new Map<string, Choice>()
+    for (const service of selected) {
+      const choice = await chooseFor(planning, service, manual)
+      if (choice.isOk()) choices.set(service.name, choice.value)
+      candidates.push({service, found: choice.map(({backup}) => backup)})
+    }
+
     const isAvailable = ({found, service}: Candidate): boolean =>
       found.isOk() ||
       (isInCluster(service) && added.length > 0 && guestOf(bundle, service.name)?.discovery === undefined)
@@ -81,17 +88,20 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
       else if (found.isOk()) services.push(await planFiles(planning, service, found.value, restoreRun))
     }
 
+    const withProblem = (planned: PlannedService): PlannedService =>
+      planned.action === 'restore' ? {...planned, ...defined({problem: choices.get(planned.name)?.problem})} : planned
     const isAdded = ({subject}: Note): boolean => added.some(({storage}) => subject === `storage ${storage}`)
     return ok({
       request,
       bundle: {time: new Date(bundle.time).toISOString(), destination: bundle.destination},
       hasCluster,
-      services: inStartOrder(services, autopilot.settings),
+      services: inStartOrder(services.map(withProblem), autopilot.settings),
       deleted: isWhole ? deletedGuests(bundle, selected) : [],
       unsearched: mayLackGuests ? unsearched : [],
       mapping: cluster?.mapping ?? [],
       problems: cluster?.problems ?? [],
       warnings: [
+        ...[...choices].flatMap(([subject, {skipped}]) => (skipped === undefined ? [] : {subject, message: skipped})),
         ...missingSecrets(added),
         ...(mayLackGuests ? [] : unsearched),
         ...warnings,
@@ -156,7 +166,7 @@ async function chooseFor(
   {autopilot, bundle, isRehearsal, prefersHeld}: Planning,
   service: ServiceSettings,
   manual: Note[],
-): Promise<Result<Backup, Failure>> {
+): Promise<Result<Choice, Failure>> {
   const subject = service.name
   const guest = guestOf(bundle, subject)
   if (guest?.discovery?.problem !== undefined) {
@@ -165,7 +175,7 @@ async function chooseFor(
   }
 
   // The decision to start a discovered guest rests on the configuration in this backup, so no other may be used.
-  if (guest?.discovery !== undefined && guest.backup !== undefined) return ok(guest.backup)
+  if (guest?.discovery !== undefined && guest.backup !== undefined) return ok({backup: guest.backup})
   const found = await findBackups(autopilot, service, {
     skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
     guest,
@@ -176,11 +186,12 @@ async function chooseFor(
     return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
   }
 
-  const {held, newest} = found.value
+  const {held, ...chosen} = found.value
   const usesHeld = held !== undefined && (await prefersHeld?.(subject, held)) === true
-  const backup = usesHeld ? held.backup : newest
+  const choice = usesHeld ? await chooseAmong([], held.backup) : chosen
+  const {backup} = choice
   if (held !== undefined && !usesHeld) {
-    const message = `the newest backup may lack data: ${held.finding.message}`
+    const message = `the chosen backup may lack data: ${held.finding.message}`
     manual.push({
       subject,
       message,
@@ -201,7 +212,7 @@ async function chooseFor(
   }
 
   const {baselines: _baselines, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
-  return ok(needed)
+  return ok({...choice, backup: needed})
 }
 
 function blocked(service: ServiceSettings, {hint, message}: Omit<Note, 'subject'>): PlannedService {

@@ -12,10 +12,11 @@ export interface ServiceReport {
    * The outcome of the recovery for the service.
    * - `unchecked`: restored, but not checked, because it has no health check or was not running before.
    * - `unhealthy`: restored, but not working.
+   * - `incomplete`: restored from a backup that has a problem, so some data is not back.
    * - `failed`: not restored.
    * - `open`: the recovery was interrupted before finishing this service.
    */
-  readonly status: 'failed' | 'healthy' | 'open' | 'unchecked' | 'unhealthy'
+  readonly status: 'failed' | 'healthy' | 'incomplete' | 'open' | 'unchecked' | 'unhealthy'
   /**
    * Set if the recovery skipped the guest because it still existed. The `status` field then reflects only the guest's
    * health checks.
@@ -96,10 +97,14 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
     backupTime: backupTime === undefined ? undefined : new Date(backupTime).toISOString(),
     ageSeconds: backupTime === undefined ? undefined : Math.max(0, Math.round((timing.now() - backupTime) / 1000)),
   })
-  if (kind === 'system') return {service: name, status: 'unchecked', ...back, message: 'restored to a folder'}
+  const incomplete =
+    restored.problem && ({service: name, status: 'incomplete', ...back, message: restored.problem} as const)
+  if (kind === 'system')
+    return incomplete || {service: name, status: 'unchecked', ...back, message: 'restored to a folder'}
   const start = state.step(run, startStep(name))?.outcome
   if (start !== 'ok' && start !== 'failed') return {service: name, status: 'open', ...back}
   const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
+  if (incomplete && start === 'ok') return incomplete
   const status = start === 'failed' ? 'unhealthy' : isHealthy ? 'healthy' : 'unchecked'
   const text = backupTime === undefined ? `${restored.message}; ${message}` : message
   if (restored.isKept !== true) return {service: name, status, ...back, ...defined({message: text, hint})}

@@ -52,7 +52,10 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
     if (reason !== undefined) return fail('refused', reason.message, defined({hint: reason.hint}))
     if (action === 'keep') return ok(KEPT)
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
-    const backup = planned.backup ?? (yield* findBackups(autopilot, service, {guest})).newest
+    const {backup, problem} =
+      planned.backup === undefined
+        ? yield* findBackups(autopilot, service, {guest})
+        : {backup: planned.backup, problem: planned.problem}
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const begun = recorded.restoreRun ?? planned.restoreRun
     const isDone = begun !== undefined && autopilot.state.step(begun, name)?.outcome === 'ok'
@@ -64,13 +67,12 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
     let restored = await restoreFrom(work, backup, begun)
     const isUnreadable = (): boolean =>
       restored.isErr() && isReplicaAtFault(restored.error) && !autopilot.signal.aborted
-    if (!isUnreadable()) return restored
-    for await (const copy of copiesOf(autopilot, service, backup)) {
+    for await (const copy of isUnreadable() ? copiesOf(autopilot, service, backup) : []) {
       if (isTrusted(copy)) restored = await restoreFrom(work, copy, undefined)
       if (!isUnreadable()) break
     }
 
-    return restored
+    return restored.map((result) => ({...result, ...defined({problem})}))
   })
 }
 

@@ -33,6 +33,8 @@ export interface PlannedService {
    * yet.
    */
   readonly backup?: Backup
+  /** What is wrong with the backup. The service then does not count as recovered. */
+  readonly problem?: string
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
   readonly discovery?: Discovery
   /**
@@ -84,6 +86,8 @@ export interface StepResult {
   readonly restoreRun?: string
   /** Set if the guest already existed, so that the recovery does not restore or start it. */
   readonly isKept?: true
+  /** What is wrong with the restored backup. */
+  readonly problem?: string
   /** The time of the restored backup, in ms since 1970. */
   readonly backupTime?: number
   /**

@@ -8,19 +8,15 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {download} from '../../restore/browse/download.js'
 import {FolderBrowser} from '../../restore/browse/folders.js'
 import type {Async} from '../../core/drivers/payload.js'
-import {chooseBackup} from '../../backup/lookup.js'
+import {chooseForRestore, type Choice} from '../../restore/choice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
-import type {Backup} from '../../core/state/catalog-records.js'
 
 /** Adds the routes for browsing and downloading the files in a backup. */
 export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {
   const browser = new FolderBrowser()
-  const chosen = (
-    c: Context,
-    fresh: Autopilot,
-  ): Async<{readonly service: ServiceSettings; readonly backup: Backup}> => {
+  const chosen = (c: Context, fresh: Autopilot): Async<Choice & {readonly service: ServiceSettings}> => {
     const name = c.req.param('name')
     const service = autopilot.settings.services.find((candidate) => candidate.name === name)
     if (service === undefined) return failAsync('not-found', `service "${name}" not found`)
@@ -28,18 +24,19 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
       return failAsync('not-supported', `cannot browse the backups of ${name}: they contain disk images, not files`, {
         hint: 'To access the files, restore the backup as a new guest',
       })
-    const choice = defined({id: c.req.query('backup')})
-    return chooseBackup(fresh, service, choice).map((backup) => ({service, backup}))
+    const id = c.req.query('backup')
+    const request = id === undefined ? defined({path: c.req.query('path')}) : {id}
+    return chooseForRestore(fresh, service, request).map((choice) => ({...choice, service}))
   }
 
   app.get('/services/:name/files', async (c) => {
     const fresh = autopilot.fresh()
     const found = await chosen(c, fresh)
     if (found.isErr()) return showError(c, found.error)
-    const {backup, service} = found.value
-    const opened = await browser.open(fresh, service, backup, c.req.query('path'))
+    const {service, ...choice} = found.value
+    const opened = await browser.open(fresh, service, choice.backup, c.req.query('path'))
     return opened.match(
-      (folder) => show(c, <FilesPage service={service.name} backup={backup} folder={folder} clock={clock()} />),
+      (folder) => show(c, <FilesPage service={service.name} choice={choice} folder={folder} clock={clock()} />),
       (failed) => showError(c, failed),
     )
   })

@@ -31,8 +31,8 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   static override aliases = ['autopilot:restore']
   static override summary = 'Restore a service from a backup.'
   static override description = [
-    'Restores the latest verified backup. To choose an older backup, use --before or --backup.',
-    'If files were lost or changed and an earlier backup is held for that reason, the command asks which backup to restore. Without a terminal, or with --yes or --json, it restores the latest backup and prints a warning.',
+    'Restores the newest backup that has no problem and contains the requested path, and says if it skipped a newer one. To choose another backup, use --before or --backup. If only backups with a problem have the data, the newest of them is restored, and the exit code is 9.',
+    'If files were lost or changed and an earlier backup is held for that reason, the command offers that backup. Without a terminal, or with --yes or --json, it only prints a warning.',
     'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To restore over the original files or guest, use --in-place.',
     'After an in-place restore, the folders of the service match the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
     'With --path, only one file or folder is restored: to the current folder, to the folder that you pass to --to, or with --in-place to its original location. The service is not stopped.',

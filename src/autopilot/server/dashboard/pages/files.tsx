@@ -4,11 +4,11 @@ import type {Folder} from '../../../restore/browse/folders.js'
 import {servicePath} from '../components/links.js'
 import {Page} from '../components/layout.js'
 import type {PageClock} from '../data/page-clock.js'
-import type {Backup} from '../../../core/state/catalog-records.js'
+import type {Choice} from '../../../restore/choice.js'
 
 interface FilesProps {
   readonly service: string
-  readonly backup: Pick<Backup, 'id' | 'time'>
+  readonly choice: Choice
   readonly folder: Folder
   readonly clock: PageClock
 }
@@ -17,7 +17,8 @@ const MAX_SHOWN = 1000
 
 const inFolder = (folder: string, name: string): string => `${folder === '/' ? '' : folder}/${name}`
 
-export function FilesPage({backup: {id, time}, clock, folder: {entries, path: folder}, service}: FilesProps) {
+export function FilesPage({choice, clock, folder: {entries, path: folder}, service}: FilesProps) {
+  const {id, time} = choice.backup
   const link = (page: string, path: string): string =>
     `${servicePath(service, page)}?${new URLSearchParams({backup: id, path}).toString()}`
   const segments = folder.split('/').filter((segment) => segment !== '')
@@ -29,6 +30,7 @@ export function FilesPage({backup: {id, time}, clock, folder: {entries, path: fo
       <p class="quiet" title={id}>
         Backup from {clock.dateAndAge(time)}
       </p>
+      {[choice.skipped, choice.problem].map((warning) => warning && <p>Warning: {warning}</p>)}
       <nav class="breadcrumbs" aria-label="Folder">
         <a href={link('files', '/')}>/</a>
         {segments.map((segment, index) => (

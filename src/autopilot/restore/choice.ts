@@ -1,0 +1,185 @@
+/** Chooses the backup for `restore`, `recover` and the dashboard. Restore tests and rollbacks do not use this. */
+import {ok, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
+import {isWithin} from '../core/programs/paths.js'
+import type {Component} from '../core/settings/component.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import {copyTargets, isInCluster} from '../core/settings/target.js'
+import type {Backup} from '../core/state/catalog-records.js'
+import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
+import {listBackups, searchBackups} from '../backup/lookup.js'
+import {findPath} from './browse/listing.js'
+
+export interface Choice {
+  readonly backup: Backup
+  /** Says which newer backups were skipped, and why. */
+  readonly skipped?: string
+  /** Says what is wrong with the chosen backup. */
+  readonly problem?: string
+  /** Set if the problem means that some of the requested data does not come back. */
+  readonly isIncomplete?: true
+}
+
+/** Returns the absolute form of the requested path, or undefined if a backup has no files there. */
+type PathFinder = (backup: Backup) => Promise<string | undefined>
+
+interface Problem {
+  readonly message: string
+  /** Absent if the problem concerns the whole service. */
+  readonly component?: Component | undefined
+  /** True if a disk or path is configured to be left out. That can last for months, so it never selects an old backup. */
+  readonly isExclusion?: boolean
+}
+
+/**
+ * Searches the destinations for the backup to restore. A backup that is requested by its ID is used in any case. Returns
+ * the failures of `searchBackups`.
+ * @param request `from` is the name of a destination, and `path` the only file or folder to restore
+ */
+export function chooseForRestore(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  {path, ...request}: BackupChoice & {readonly from?: string; readonly path?: string},
+): Async<Choice> {
+  // The backups of a container have no file list, so a search would read every archive in full.
+  const find = path === undefined || isInCluster(service) ? undefined : pathFinder(autopilot, service, path)
+  return safeTry(async function* () {
+    const {found, newest} = yield* searchBackups(autopilot, service, request)
+    if (request.id !== undefined) {
+      const {problem} = await chooseAmong([newest], newest, find)
+      return ok({backup: newest, ...defined({problem})})
+    }
+
+    const {before = Infinity} = request
+    const backups = found.filter(({time}) => time <= before)
+    const choice = await chooseAmong(backups, newest, find)
+    const hasPath = find === undefined || (await find(choice.backup)) !== undefined
+    if (request.from !== undefined || (hasPath && choice.isIncomplete !== true)) return ok(choice)
+
+    // A destination for copies may keep its backups for longer.
+    for (const target of copyTargets(autopilot.settings, [service])) {
+      const copies = await listBackups(autopilot, target).unwrapOr([])
+      backups.push(...copies.filter(({time}) => time <= before))
+    }
+
+    return ok(await chooseAmong(backups, newest, find))
+  })
+}
+
+/**
+ * Chooses the newest backup that has no problem and has the requested path. If there is none, chooses the newest one
+ * with the path, or else `newest`.
+ * @param backups ordered by destination, closest first
+ * @param newest the result of `selectBackup`; a backup of another origin or of less trust never replaces it
+ */
+export async function chooseAmong(backups: readonly Backup[], newest: Backup, find?: PathFinder): Promise<Choice> {
+  const reasons = new Map<Backup, string>()
+  for (const backup of backups)
+    if (backup.state === 'damaged' && isNewer(backup, newest)) reasons.set(backup, 'it is damaged')
+  const choose = (backup: Backup, problems: readonly Problem[], path?: string): Choice => {
+    const isRequested = ({component, isExclusion}: Problem): boolean =>
+      !isExclusion && (path === undefined || pathsOf(component).some((own) => isWithin(own, path)))
+    const problem = problems.find(isRequested) ?? problems[0]
+    return {
+      backup,
+      ...defined({
+        skipped: skippedText(reasons, backup),
+        problem: problem && `backup ${shortBackupId(backup.id)} has a problem: ${problem.message}`,
+      }),
+      ...(problems.some(isRequested) && {isIncomplete: true}),
+    }
+  }
+
+  let fallback: {readonly choice: Choice; readonly problems: readonly Problem[]} | undefined
+  for (const backup of [newest, ...olderThan(newest, backups)]) {
+    const path = await find?.(backup)
+    if (find !== undefined && path === undefined) {
+      reasons.set(backup, 'it does not contain the requested path')
+      continue
+    }
+
+    const problems = problemsOf(backup, backups).filter((problem) => path === undefined || concerns(problem, path))
+    const serious = problems.filter(({isExclusion}) => !isExclusion)
+    if (serious[0] !== undefined) {
+      reasons.set(backup, serious[0].message)
+      fallback ??= {choice: choose(backup, problems, path), problems: serious}
+      continue
+    }
+
+    // A backup from before a folder or database was added has no problem, but does not have its data either.
+    if (fallback?.problems.every(({component}) => !hasData(backup, component))) break
+    return choose(backup, problems, path)
+  }
+
+  return fallback?.choice ?? choose(newest, [])
+}
+
+/** Returns the usable backups before `newest` that have the same origin, one for each run, newest first. */
+function olderThan(newest: Backup, backups: readonly Backup[]): Backup[] {
+  const byRun = new Map<string, Backup>()
+  for (const backup of backups) {
+    const isAsTrusted = backup.from === newest.from && backup.isUnauthenticated === newest.isUnauthenticated
+    if (isAsTrusted && backup.state !== 'damaged' && isNewer(newest, backup) && !byRun.has(backup.run))
+      byRun.set(backup.run, backup)
+  }
+
+  return [...byRun.values()].sort((a, b) => b.time - a.time)
+}
+
+/** Lists everything that `problemOf` could name, with the affected components. Also reports a backup without files. */
+function problemsOf(backup: Backup, all: readonly Backup[]): Problem[] {
+  const {components = [], findings = []} = backup
+  const older = all.filter((other) => isNewer(backup, other)).flatMap((other) => other.components ?? [])
+  const known = [...components, ...older]
+  const problems: Problem[] = findings
+    .filter(({severity}) => severity === 'problem')
+    .map(({kind, message, subject}) => ({
+      message,
+      component: known.find(({name}) => subject === name || subject.startsWith(`${name} since `)),
+      isExclusion: kind === 'component-excluded',
+    }))
+  for (const component of components)
+    if (component.problem !== undefined) problems.push({message: `${component.name}: ${component.problem}`, component})
+
+  const hasFiles = ({files = 0}: Component): boolean => files > 0
+  const isEmpty = components.some(({files}) => files === 0) && !components.some(hasFiles)
+  if (isEmpty && older.some(hasFiles)) problems.push({message: 'it has no files'})
+  return problems
+}
+
+function pathsOf(component: Component | undefined): readonly string[] {
+  return component === undefined ? ['/'] : (component.paths ?? [component.name])
+}
+
+function concerns({component}: Problem, path: string): boolean {
+  return pathsOf(component).some((own) => isWithin(path, own) || isWithin(own, path))
+}
+
+function hasData({components}: Backup, component: Component | undefined): boolean {
+  if (components === undefined || component === undefined) return true
+  return components.some(({files, leftOut, name}) => name === component.name && leftOut === undefined && files !== 0)
+}
+
+function skippedText(reasons: ReadonlyMap<Backup, string>, chosen: Backup): string | undefined {
+  const newer = [...reasons].filter(([backup]) => isNewer(backup, chosen)).sort(([a], [b]) => b.time - a.time)
+  if (newer[0] === undefined) return undefined
+  const [{id}, reason] = newer[0]
+  const others = new Set(newer.map(([{run}]) => run)).size - 1
+  return `skipped the newer backup ${shortBackupId(id)}${others > 0 ? ` and ${others} more` : ''}: ${reason}`
+}
+
+function pathFinder(autopilot: Autopilot, service: ServiceSettings, wanted: string): PathFinder {
+  const byRun = new Map<string, string | undefined>()
+  return async (backup) => {
+    if (byRun.has(backup.run)) return byRun.get(backup.run)
+    const path = await findPath(autopilot, service, backup, {wanted}).match(
+      (found) => (found.files.length > 0 ? found.path : undefined),
+      // An unreadable backup may still have the path. The restore then tries its copies, or reports the failure.
+      ({isDefinite}) => (isDefinite ? undefined : '/'),
+    )
+    byRun.set(backup.run, path)
+    return path
+  }
+}

@@ -1,0 +1,81 @@
+import {expect} from 'chai'
+import type {Component} from '../../../../src/autopilot/core/settings/component.js'
+import type {Backup, FindingKind} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {chooseAmong} from '../../../../src/autopilot/restore/choice.js'
+
+const PHOTOS: Component = {name: '/photos', files: 9}
+const MUSIC: Component = {name: '/music', files: 9}
+const UNMOUNTED: Component = {name: '/music', files: 1, problem: 'no disk is mounted'}
+
+function backup(day: number, components: Component[], more: Partial<Backup> = {}): Backup {
+  return {id: `day${day}`, run: `run${day}`, time: day, sizeBytes: 1, service: 'nas', state: 'ok', components, ...more}
+}
+
+function finding(kind: FindingKind, subject: string, severity: 'notice' | 'problem' = 'problem'): Partial<Backup> {
+  return {findings: [{id: 'a', service: 'nas', openedAt: 0, kind, subject, severity, message: kind, nextStep: ''}]}
+}
+
+async function choose(backups: Backup[], find?: (candidate: Backup) => string | undefined) {
+  const newest = backups.find(({state}) => state === 'ok')!
+  const {backup: chosen, ...rest} = await chooseAmong(backups, newest, find && (async (candidate) => find(candidate)))
+  return {id: chosen.id, ...rest}
+}
+
+describe('the choice of a backup to restore', () => {
+  const good = backup(1, [PHOTOS, MUSIC])
+  const unmounted = (day: number) => backup(day, [PHOTOS, UNMOUNTED])
+
+  it('backups with a problem are skipped, and the reason is given', async () => {
+    expect(await choose([unmounted(3), unmounted(2), good])).to.eql({
+      id: 'day1',
+      skipped: 'skipped the newer backup day3 and 1 more: /music: no disk is mounted',
+    })
+    expect(await choose([backup(2, [PHOTOS], finding('component-missing', '/music')), good])).to.include({id: 'day1'})
+  })
+
+  it('a damaged backup is named as skipped', async () => {
+    const {skipped} = await choose([backup(2, [PHOTOS], {state: 'damaged'}), good])
+    expect(skipped).to.equal('skipped the newer backup day2: it is damaged')
+  })
+
+  it('a backup without files is skipped only if an older one has files', async () => {
+    const empty = (day: number) => backup(day, [{...PHOTOS, files: 0}])
+    expect(await choose([empty(3), empty(2), good])).to.include({id: 'day1'})
+    expect(await choose([empty(3), empty(2)])).to.eql({id: 'day3'})
+  })
+
+  it('a notice or an excluded disk does not select an older backup', async () => {
+    expect(await choose([backup(2, [PHOTOS], finding('files-lost', '/photos', 'notice')), good])).to.eql({id: 'day2'})
+    const excluded = backup(2, [PHOTOS, {name: '/music', leftOut: 'backup=0'}], finding('component-excluded', '/music'))
+    expect(await choose([excluded, good])).to.eql({
+      id: 'day2',
+      problem: 'backup day2 has a problem: component-excluded',
+    })
+  })
+
+  it('the newest backup is used, as incomplete, if no trusted older one has the affected data', async () => {
+    const others = [
+      unmounted(1),
+      backup(1, [PHOTOS]),
+      {...good, isUnauthenticated: true},
+      {...good, from: 'attic'},
+      {...good, state: 'damaged'},
+    ] satisfies Backup[]
+    const problem = 'backup day2 has a problem: /music: no disk is mounted'
+    for (const other of others)
+      expect(await choose([unmounted(2), other])).to.eql({id: 'day2', problem, isIncomplete: true})
+  })
+
+  it('only the problems of the requested path count', async () => {
+    expect(await choose([unmounted(2), good], () => '/photos/a.jpg')).to.eql({id: 'day2'})
+    expect(await choose([unmounted(2), good], () => '/music/a.mp3')).to.include({id: 'day1'})
+    expect(await choose([unmounted(2), good], () => '/')).to.include({id: 'day1'})
+  })
+
+  it('a backup with a problem is used if no other has the requested path', async () => {
+    const onDay2 = ({id}: Backup) => (id === 'day2' ? '/music/new.mp3' : undefined)
+    const choice = await choose([backup(3, [PHOTOS, MUSIC]), unmounted(2), good], onDay2)
+    expect(choice).to.include({id: 'day2'}).and.have.keys('id', 'problem', 'skipped')
+    expect(await choose([unmounted(2), good], () => undefined)).to.eql({id: 'day2'})
+  })
+})

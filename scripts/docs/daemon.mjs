@@ -126,9 +126,11 @@ const ROUTES = [
     ],
   },
   {
-    route: 'GET, POST /push/:secret/fail',
-    summary: 'Reports a failure to the `push` health check of a service.',
-    details: [],
+    route: 'GET, POST /push/:secret/:result',
+    summary: 'Reports a failure or an exit code to the `push` health check of a service.',
+    details: [
+      'The result is `fail` or an exit code, as in Healthchecks. Only `0` is a success. As in Uptime Kuma, `?status=down` also reports a failure, with or without a result.',
+    ],
   },
 ]
 

@@ -242,6 +242,7 @@ describe('access to the dashboard', () => {
     expect([await status(plain + push, {method: 'POST'}), await status(`${plain}/push/wrong`)]).to.deep.equal([
       200, 404,
     ])
+    expect(await status(`${plain}${push}/1`)).to.equal(200)
     expect((await request(`${plain}/runs?a=b`)).resume().headers.location).to.equal(`${origin}/runs?a=b`)
     for (const headers of [bearer(secretIn('dashboard-token')), {'X-Forwarded-For': '192.0.2.1'}])
       expect(await status(`${plain}/metrics`, {headers})).to.equal(400)

@@ -62,9 +62,10 @@ export function dashboard(autopilot: Autopilot, site: Site): Hono {
 
   const app = new Hono({getPath: (request) => withoutSession(getPath(request))})
   app.use(receive())
-  app.on(['GET', 'POST'], ['/push/:secret', '/push/:secret/:fail{fail}'], (c) =>
-    pushed.report(c.req.param('secret'), c.req.param('fail') === undefined) ? c.text('ok') : refuse(c, NOT_FOUND),
-  )
+  app.on(['GET', 'POST'], ['/push/:secret', '/push/:secret/:result'], (c) => {
+    const isRecorded = pushed.report(c.req.param('secret'), c.req.param('result'), c.req.query('status'))
+    return isRecorded ? c.text('ok') : refuse(c, NOT_FOUND)
+  })
   app.use(
     sameOriginOnly(site.access),
     guard(site.access, () => timing.now()),

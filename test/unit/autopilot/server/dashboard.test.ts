@@ -423,11 +423,19 @@ describe('dashboard', () => {
     expect(await read('/services/git')).not.to.contain('/push/')
     const problem = () => own.part(Checker).probe(check)
     expect(await problem()).to.equal(undefined)
-    expect((await ask(`${pathname}/fail`, {}, {method: 'POST'})).status).to.equal(200)
-    expect(await problem()).to.equal('the monitored script reported a failure')
-    expect((await ask(pathname, {})).status).to.equal(200)
-    expect(await problem()).to.equal(undefined)
-    expect((await ask('/push/wrong', {})).status).to.equal(404)
+    for (const [failure, success] of [
+      ['/fail', ''],
+      ['/1', '/0'],
+      ['/255?status=up', '/0'],
+      ['?status=down&msg=OK', '?status=up&msg=OK&ping='],
+    ]) {
+      expect((await ask(pathname + failure, {}, {method: 'POST'})).status).to.equal(200)
+      expect(await problem(), failure).to.equal('the monitored script reported a failure')
+      expect((await ask(pathname + success, {})).status).to.equal(200)
+      expect(await problem(), success).to.equal(undefined)
+    }
+
+    for (const wrong of ['/push/wrong', `${pathname}/start`]) expect((await ask(wrong, {})).status).to.equal(404)
     const secretWord = pathname.split('/').at(-1)
     expect((await ask('/api/v1/services', {Authorization: `Bearer ${secretWord}`})).status).to.equal(401)
   })

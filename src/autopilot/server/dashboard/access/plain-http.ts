@@ -3,7 +3,7 @@ import type {Hono} from 'hono'
 
 const MAX_HEAD_BYTES = 16 * 1024
 const REQUEST_LINE = /^(GET|HEAD|POST) (\/[!-~]*) HTTP\/1\.[01]\r\n/
-const PUSH_PATH = /^\/push\/[\w-]+(?:\/fail)?(?=\?|$)/
+const PUSH_PATH = /^\/push\/[\w-]+(?:\/\w+)?(?:\?|$)/
 const HOST = /\r\nHost: *([\w.:[\]-]+) *\r\n/i
 /**
  * Matches the headers of API clients and reverse proxies, which get an error instead of a redirect to HTTPS. A redirect
@@ -38,9 +38,8 @@ export function answerPlainHttp(socket: Socket, first: Buffer, app: Pick<Hono, '
 
 async function responseTo(head: string, app: Pick<Hono, 'request'>): Promise<string> {
   const [, method, target = ''] = REQUEST_LINE.exec(head) ?? []
-  const [push] = PUSH_PATH.exec(target) ?? []
-  if (push !== undefined) {
-    const response = await app.request(push)
+  if (PUSH_PATH.test(target)) {
+    const response = await app.request(target)
     return message(`${response.status} ${response.ok ? 'OK' : 'Error'}`, await response.text())
   }
 

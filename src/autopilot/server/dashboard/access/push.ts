@@ -21,8 +21,14 @@ export class PushAddresses {
     return hasCheck ? `/push/${this.credentials.pushSecret(service)}` : undefined
   }
 
-  /** Records a script's check-in for a `push` health check. Returns false if the secret in the URL is wrong. */
-  report(secret: string, isGood: boolean): boolean {
+  /**
+   * Records a script's check-in for a `push` health check. Returns false if the secret or the result is invalid.
+   * @param result the end of the path, as in Healthchecks: `fail` or an exit code
+   * @param status the query parameter of Uptime Kuma, where every value but `up` is a failure
+   */
+  report(secret: string, result = '0', status = 'up'): boolean {
+    if (!/^(?:fail|\d+)$/.test(result)) return false
+    const isGood = Number(result) === 0 && status === 'up'
     const service = pushServices(this.autopilot.settings).find((name) =>
       isSame(secret, this.credentials.pushSecret(name)),
     )

@@ -268,6 +268,10 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const {name} = service
     const backups = autopilot.part(UpdateBackups)
     await backups.finishInterrupted(run, service, options)
+    // Skipping counts as a success, so it would resolve the alert about an earlier update that failed.
+    if (!autopilot.state.messages.isOpen('update', name) && (await updater.isStopped?.()) === true)
+      return ok({service: name, run, updates: [], warnings: [`${name} was skipped, because it is stopped`]})
+
     onPhase?.(`${name}: check for updates`)
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
     if (available.isErr()) return err(available.error)

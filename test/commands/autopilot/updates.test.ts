@@ -129,6 +129,26 @@ esac
     expect([down.exitCode, lab.guests.version(vmid), lab.snapshotsOf(vmid)]).to.deep.equal([8, '1.0', []])
   })
 
+  for (const guest of [
+    {name: 'db', type: 'vm'},
+    {name: 'dns', type: 'lxc'},
+  ]) {
+    it(`update skips a stopped ${guest.type} without a failure`, async () => {
+      lab.configure(GOOD, {}, guest)
+      await lab.cluster.run(['proxmox', guest.type, 'stop', guest.name, '--yes'])
+      const {exitCode, result} = await lab.run('update')
+      expect(exitCode).to.equal(0)
+      expect(result.results[0].warnings).to.deep.equal([`${guest.name} was skipped, because it is stopped`])
+    })
+  }
+
+  it('stopping a guest does not resolve its failed update', async () => {
+    lab.configure(BREAKS, {snapshot: false})
+    await lab.run('update')
+    await lab.cluster.run(['proxmox', 'vm', 'stop', 'db', '--yes'])
+    expect((await lab.run('update')).result.results[0].error.message).to.contain('is not running')
+  })
+
   it('a failed rollback prints the next step', async () => {
     lab.configure(BREAKS)
     await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrollback'})

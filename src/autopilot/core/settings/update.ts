@@ -205,7 +205,10 @@ export interface RollbackProvider {
   deleteRollbackPoint(to: RollbackPoint): Promise<Result<void, Failure>>
 }
 
-export type Updater = Installer & RollbackProvider
+export interface Updater extends Installer, RollbackProvider {
+  /** True if the service is a guest that is known to be powered off. */
+  isStopped?(): Promise<boolean>
+}
 
 const MAX_NAMED = 10
 

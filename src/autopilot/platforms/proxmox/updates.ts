@@ -72,6 +72,11 @@ export class GuestUpdates extends Service implements Updater {
     return this.installer.available()
   }
 
+  async isStopped(): Promise<boolean> {
+    const status = await this.withGuest((guest) => this.guests.status(guest))
+    return status.isOk() && status.value === 'stopped'
+  }
+
   applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
     return this.installer.applyAge(found, rule)
   }

@@ -142,6 +142,22 @@ describe('the backup audit in the autopilot', () => {
     })
   }
 
+  for (const how of ['created', 'restored']) {
+    it(`waits a day before it reports that a newly ${how} guest is in no job`, async () => {
+      ignore = [{code: 'no-job', guest: '201'}, {code: 'disk-excluded'}]
+      const services = [...IN_JOB]
+      await start(services, {})
+      const backup = autopilot.catalog.replicas(primaryTargets(autopilot.settings)[0]!)[0]!.receipt.id
+      const data = ['vmid=300', how === 'created' ? 'name=fresh' : `archive=${backup}`].flatMap((pair) => ['-d', pair])
+      const {exitCode, stderr} = await cluster.run(['proxmox', 'api', 'post', '/nodes/pve1/qemu', '--wait', ...data])
+      expect(exitCode, stderr).to.equal(0)
+      services.push(guest('fresh', 'vm', 300))
+      expect([...(await watch()), ...(await watch(12 * HOUR))]).to.deep.equal([])
+      expect(states().at(-1)).to.equal('problem')
+      expect(titles([...(await night()), ...(await night())])).to.deep.equal(['backup audit: guests are not backed up'])
+    })
+  }
+
   it('does not call a failing job recovered when it is disabled', async () => {
     await start(IN_JOB, {})
     await cluster.simulator.faults.add({kind: 'lock', vmid: 101})

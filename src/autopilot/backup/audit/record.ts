@@ -1,5 +1,5 @@
 import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
-import {NOT_IN_JOB} from '../../../domain/audit/coverage.js'
+import {NEW_WITHOUT_JOB, NOT_IN_JOB} from '../../../domain/audit/coverage.js'
 import {storageNamed, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import {findingsOf, type Fault} from '../../../domain/audit/finding.js'
 import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
@@ -54,7 +54,9 @@ export function recordAudit(
   const superseded = changes.resolved.filter((finding) => isSuperseded(finding, changes.current))
   for (const finding of superseded) dropSilently(autopilot, finding)
   const resolved = changes.resolved.filter((finding) => !superseded.includes(finding))
-  applyFindings(autopilot, {...changes, resolved, opened: [...changes.opened, ...worse]})
+  // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
+  const alerted = [...changes.opened, ...worse].filter(({audit}) => audit?.faults[0]?.reason !== NEW_WITHOUT_JOB)
+  applyFindings(autopilot, {...changes, resolved, opened: alerted})
   dropExplained(autopilot, changes.current)
   const hasProblem = drafts.some(({audit}) =>
     audit?.faults.some(({service, severity}) => service && severity === 'problem'),
@@ -75,7 +77,7 @@ function withOwnStorage(autopilot: Autopilot, subject: GuestFacts): GuestFacts {
 function withoutGrace(autopilot: Autopilot, fault: Fault): Fault {
   const service = fault.code === 'no-job' && fault.guest ? serviceOfGuest(autopilot, fault.guest) : undefined
   if (service === undefined || makesBackups(autopilot, service)) return fault
-  return {...fault, severity: 'problem', reason: NOT_IN_JOB}
+  return {...fault, severity: 'problem', reason: fault.reason === NEW_WITHOUT_JOB ? NEW_WITHOUT_JOB : NOT_IN_JOB}
 }
 
 /** The VMIDs of the guests whose facts have a gap. */

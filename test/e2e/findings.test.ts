@@ -113,8 +113,7 @@ describe('doctor findings while the autopilot runs', () => {
   const answer = (path: string, data: unknown) =>
     fault({kind: 'answer', path, data: JSON.stringify(data), times: 'always'})
 
-  it('a doctor finding is reported once, and backups are left to the audit', async () => {
-    expect(await news()).to.deep.equal(['cluster_problem pve1, pve2, pve3: package repository needs a subscription'])
+  it('doctor sends no alert about a missing subscription, and leaves backups to the audit', async () => {
     expect(await news()).to.deep.equal([])
   })
 

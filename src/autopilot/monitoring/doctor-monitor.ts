@@ -28,8 +28,11 @@ const FULL_STEPS = 12
  */
 const COSTLY: ReadonlySet<CheckName> = new Set(['disks', 'snapshots'])
 const COSTLY_STEPS = 4
-/** `auditIfDue` covers backups and their jobs. */
-const CHECKS = CHECK_NAMES.filter((check) => check !== 'backups' && check !== 'jobs')
+/** `auditIfDue` covers backups and their jobs. `updates` finds only a missing subscription, which is normal at home. */
+const SKIPPED: ReadonlySet<CheckName> = new Set(['backups', 'jobs', 'updates'])
+const CHECKS = CHECK_NAMES.filter((check) => !SKIPPED.has(check))
+/** The checks whose errors are outages or put data at risk now. Other errors, such as a stale lock, can wait a day. */
+const CRITICAL: ReadonlySet<string> = new Set<CheckName>(['connection', 'ha', 'pools', 'smart'])
 
 /** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new problem. */
 export class DoctorMonitor {
@@ -95,7 +98,7 @@ export class DoctorMonitor {
   private report(found: readonly Finding[], unchecked: ReadonlySet<string>): void {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
-    const current = mergedById(found.filter((finding) => !isMonitored(finding)))
+    const current = firstById(found.filter((finding) => !isMonitored(finding)))
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
     const offline = found.find(({message}) => message === 'offline')?.subject
     for (const [id, finding] of current)
@@ -127,10 +130,11 @@ export function doctorAlert(id: string, finding: Finding, offlineNode?: string):
   const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
   const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
   const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || isDegradedCeph)
+  const errorSeverity = CRITICAL.has(check) ? 'critical' : 'warning'
   return {
     event: 'cluster_problem',
     id,
-    severity: severity === 'error' ? 'critical' : severity,
+    severity: severity === 'error' ? errorSeverity : severity,
     name: `${subject}: ${message}`,
     body: evidence === undefined ? message : `${message} (${evidence})`,
     nextStep: step,
@@ -162,51 +166,23 @@ function isMonitored({check, message}: Finding): boolean {
 }
 
 /**
- * The `homelab doctor` checks that report one problem for all affected guests or nodes together. The problem keeps its
- * ID when the list of affected guests or nodes changes.
- */
-const AGGREGATED: ReadonlySet<string> = new Set(['updates'])
-
-/**
  * The `homelab doctor` checks for which a changed message is not a new problem. For example, a node's "certificate
  * expires soon" may later become "has expired".
  */
 const ONE_PER_SUBJECT: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
 
-/** Keeps the first problem of each ID, which is the most severe one, and adds the subjects of the others. */
-function mergedById(found: readonly Finding[]): Map<string, Finding> {
-  const merged = new Map<string, Finding>()
-  for (const [id, group] of groupBy(found, idOf)) {
-    const subjects = new Set(group.flatMap(({subject}) => subject.split(', ')))
-    const first = group[0]!
-    // The first fix would not cover the other subjects.
-    const {fix: _fix, ...withoutFix} = first
-    const subject = [...subjects].join(', ')
-    merged.set(id, subject === first.subject ? first : {...withoutFix, subject})
-  }
-
-  return merged
+/** Keeps the first problem of each ID, which is the most severe one. */
+function firstById(found: readonly Finding[]): Map<string, Finding> {
+  return new Map([...groupBy(found, idOf)].map(([id, group]) => [id, group[0]!]))
 }
 
 function idOf({check, message, subject}: Pick<Finding, 'check' | 'message' | 'subject'>): string {
-  return ONE_PER_SUBJECT.has(check)
-    ? `${check} ${subject}`
-    : `${check} ${AGGREGATED.has(check) ? 'all' : subject}: ${withoutNumbers(message)}`
+  return ONE_PER_SUBJECT.has(check) ? `${check} ${subject}` : `${check} ${subject}: ${withoutNumbers(message)}`
 }
 
-/**
- * True if an alert was already raised for this `doctor` problem: the message is the same, and no additional guest or
- * node is affected.
- */
+/** True if the open alert with this name already describes the `doctor` problem. */
 function isAlreadyReported(name: string | undefined, subject: string, message: string): boolean {
-  if (name === undefined) return false
-  const [known = ''] = name.split(': ', 1)
-  const names = known.split(', ')
-  const before = name.slice(known.length + 2)
-  return (
-    withoutNumbers(before) === withoutNumbers(message) &&
-    subject.split(', ').every((affected) => names.includes(affected))
-  )
+  return name !== undefined && withoutNumbers(name) === withoutNumbers(`${subject}: ${message}`)
 }
 
 /**

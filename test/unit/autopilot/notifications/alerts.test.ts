@@ -79,6 +79,14 @@ describe('alerts', () => {
     for (const step of steps) expect(await parseStep(step!), step).not.to.include('delete')
   })
 
+  it('an error of doctor is critical only for an outage or a threat to data', () => {
+    const severityOf = (check: string) =>
+      doctorAlert(check, {check, severity: 'error', subject: 'pve1', message: 'broken'}).severity
+    for (const check of ['connection', 'ha', 'pools', 'smart']) expect(severityOf(check), check).to.equal('critical')
+    for (const check of ['certificates', 'locks', 'permissions', 'replications', 'services'])
+      expect(severityOf(check), check).to.equal('warning')
+  })
+
   it('a hostile name in a next step stays one argument', async () => {
     const step = nextStep('To see more', 'autopilot', 'check', HOSTILE)
     expect(await parseStep(step)).to.deep.equal(['autopilot', 'check', HOSTILE])

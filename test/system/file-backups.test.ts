@@ -399,7 +399,7 @@ describe('file backups', () => {
       }
     })
 
-    it('files deleted during a backup cause a warning, but other unreadable files fail it', async () => {
+    it('files deleted during a backup cause no warning, even if they exist again, but an unexplained error fails it', async () => {
       const backUpWithErrors = (...names: readonly string[]) => {
         const errors = names.map((name) =>
           JSON.stringify({message_type: 'error', error: {Err: 2}, during: 'archival', item: `${lab.source}/${name}`}),
@@ -409,8 +409,7 @@ describe('file backups', () => {
         return lab.backUp()
       }
 
-      expect((await succeeded(backUpWithErrors('gone'))).warnings).to.have.length(1)
-      expect((await failed(backUpWithErrors('gone', 'kept'))).kind).to.equal('task-failed')
+      expect(await succeeded(backUpWithErrors('gone', 'kept'))).not.to.have.any.keys('warnings', 'leftOut')
       expect((await failed(backUpWithErrors())).kind).to.equal('task-failed')
     })
 

@@ -67,7 +67,7 @@ describe('capturing the files of a service', () => {
     it('offers the file tree only for local files without database copies', async () => {
       const treeOf = async (more: Partial<ServiceSettings>) =>
         (await captureFiles(fileService([source], more), {programs: stubs({ssh: LOCAL_SSH})})).payload.tree
-      expect(await treeOf({exclude: ['*.tmp']})).to.deep.equal({
+      expect(await treeOf({exclude: ['*.tmp']})).to.deep.include({
         paths: [source],
         exclude: ['*.tmp', '.homelab-displaced'],
         excludedPaths: [],

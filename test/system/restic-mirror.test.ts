@@ -171,18 +171,17 @@ describe('restic backups through a mirror', () => {
   })
 
   it('a file that tar has padded with zeros is fetched again, although it has not changed', async () => {
-    const warning = 'tar: ./cat.jpg: File shrank by 9 bytes; padding with zeros'
-    fakeProgram('tar', `case $* in *files-from*) $real "$@"; echo '${warning}' >&2; exit 2; esac; $real "$@"`)
+    const warning = `tar: .${lab.source}/cat.jpg: File shrank by 9 bytes; padding with zeros`
+    fakeProgram('tar', `case $* in *files-from*) $real "$@"; echo '${warning}' >&2; exit 1; esac; $real "$@"`)
     await backUp()
     fs.rmSync(lab.at('bin/tar'))
     expect(await backUp()).to.deep.equal(['cat.jpg'])
   })
 
-  it('a folder that is renamed during the listing causes a warning', async () => {
+  it('a folder that disappears during the listing causes no warning', async () => {
     shell('mkdir folder')
     fakeProgram('stat', `case $* in *folder*) mv ${lab.source}/folder ${lab.source}/moved; esac; $real "$@"`)
-    const [warning] = await succeeded(fileSet(selection, programs).list(() => {}))
-    expect(warning).to.match(/files changed .*folder.*No such file/)
+    expect(await succeeded(fileSet(selection, programs).list(() => {}))).to.deep.equal([])
   })
 
   it('a source larger than the free space is stored in batches, and continues after an interruption', async () => {
@@ -197,10 +196,11 @@ describe('restic backups through a mirror', () => {
     await expectRestorable()
   })
 
-  it('a file that is deleted after the listing is left out, but a file that cannot be read fails the backup', async () => {
+  it('a file that is deleted after the listing is left out, but a read error fails the backup', async () => {
     lab.write('temporary', 'x')
     beforeRead = () => fs.rmSync(path.join(lab.source, 'temporary'), {force: true})
     await backUp()
+    expect(newest!.receipt.warnings ?? []).to.deep.equal([])
     await expectRestorable()
     lab.write('new', 'x')
     fakeProgram('tar', 'case $* in *files-from*) $real "$@"; echo "tar: new: Read error" >&2; exit 2; esac; $real "$@"')

@@ -29,6 +29,9 @@ export interface Payload {
 
 export type PayloadForm = Exclude<keyof Payload, 'describeOriginal'>
 
+/** Receives a file or folder that was skipped because it cannot be read, with a reason such as `permission denied`. */
+export type OnUnreadable = (path: string, reason: string) => void
+
 /** The files to back up, if they are on this machine. The destination can then read them directly. */
 export interface FileTree {
   readonly paths: readonly string[]
@@ -41,6 +44,8 @@ export interface FileTree {
    * top of the backup, regardless of exclude patterns.
    */
   readonly stagingFolder?: string
+  /** Without it, an unreadable file fails the backup. */
+  readonly onUnreadable?: OnUnreadable
 }
 
 /**
@@ -56,7 +61,8 @@ export interface FileSet {
   list(onFile: (file: ListedFile) => void): Async<readonly string[]>
   /**
    * Reads the files at `paths` and passes each to `onFile`. Each hard link is passed as a regular file with its own
-   * contents. Returns warnings, for example about files that were deleted since they were listed.
+   * contents. Skips files that were deleted since they were listed, and returns warnings. Fails with `check-failed` if
+   * any other file is missing without a reason.
    */
   read(paths: readonly ByteString[], onFile: (entry: TarEntry, take: Take) => Promise<void>): Async<readonly string[]>
 }

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
-import {ok, type Result} from 'neverthrow'
+import os from 'node:os'
+import {err, ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
@@ -13,7 +14,13 @@ import type {Outcome} from './restic.js'
 /** The exit code of `restic backup` if some files could not be read. */
 export const INCOMPLETE = 3
 
-const unreadSchema = z.object({message_type: z.literal('error'), item: z.string()})
+/** An error about one file. restic 0.14 prints `Err`, an errno, for only some errors. Later versions print `message`. */
+const unreadSchema = z.object({
+  message_type: z.literal('error'),
+  during: z.literal('archival'),
+  item: z.string(),
+  error: z.catch(z.object({Err: z.optional(z.unknown()), message: z.optional(z.string())}), {}),
+})
 
 /**
  * Returns the path and exclude arguments for `restic backup`. If the files include a `stagingFolder`, restic must be
@@ -50,14 +57,30 @@ export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Fai
 }
 
 /**
- * Returns the files that were deleted while restic was backing them up. If restic also had any other error, returns an
- * empty list.
+ * Returns the files that `restic backup` has skipped, except those that were deleted meanwhile. Each has the reason why
+ * it cannot be opened, or undefined if it can be opened now. Returns restic's failure if no file explains it.
  */
-export function deletedFiles({code, stderr}: Outcome): string[] {
-  if (code !== INCOMPLETE) return []
-  const lines = trimmedLines(stderr).filter((line) => !line.includes('at least one source file could not be read'))
-  const files = lines.flatMap((line) => parseJson(line, unreadSchema)?.item ?? [])
-  return files.length === lines.length && files.every((file) => isGone(file)) ? [...new Set(files)] : []
+export function skippedFiles({code, failure, stderr}: Outcome): Result<Map<string, string | undefined>, Failure> {
+  const errors = code === INCOMPLETE ? trimmedLines(stderr).flatMap((line) => parseJson(line, unreadSchema) ?? []) : []
+  if (failure !== undefined && errors.length === 0) return err(failure)
+  const skipped = errors.filter(({error, item}) => {
+    // A temporary file may exist again by now, so restic's own error counts too.
+    const wasMissing =
+      error.Err === os.constants.errno.ENOENT || error.message?.endsWith(`${item}: no such file or directory`)
+    return wasMissing !== true && !isGone(item)
+  })
+  return ok(new Map(skipped.map(({item}) => [item, whyUnreadable(item)])))
+}
+
+function whyUnreadable(file: string): string | undefined {
+  try {
+    const stats = fs.lstatSync(file)
+    if (stats.isFile() || stats.isDirectory()) fs.closeSync(fs.openSync(file, fs.constants.O_NONBLOCK))
+    return undefined
+  } catch (error) {
+    const {code, message} = error as NodeJS.ErrnoException
+    return code === 'ENOENT' ? undefined : (/^\w+: ([^,]+),/.exec(message)?.[1] ?? code)
+  }
 }
 
 function isGone(file: string): boolean {

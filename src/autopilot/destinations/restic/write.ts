@@ -20,7 +20,7 @@ import {
 import {parseJson} from './messages.js'
 import type {Repository} from './repository.js'
 import type {Outcome, RunOptions} from './restic.js'
-import {deletedFiles, INCOMPLETE, requirePaths, selectionOf} from './direct-selection.js'
+import {INCOMPLETE, requirePaths, selectionOf, skippedFiles} from './direct-selection.js'
 import {FILES, idSchema, streamFile, unfinishedTags, type Contents, type SnapshotRecord} from './snapshots.js'
 
 const summarySchema = z.object({
@@ -96,7 +96,7 @@ interface BackupOutcome extends Outcome {
  */
 export function writeTree(writing: WriteContext, tree: FileTree, parent: string | undefined): Async<Draft> {
   return safeTry(async function* () {
-    const {stagingFolder} = tree
+    const {onUnreadable, stagingFolder} = tree
     const selection = selectionOf(tree, writing.repository)
     const roots = stagingFolder === undefined ? tree.paths : [...tree.paths, METADATA_FOLDER]
     const options = {...TREE_WALK_OPTIONS, ...defined({cwd: stagingFolder})}
@@ -104,14 +104,19 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
     let outcome = yield* backUp(writing, [...base, ...selection], options)
-    // The exit code "incomplete" can mean that files vanished during the backup, or that restic's parent snapshot is
-    // damaged. If no files vanished, assume damage and retry as a full backup.
-    const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && deletedFiles(outcome).length === 0
+    // The exit code "incomplete" can mean that files were deleted or are unreadable, or that restic's parent snapshot is
+    // damaged. If the files do not explain it, assume damage and retry as a full backup.
+    const isExplained = skippedFiles(outcome)
+      .map((skipped) => ![...skipped.values()].includes(undefined))
+      .unwrapOr(false)
+    const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && !isExplained
     const isIncremental = parent !== undefined && !isParentDamaged
     if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)
     yield* requirePaths(tree)
-    const deleted = deletedFiles(outcome)
-    if (outcome.failure !== undefined && deleted.length === 0) return err(outcome.failure)
+    for (const [file, reason = 'read error'] of yield* skippedFiles(outcome)) {
+      if (onUnreadable === undefined) return fail('task-failed', `cannot read ${file} (${reason})`)
+      onUnreadable(file, reason)
+    }
 
     const {changedDirectories, summary} = outcome
     const {entries, parentLength, record} = yield* listSnapshot(
@@ -130,8 +135,7 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
       contents: {format: FILES},
       sizeBytes: summary?.total_bytes_processed ?? 0,
       addedBytes: summary?.data_added,
-      warnings:
-        deleted.length > 0 ? [`files were deleted while they were read: ${deleted.slice(0, 3).join(', ')}`] : [],
+      warnings: [],
       listEntries: () => entries,
       isSameAsParent: hasSamePaths && !hasModifiedFiles,
       hasModifiedFiles,

@@ -18,11 +18,12 @@ import {rootComponents} from './roots.js'
 import {selectFiles, type Selection} from './selection.js'
 import {captureStaged} from './staging.js'
 import {removeLeftovers} from './temporary.js'
+import {checkReadable, withUnreadable} from './unreadable.js'
 
 type Use<T> = (payload: Payload) => Async<T>
 
 /**
- * Returns the backup implementation for a service that consists of files. A backup fails only if the files cannot be
+ * Returns the backup implementation for a service that consists of files. A backup fails only if no files can be
  * read: with `not-found` for a missing path, and with `unreachable` for an offline host. Lesser problems are recorded
  * in the backup's metadata for the affected path or database.
  */
@@ -47,11 +48,16 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const sources = {service, files, selection, programs}
       const previous = earlier[0] && (earlier[0].components ?? [])
       const components = yield* componentsOf(selection, previous ?? [])
+      const unreadable = new Map<string, string>()
       const {components: databases, ...used} = yield* withDatabases(sources, {previous, run}, (overlay) =>
-        offer(selection, overlay, use),
+        offer(selection, overlay, use, unreadable),
       )
       const warnings = (await files.warnings?.(service, programs)) ?? []
-      return ok({...used, components: merged(components, databases), warnings})
+      return ok({
+        ...used,
+        components: withUnreadable(merged(components, databases), unreadable, selection.paths),
+        warnings,
+      })
     })
   }
 
@@ -71,12 +77,16 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 
   /**
    * Passes the files to back up to the callback `use`. It can read them as a tar stream or, where possible, one by one.
+   * @param unreadable collects the files that could not be read
    */
-  function offer<T>(selection: Selection, overlay: Overlay, use: Use<T>): Async<T> {
-    const payload = payloadOf(service, files, selection, overlay, programs)
+  function offer<T>(selection: Selection, overlay: Overlay, use: Use<T>, unreadable: Map<string, string>): Async<T> {
+    const payload = payloadOf(service, files, selection, overlay, programs, (file, reason) =>
+      unreadable.set(file, reason),
+    )
     if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)
     return safeTry(async function* () {
       const used = await use(payload)
+      yield* checkReadable(service.name, unreadable, {paths: selection.paths, stagingFolder: overlay.folder})
       // Check that the backed-up paths still exist after the backup. A file-by-file backup does not fail if a path
       // disappears midway: it only warns, and restic 0.14 does not even do that.
       const checked = await checkPaths(service, selection.paths, programs)

@@ -1,5 +1,5 @@
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import type {Payload} from '../../core/drivers/payload.js'
+import type {OnUnreadable, Payload} from '../../core/drivers/payload.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {packingProgram} from '../../core/programs/tar.js'
@@ -38,6 +38,7 @@ export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceF
 /**
  * Returns a `Payload` that reads a service's files on demand, for a backup. In the payload, dumps or copies take the
  * place of live database files.
+ * @param onUnreadable not used for disk images, because a guest needs all of them
  */
 export function payloadOf(
   service: ServiceSettings,
@@ -45,16 +46,23 @@ export function payloadOf(
   selection: Selection,
   overlay: Overlay,
   programs: Programs,
+  onUnreadable: OnUnreadable,
 ): Payload {
   const replaced = [...overlay.paths, ...overlay.omitted]
   const staged = overlay.paths.length === 0 ? undefined : {folder: overlay.folder, paths: overlay.paths}
   const paths = selection.paths.filter((root) => !replaced.some((path) => isWithin(root, path)))
   const hidden = staged === undefined ? replaced : [...replaced, staged.folder]
   const skipped = hidden.filter((path) => paths.some((root) => isWithin(path, root)))
-  const originals = {paths, exclude: selection.exclude, excludedPaths: [...selection.excludedPaths, ...skipped]}
+  const reading = files.hasDiskImages === true ? {} : {onUnreadable}
+  const originals = {
+    ...reading,
+    paths,
+    exclude: selection.exclude,
+    excludedPaths: [...selection.excludedPaths, ...skipped],
+  }
 
   const packed = {...originals, host: service.host, staged}
-  const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs)
+  const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs, reading)
   // When restic reads files directly from disk, it cannot substitute a temporary copy for a live file, such as a
   // database. So allow direct reading only if the backup has no temporary files other than its metadata.
   const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)

@@ -1,12 +1,13 @@
-import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {sinkFailure, type Sink, type Stream} from '../../core/drivers/payload.js'
 import {startWithoutInput} from '../../core/programs/long-command.js'
-import {failureOfProgram, type Program, type Programs, type Running} from '../../core/programs/program.js'
+import {type Program, type Programs, type Running} from '../../core/programs/program.js'
 import type {Chunks} from '../../core/programs/streams.js'
 import {withoutProcessIds} from '../../core/programs/tar-format.js'
 import {metered} from '../../core/programs/progress.js'
-import {ArchiveEnd, TAR_ACCEPTED} from '../../core/programs/tar.js'
+import {ArchiveEnd} from '../../core/programs/tar.js'
+import {tarWarnings, withAllMessages, type TarReading} from './tar-messages.js'
 
 /**
  * The tar option that sorts files by name, so that the archive is reproducible. GNU tar before 1.28 lacks it. We then
@@ -18,11 +19,16 @@ const SORTED = '--sort=name'
  * Returns the output of a tar program as a stream. Each read of the stream runs tar again, and gives the same bytes as
  * long as the files have not changed.
  */
-export function tarStream(program: Program, programs: Programs): Stream {
-  return {format: 'tar', read: (sink) => new ResultAsync(readTar(program, programs, sink))}
+export function tarStream(program: Program, programs: Programs, reading: TarReading = {}): Stream {
+  return {format: 'tar', read: (sink) => new ResultAsync(readTar(program, programs, sink, reading))}
 }
 
-async function readTar(program: Program, programs: Programs, sink: Sink): Promise<Result<string[], Failure>> {
+async function readTar(
+  program: Program,
+  programs: Programs,
+  sink: Sink,
+  reading: TarReading,
+): Promise<Result<string[], Failure>> {
   let tar = start({...program, args: [SORTED, ...program.args]}, programs)
   async function* output(): Chunks {
     let isSilent = true
@@ -58,19 +64,19 @@ async function readTar(program: Program, programs: Programs, sink: Sink): Promis
     return stored.andThen(() => fail('task-failed', 'the destination stopped reading before the end of the archive'))
   }
 
-  const ended = await tar.ended
   // Report tar's failure first, because it may be the reason why the destination rejected the archive.
-  const failed = failureOfProgram(program, ended, TAR_ACCEPTED)
-  if (failed !== undefined) return err(failed)
+  const warnings = await tarWarnings(program, await tar.ended, programs, reading)
+  if (warnings.isErr()) return warnings
   if (!end.isComplete) return fail('check-failed', 'the archive is incomplete: its end is missing')
   // Reject a tar archive with no entries. Even an empty folder produces one entry, so something must have gone wrong.
   if (!hasEntries) return fail('check-failed', 'tar wrote an empty archive')
-  if (stored.isErr()) return err(stored.error)
-  return ok(ended.code === 0 ? [] : [`files changed while they were read: ${ended.stderr}`])
+  return stored.andThen(() => warnings)
 }
 
 function start(program: Program, programs: Programs): Running {
-  const running = startWithoutInput(program, programs)
+  // Local programs print English messages anyway, but a remote host uses its own language.
+  const english = {...program, command: 'env', args: ['LANGUAGE=C', program.command, ...program.args]}
+  const running = withAllMessages(startWithoutInput(program.host === undefined ? program : english, programs))
   // Add an empty listener. Without one, Node discards the output if the program exits before the backup destination
   // starts reading.
   running.process.stdout.on('readable', () => {})

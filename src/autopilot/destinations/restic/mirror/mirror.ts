@@ -2,8 +2,8 @@ import {createHash, type Hash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
-import {ok, ResultAsync, safeTry} from 'neverthrow'
-import {fail, failure} from '../../../../domain/failure.js'
+import {okAsync, ResultAsync} from 'neverthrow'
+import {failure} from '../../../../domain/failure.js'
 import type {Async, FileSet} from '../../../core/drivers/payload.js'
 import {sha256Of, type Chunks} from '../../../core/programs/streams.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
@@ -142,15 +142,8 @@ export class Mirror {
       fetched.set(entry.path, {json, number})
     }
 
-    return safeTry(async function* () {
-      const warnings = batch.length === 0 ? [] : yield* source.read([...fetched.keys()], save)
-      const missing = count === batch.length ? [] : batch.map(unpack).filter((file) => !fetched.get(file.path))
-      // A requested file may be missing because it was deleted during the backup. Accept that only if tar printed a
-      // warning. A missing database dump or copy is always an error.
-      if (missing.some(({fingerprint}) => warnings.length === 0 || fingerprint === undefined))
-        return fail('check-failed', 'the archive is incomplete: tar did not send all files')
-      return ok<[Fetched, readonly string[]]>([fetched, warnings])
-    })
+    const read = batch.length === 0 ? okAsync([]) : source.read([...fetched.keys()], save)
+    return read.map((warnings) => [fetched, warnings])
   }
 
   /**

@@ -2,10 +2,10 @@ import {pipeline} from 'node:stream/promises'
 import {createGunzip} from 'node:zlib'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {Async, FileSet, ListedFile, Sink} from '../../../core/drivers/payload.js'
+import type {Async, FileSet, ListedFile, OnUnreadable, Sink} from '../../../core/drivers/payload.js'
 import {startWithoutInput} from '../../../core/programs/long-command.js'
 import {isWithin} from '../../../core/programs/paths.js'
-import {failureOfProgram, type Program, type Programs, type RemoteHost} from '../../../core/programs/program.js'
+import type {Program, Programs, RemoteHost} from '../../../core/programs/program.js'
 import {metered} from '../../../core/programs/progress.js'
 import {drain, splitRecords, type Chunks} from '../../../core/programs/streams.js'
 import {readEntries} from '../../../core/programs/tar-entries.js'
@@ -16,9 +16,9 @@ import {
   exclusions,
   relative,
   stagedNames,
-  TAR_ACCEPTED,
   type StagedFiles,
 } from '../../../core/programs/tar.js'
+import {tarWarnings, withAllMessages, type TarReading} from '../tar-messages.js'
 import {LIST, READ, REQUIRE_TOOLS, UNSUPPORTED} from './scripts.js'
 
 const RECORD = /^(\d+) (\d+) ((\d+) (\d+) ([\da-f]+) \d+ \d+ [\d.-]+ ([\d.-]+)) (\..*)$/s
@@ -37,6 +37,8 @@ export interface FileSetSelection {
   readonly exclude: readonly string[]
   readonly excludedPaths?: readonly string[]
   readonly staged?: StagedFiles | undefined
+  /** Without it, an unreadable file fails the backup. */
+  readonly onUnreadable?: OnUnreadable | undefined
 }
 
 /**
@@ -53,7 +55,7 @@ export async function missingTools(host: RemoteHost | undefined, programs: Progr
  * changed ones.
  */
 export function fileSet(selection: FileSetSelection, programs: Programs): FileSet {
-  const {excludedPaths = [], host, paths, root = '/', staged = {folder: '', paths: []}} = selection
+  const {excludedPaths = [], host, onUnreadable, paths, root = '/', staged = {folder: '', paths: []}} = selection
   const folder = toBytes(staged.folder)
   const stagedPaths = staged.paths.map((path) => toBytes(path))
   const isStaged = (path: ByteString): boolean => stagedPaths.some((top) => isWithin(path, top))
@@ -88,19 +90,29 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
     }
 
     const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
-    return runScript({command: 'sh', args, host}, programs, sink)
+    return runScript({command: 'sh', args, host}, programs, sink, {root, onUnreadable}).map(({warnings}) => warnings)
   }
 
   const read: FileSet['read'] = (chosen, onFile) => {
     const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
     const names = ['--hard-dereference', '--no-recursion', '--null', '--no-unquote', '--files-from=-']
     const input = Buffer.from(chosen.map((path) => `.${sourcePath(path)}\0`).join(''), 'latin1')
+    const missing = new Set(chosen)
     const sink: Sink = async (bytes) => {
-      for await (const {entry, take} of readEntries(metered(bytes)))
-        await onFile({...entry, path: storedPath(entry.path)}, take)
+      for await (const {entry, take} of readEntries(metered(bytes))) {
+        const path = storedPath(entry.path)
+        missing.delete(path)
+        await onFile({...entry, path}, take)
+      }
     }
 
-    return runScript({command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}, programs, sink, input)
+    const program = {command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}
+    const reading = {root, onUnreadable, isFromListing: true}
+    return runScript(program, programs, sink, reading, input).andThen(({exitCode, warnings}) => {
+      // A file may be missing only if tar has reported it. A missing database dump or copy is always an error.
+      const isIncomplete = [...missing].some((path) => exitCode === 0 || isStaged(path))
+      return isIncomplete ? fail('check-failed', 'the archive is incomplete: tar did not send all files') : ok(warnings)
+    })
   }
 
   return {list, read}
@@ -122,10 +134,21 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
   }
 }
 
-/** Runs a script, and streams its output to `sink`. Returns any warnings that tar printed. */
-function runScript(program: Program, programs: Programs, sink: Sink, input?: Buffer): Async<readonly string[]> {
-  async function run(): Promise<Result<readonly string[], Failure>> {
-    const script = input === undefined ? startWithoutInput(program, programs) : programs.start(program)
+interface ScriptResult {
+  readonly exitCode: number | undefined
+  readonly warnings: readonly string[]
+}
+
+/** Runs a script that calls tar, and streams its output to `sink`. Fails like `tarWarnings`, or with `not-supported`. */
+function runScript(
+  program: Program,
+  programs: Programs,
+  sink: Sink,
+  reading: TarReading = {},
+  input?: Buffer,
+): Async<ScriptResult> {
+  async function run(): Promise<Result<ScriptResult, Failure>> {
+    const script = withAllMessages(input === undefined ? startWithoutInput(program, programs) : programs.start(program))
     const {stdin, stdout} = script.process
     if (input !== undefined) stdin.end(input)
     // Node discards the unread output of a program that exits, unless there is a listener.
@@ -147,10 +170,10 @@ function runScript(program: Program, programs: Programs, sink: Sink, input?: Buf
         'not-supported',
         `cannot list files on ${program.host?.destination ?? 'this machine'}: ${ended.stderr}`,
       )
-    const failed = isCutOff ? undefined : failureOfProgram({...program, command: 'tar'}, ended, TAR_ACCEPTED)
-    if (failed !== undefined) return err(failed)
+    const warnings = isCutOff ? ok([]) : await tarWarnings(program, ended, programs, reading)
+    if (warnings.isErr()) return err(warnings.error)
     if (consumed.isErr()) return fail('not-supported', consumed.error)
-    return ok(ended.code === 0 ? [] : [`files changed while they were read: ${ended.stderr}`])
+    return ok({exitCode: ended.code, warnings: warnings.value})
   }
 
   return new ResultAsync(run())

@@ -29,19 +29,9 @@ errors=$({ { printf '%s\0' "$(date +%s)"
 } | gzip >&3; } 2>&1) || exit 2
 [ -n "$errors" ] || exit 0
 printf %s "$errors" | grep -vx 'tar failed' >&2
+printf %s "$errors" | grep -Eqv '^([^ :]*/)?tar: |^tar failed$|: (${GONE})$' && exit ${UNSUPPORTED}
 printf %s "$errors" | grep -qx 'tar failed' && exit 2
-printf %s "$errors" | grep -Eqv '^tar: |: (${GONE})$' && exit ${UNSUPPORTED}
 exit 1`
 
-/**
- * Shell script that runs tar, and exits with code 1 (file changed) if a file was deleted during the run. tar itself
- * would report that as a fatal error.
- */
-export const READ = String.raw`export LC_ALL=C
-exec 3>&1
-errors=$(tar "$@" 2>&1 >&3); code=$?
-printf %s "$errors" >&2
-[ $code = 2 ] || exit $code
-harmless='${GONE}|file changed as we read it|File removed before we read it|File shrank by .*'
-printf %s "$errors" | grep -Eqv ": ($harmless|Exiting with failure status due to previous errors)$" && exit 2
-exit 1`
+/** Shell script that runs tar with English messages, which `tarWarnings` needs. */
+export const READ = 'LC_ALL=C exec tar "$@"'

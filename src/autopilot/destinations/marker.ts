@@ -6,6 +6,7 @@ import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {DESTINATION_MARKER} from '../core/drivers/metadata.js'
 import type {Async} from '../core/drivers/payload.js'
 import type {DestinationSettings} from '../core/settings/settings.js'
 import {isFolderResponsive, unmounted} from '../core/backup-folder.js'
@@ -18,11 +19,6 @@ import {KnownIds} from './known-ids.js'
  */
 const ADOPTED_DISKS = new KnownIds('adopted-disks', z.array(z.string()))
 
-/**
- * The name of the marker file that holds a backup folder's unique ID. If this file is missing from a known folder, its
- * disk is probably not mounted.
- */
-const MARKER = '.homelab-backups'
 const MAX_MARKER_BYTES = 4096
 /** How long to wait for a folder to respond. It is long enough for a sleeping disk or server to wake up. */
 const RESPONSE_TIMEOUT_MS = 20_000
@@ -168,7 +164,9 @@ function readMarker(root: string): Result<string | undefined, Failure> {
 }
 
 function markerIn(folder: SharedFolder): string | undefined {
-  return folder.stat(MARKER) === undefined ? undefined : folder.readText(MARKER, MAX_MARKER_BYTES).trim()
+  return folder.stat(DESTINATION_MARKER) === undefined
+    ? undefined
+    : folder.readText(DESTINATION_MARKER, MAX_MARKER_BYTES).trim()
 }
 
 function writeMarker(root: string): Result<string, Failure> {
@@ -181,12 +179,12 @@ function writeMarker(root: string): Result<string, Failure> {
 function createMarker(folder: SharedFolder): string {
   try {
     const id = randomUUID()
-    folder.createText(MARKER, `${id}\n`)
+    folder.createText(DESTINATION_MARKER, `${id}\n`)
     return id
   } catch (error) {
     // Another process may have just created the marker file that identifies this folder. If so, use the ID that it
     // wrote.
-    if (codeOf(error) === 'EEXIST') return folder.readText(MARKER, MAX_MARKER_BYTES).trim()
+    if (codeOf(error) === 'EEXIST') return folder.readText(DESTINATION_MARKER, MAX_MARKER_BYTES).trim()
     throw error
   }
 }
@@ -197,7 +195,7 @@ function removeInvalidMarker(root: string): void {
       markerIn(folder)
     } catch (error) {
       if (!(error instanceof UnexpectedEntry)) throw error
-      folder.remove(MARKER)
+      folder.remove(DESTINATION_MARKER)
     }
   })
 }

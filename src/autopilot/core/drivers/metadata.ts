@@ -9,3 +9,9 @@ export const METADATA_FOLDER = '/_homelab'
  * up.
  */
 export const DISPLACED_FOLDER = '.homelab-displaced'
+
+/**
+ * The name of the marker file that holds a backup folder's unique ID. If this file is missing from a known folder, its
+ * disk is probably not mounted.
+ */
+export const DESTINATION_MARKER = '.homelab-backups'

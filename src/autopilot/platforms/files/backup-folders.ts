@@ -2,16 +2,19 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
 import {isWithin} from '../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import {repositoryAddress} from '../../core/settings/location.js'
 import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isFolderResponsive} from '../../core/backup-folder.js'
+import {backupFolderEntries} from './marked-folders.js'
 
 /**
- * Matches the names of the files and folders in a backup folder that are not user data. They are created by the
+ * Matches the names of further files and folders in a backup folder that are not user data. They are created by the
  * autopilot, Proxmox VE or the filesystem.
  */
-const OWN_NAME = /^(?:\..*|.*\.password|dump|lost\+found|restic)$/
+const OWN_NAME = /^(?:.*\.password|dump|lost\+found|restic)$/
 const MANIFEST = /^\d{4}-\d\d-\d\dT.*\.json$/
 
 /**
@@ -70,38 +73,31 @@ function realPath(file: string): string {
   }
 }
 
-/**
- * Finds user files that a backup of `paths` would miss. These files are inside a backup destination's folder, which is
- * always excluded.
- */
-export function filesBesideBackups(
-  paths: readonly string[],
-  folders: readonly string[],
-  services: readonly ServiceSettings[],
-): string[] {
+/** Returns the real paths of the local backup folders that lie inside `paths`, and so are excluded as a whole. */
+export function foldersInside(paths: readonly string[], folders: readonly string[]): string[] {
   const roots = paths.map((root) => realPath(root))
-  const excluded = [...new Set(folders.map((folder) => realPath(folder)))].filter(
+  return [...new Set(folders.map((folder) => realPath(folder)))].filter(
     (folder) => roots.some((root) => isWithin(folder, root)) && !roots.some((root) => isWithin(root, folder)),
   )
+}
+
+/** Finds user files that a backup misses because they are inside an excluded backup folder. Fails like `Programs.run`. */
+export function filesBesideBackups(
+  folders: readonly string[],
+  services: readonly ServiceSettings[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<string[]> {
   const isBackupData = (file: string): boolean =>
     OWN_NAME.test(path.basename(file)) ||
     services.some(({name}) => name === path.basename(file)) ||
-    excluded.some((folder) => isWithin(folder, file)) ||
-    isRepository(file) ||
-    entriesOf(file).some((name) => MANIFEST.test(name))
-  return excluded
-    .filter((folder) => !isRepository(folder))
-    .flatMap((folder) => entriesOf(folder).map((name) => path.join(folder, name)))
-    .filter((file) => !isBackupData(file))
+    folders.some((folder) => isWithin(folder, file))
+  return backupFolderEntries(folders, host, programs).map(({others}) => others.filter((file) => !isBackupData(file)))
 }
 
 /** True if a backup folder has archives of any service. */
 export function hasArchives(root: string): boolean {
   return entriesOf(root).some((service) => entriesOf(path.join(root, service)).some((name) => MANIFEST.test(name)))
-}
-
-function isRepository(folder: string): boolean {
-  return entriesOf(folder).includes('snapshots')
 }
 
 function entriesOf(folder: string): string[] {

@@ -61,11 +61,12 @@ export function leftOutComponents(
     // Report symbolic links that point outside the backup, but only for paths that the user configured. Links in
     // auto-detected Docker volumes may refer to paths inside a container.
     const linked = hasListedPaths ? selection.linkTargets.filter((file) => isOutside(file)) : []
-    const beside = filesBesideBackups(selection.paths, selection.backupFolders, settings.services)
+    const beside = yield* filesBesideBackups(selection.backupFolders, settings.services, service.host, programs)
     const mounts = (service.excludedMounts ?? []).filter((mount) => !realPaths.some((root) => isWithin(mount, root)))
 
     return ok([
       ...explain(selection.keys, {leftOut: 'this file is the key that signs backups', isIntended: true}),
+      ...explain(selection.markedFolders, {leftOut: 'this folder holds backups', isIntended: true}),
       ...explain(summarize(beside), {
         leftOut: 'this path is inside a backup folder',
         remedy: 'move the files elsewhere, or choose another backup folder',

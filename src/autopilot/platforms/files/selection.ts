@@ -3,22 +3,26 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import type {Async, FileTree} from '../../core/drivers/payload.js'
 import {isWithin, query, tagged} from '../../core/programs/paths.js'
+import {toBytes} from '../../core/programs/tar-format.js'
 import {literalPattern} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {backupFolders, excludedFolders, namesOf} from './backup-folders.js'
+import {backupFolders, excludedFolders, foldersInside, namesOf} from './backup-folders.js'
+import {excludedBy} from './in-place/exclusions.js'
 import type {ServiceFiles} from './kind.js'
+import {markedFolders, PRINT_MARKERS} from './marked-folders.js'
 import {mirrorFolder} from './temporary.js'
 
 /**
- * Shell script that scans the files to back up. It prints the target of each symbolic link, and `key PATH` for each
- * backup signing key.
+ * Shell script that scans the files to back up. It prints the target of each symbolic link, `key PATH` for each
+ * backup signing key, and `marker PATH` for each destination.
  * $0: path pattern that matches signing keys
  * $1: path of our own key on this host, if any, to detect hard links and bind mounts to it
  * Other arguments are passed to `find`.
  */
 const SCAN = `key=$1; shift
 if [ -f "$key" ]; then set -- "$@" '(' -path "$0" -o -samefile "$(readlink -f -- "$key")" ')'; else set -- "$@" -path "$0"; fi
-find "$@" -type f -exec printf 'key %s\\0' {} + -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
+find "$@" -type f -exec printf 'key %s\\0' {} + -o ${PRINT_MARKERS} \\
+  -o -type l -exec readlink -ez -- {} + 2>/dev/null | sort -zu`
 
 /**
  * Path patterns that find backup signing keys, which must stay out of backups. The pattern for SSH hosts is broader,
@@ -29,8 +33,10 @@ const REMOTE_KEYS = '*/secrets/backup-key'
 
 /** The files of a service that go into a backup. */
 export interface Selection extends FileTree {
-  /** The backup destinations that are folders on the service's own host. */
+  /** The backup destinations inside the paths to back up, which are excluded as a whole. */
   readonly backupFolders: readonly string[]
+  /** Those of `backupFolders` that were recognized by their marker, and not by the config file. */
+  readonly markedFolders: readonly string[]
   /**
    * The backup signing keys found in the paths to back up. They are excluded, because anyone who read a key from a
    * backup could forge backups.
@@ -72,11 +78,18 @@ export function selectFiles(service: ServiceSettings, files: ServiceFiles, autop
     const mirrors = mirrorFolder(installation.cacheFolder)
     const mirrorNames = mirrors === undefined ? [] : namesOf(mirrors, isLocal ? paths : [])
     const cached = mirrorNames.filter((folder) => paths.some((root) => isWithin(folder, root)))
+    const marked = yield* markedFolders(records, paths, host, programs)
+    const isExcluded = excludedBy(
+      exclude,
+      paths.map((root) => ({name: toBytes(root), path: toBytes(root)})),
+    )
+    const unlisted = marked.folders.filter((folder) => !isExcluded(toBytes(`${folder}/`)))
     return ok({
       paths,
       exclude,
-      excludedPaths: [...new Set([...excluded, ...keys, ...keyNames, ...cached])],
-      backupFolders: folders,
+      excludedPaths: [...new Set([...excluded, ...marked.paths, ...keys, ...keyNames, ...cached])],
+      backupFolders: [...foldersInside(paths, folders), ...unlisted],
+      markedFolders: unlisted,
       keys,
       linkTargets: records.filter((record) => record.startsWith('/')),
     })

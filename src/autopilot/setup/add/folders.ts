@@ -9,7 +9,7 @@ import {query, tagged} from '../../core/programs/paths.js'
 import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {excludedFolders, filesBesideBackups} from '../../platforms/files/backup-folders.js'
+import {excludedFolders, filesBesideBackups, foldersInside} from '../../platforms/files/backup-folders.js'
 import {isSameAddress} from '../../core/backup-folder.js'
 
 /**
@@ -67,7 +67,8 @@ export async function checkSeparate(
       return fail('usage', message, {hint})
     }
 
-    const [file] = filesBesideBackups(paths, [folder], settings.services)
+    const inside = foldersInside(paths, [folder])
+    const [file] = await filesBesideBackups(inside, settings.services, undefined, programs).unwrapOr([])
     if (file !== undefined)
       return fail(
         'usage',

@@ -1,11 +1,14 @@
 import path from 'node:path'
 import type {Autopilot} from '../../../core/autopilot.js'
+import type {Async} from '../../../core/drivers/payload.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {patternsBelow} from '../../../core/programs/tar.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {backupFolders, excludedFolders, namesOf} from '../backup-folders.js'
+import {findMarkedFolders} from '../marked-folders.js'
 import {mirrorFolder} from '../temporary.js'
+import type {Host} from './host.js'
 import {journalFolder} from './journal.js'
 import type {Placement} from './roots.js'
 import {rebase, type Root} from './tree.js'
@@ -16,7 +19,10 @@ import {rebase, type Root} from './tree.js'
 const KEYS = 'secrets/backup-key'
 
 /** Returns a function that checks whether a path on the host matches a service's `exclude` patterns. */
-export function excludedBy(patterns: readonly string[], roots: readonly Root[]): (path: ByteString) => boolean {
+export function excludedBy(
+  patterns: readonly string[],
+  roots: readonly Pick<Root, 'name' | 'path'>[],
+): (path: ByteString) => boolean {
   const names = roots.map(({name}) => toText(name))
   const expressions = [KEYS, ...patternsBelow(names, patterns)].map((pattern) => expressionOf(pattern))
   return (file) => {
@@ -75,6 +81,12 @@ export async function ownPaths(
   const state = locate(stateFolder).filter((folder) => !tree.has(folder))
   const others = [...backups, keyFile, mirrorFolder(cacheFolder), journalFolder(stateFolder)]
   return [...state, ...others.flatMap((file) => locate(file))]
+}
+
+/** Returns the host paths of the backups of any installation below the restored paths. Fails like `Programs.run`. */
+export function markedPaths(roots: readonly Root[], {host, programs}: Host): Async<ByteString[]> {
+  const searched = roots.map((root) => toText(root.path))
+  return findMarkedFolders(searched, host, programs).map(({paths}) => paths.map((file) => toBytes(file)))
 }
 
 /**

@@ -8,7 +8,7 @@ import {toBytes, toText, type ByteString} from '../../../core/programs/tar-forma
 import type {Component} from '../../../core/settings/component.js'
 import type {RestoreSteps} from '../kind.js'
 import {foreignFile} from '../unpack.js'
-import {ownPaths} from './exclusions.js'
+import {markedPaths, ownPaths} from './exclusions.js'
 import {planPlacement, type Placement} from './roots.js'
 import type {Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
@@ -98,7 +98,14 @@ export function siteOf(
     const spared = [...leftOut, ...kept.map((path) => toBytes(path))]
     const absent = [...unloaded, ...spared.flatMap((path) => pathOf(path) ?? [])].filter((path) => !tree.has(path))
     const own = await ownPaths(service, placement, autopilot)
-    const protectedPaths = new Set([...own, ...absent, ...(metadataFolder === undefined ? [] : [metadataFolder])])
+    const marked = yield* markedPaths(roots, {host, programs})
+    const occupied = marked.filter((path) => tree.has(path))
+    const protectedPaths = new Set([
+      ...own,
+      ...marked,
+      ...absent,
+      ...(metadataFolder === undefined ? [] : [metadataFolder]),
+    ])
     for (const path of tree.keys())
       if (isDisplaced(path) || innermost(path, protectedPaths) !== undefined) tree.delete(path)
 
@@ -117,6 +124,7 @@ export function siteOf(
         : unloaded.map(
             (path) => `the database in ${toText(path)} was not restored; to load its dump, restore without --path`,
           )
+    skipped.push(...occupied.map((path) => `${toText(path)} was not restored, because it holds backups now`))
     return ok({placement, site, skipped})
   })
 }

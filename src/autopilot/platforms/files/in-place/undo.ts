@@ -4,12 +4,14 @@ import {withCleanup, type Async} from '../../../core/drivers/payload.js'
 import type {UndoableRestore} from '../../../core/drivers/restorer.js'
 import {removeScratchContainer} from '../../databases/containers.js'
 import {Shell} from '../../databases/shell.js'
+import {isWithin} from '../../../core/programs/paths.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {ARCHIVE_END, encodeHeader, padding} from '../../../core/programs/tar-entries.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {newRunId} from '../../../core/settings/run.js'
 import {setAttributes} from './attributes.js'
 import {metadataProgram, privateFile, unpack, withHostFolder} from './contents.js'
+import {markedPaths} from './exclusions.js'
 import {queryScript, quote, runScript} from './host.js'
 import {Journal, treeBefore, type Attempt} from './journal.js'
 import {countDisplaced, type Outcome} from './report.js'
@@ -130,8 +132,11 @@ function stepsToUndo(context: Context, attempt: Attempt | undefined, folder: str
  * Undoes one attempt of an in-place restore, and moves the restored files aside.
  * @param stores collects the folders to which the restored files were moved
  */
-function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
+function revert(recorded: RestoreSite, attempt: Attempt, id: string, stores: ByteString[]): Async<void> {
   return safeTry(async function* () {
+    // A destination may have been set up among the restored files since the restore.
+    const marked = yield* markedPaths(recorded.roots, recorded)
+    const site = {...recorded, protectedPaths: [...recorded.protectedPaths, ...marked]}
     const tree = treeBefore(attempt)
     // The restore moved the original files to a separate folder. Some may not be there, because the restore was killed
     // early or an earlier undo already moved them back. Find the ones that are.
@@ -143,7 +148,8 @@ function revert(site: RestoreSite, attempt: Attempt, id: string, stores: ByteStr
     for (const path of incoming.keys()) tree.get(path)!.isForced = true
     const found = yield* survey(site, tree, () => true)
     const replaced = [...tree].filter(([, {state}]) => state === 'different').map(([path]) => path)
-    yield* checkMovable(replaced, found)
+    const occupied = marked.filter((folder) => [...incoming.keys()].some((path) => isWithin(path, folder)))
+    yield* checkMovable([...replaced, ...occupied], found)
 
     const displaced = [...found.extras, ...replaced]
     stores.push(...(yield* createDisplacedFolders(site, found, {id, displaced})))

@@ -66,6 +66,45 @@ describe('restores in place', () => {
     expect(names(copy + lab.home)).to.deep.equal(['/source/cat.jpg', '/source/dog.jpg'])
   })
 
+  describe('destinations among the files, under a path that the config file does not name', () => {
+    const ARCHIVE = 'films/2026-01-31T03-30-00Z-20260131-033000-k3f9.json'
+    const stored = async (backup: string) => names((await succeeded(lab.extract(backup))) + lab.source)
+
+    it('a destination on the host of a service is neither backed up nor moved aside', async () => {
+      fake('ssh', 'for line; do :; done; exec sh -c "$line"')
+      lab.service = {...lab.service, host: {destination: 'nas'}}
+      lab.backup = {...lab.backup, root: path.join(lab.source, 'share [1]')}
+      const first = await backUp()
+      const second = await succeeded(lab.backUp())
+      expect(second).not.to.have.any.keys('leftOut', 'warnings')
+      expect(await succeeded(lab.restore(first))).not.to.have.property('displaced')
+      expect(await stored(second.backup)).to.deep.equal(['/cat.jpg', '/dog.jpg'])
+    })
+
+    it('a destination that is newer than the backup survives a restore and its undo', async () => {
+      const backup = await backUp()
+      for (const name of ['.homelab-backups', ARCHIVE, '../other']) lab.write(`new/first/${name}`, 'x')
+      await succeeded(lab.restore(backup))
+      for (const name of ['.homelab-backups', ARCHIVE]) lab.write(`second/${name}`, 'x')
+      expect(names()).to.include(`/new/first/${ARCHIVE}`).and.not.include('/new/other')
+      await succeeded(lab.undo())
+      expect(names()).to.include.members([`/new/first/${ARCHIVE}`, `/second/${ARCHIVE}`, '/new/other'])
+    })
+
+    it('a marker cannot hide other files: they are reported, or backed up if the source itself is marked', async () => {
+      for (const name of ['.homelab-backups', ARCHIVE])
+        for (const folder of ['.', 'usb']) lab.write(`${folder}/${name}`, 'x')
+      lab.write('usb/letter', 'x')
+      const {backup, leftOut} = await succeeded(lab.backUp())
+      expect(leftOut?.map(({name}) => name)).to.deep.equal([path.join(lab.source, 'usb/letter')])
+      expect(await stored(backup)).to.deep.equal(['/cat.jpg', '/dog.jpg'])
+      expect(await succeeded(lab.restore(backup))).not.to.have.property('displaced')
+
+      lab.service = {...lab.service, exclude: ['us?']}
+      expect(await succeeded(lab.backUp())).not.to.have.property('leftOut')
+    })
+  })
+
   it('folders that were added to the service after the backup stay untouched', async () => {
     lab.write('trip/1.jpg', 'photo')
     lab.service = {...lab.service, paths: [path.join(lab.source, 'trip')]}

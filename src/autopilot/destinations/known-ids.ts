@@ -3,7 +3,6 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import {replaceFile} from '../../config/replace-file.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {StoredValue} from '../core/state/stored-value.js'
 
@@ -50,5 +49,11 @@ function read(file: string | undefined): Contents {
 
 function write(file: string, contents: Contents): void {
   fs.mkdirSync(path.dirname(file), {recursive: true, mode: 0o700})
-  replaceFile(file, `${JSON.stringify(contents, undefined, 2)}\n`, randomUUID())
+  const temporary = `${file}.${randomUUID()}.tmp`
+  try {
+    fs.writeFileSync(temporary, `${JSON.stringify(contents, undefined, 2)}\n`, {flag: 'wx', flush: true, mode: 0o600})
+    fs.renameSync(temporary, file)
+  } finally {
+    fs.rmSync(temporary, {force: true})
+  }
 }

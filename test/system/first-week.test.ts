@@ -174,13 +174,13 @@ for (const viewport of [PHONE, DESKTOP]) {
       expect(phone.alerts[0]?.priority).to.be.below(NTFY_HIGH)
     }
 
-    /** Opens the link of an alert in a browser that has never logged in. */
-    async function followLink({click}: Alert): Promise<Page> {
+    /** Opens the page of a service in a browser that has never logged in. */
+    async function logIn(): Promise<Page> {
+      const [loginLink] = /http\S+/.exec(await user.runs('homelab autopilot dashboard'))!
       const page = await context.newPage()
-      await page.goto(click!)
+      await page.goto(new URL('/services/photos', loginLink).href)
       await expectUsable(page)
       user.reads(await page.innerText('body'))
-      const [loginLink] = /http\S+/.exec(await user.runs('homelab autopilot dashboard'))!
       await page.getByLabel('login link').fill(loginLink)
       await page.getByRole('button', {name: 'Log in'}).click()
       await page.waitForURL('**/services/photos')
@@ -219,7 +219,9 @@ for (const viewport of [PHONE, DESKTOP]) {
       expect(alert.message).to.contain('trip')
       expect(alert.message.match(/homelab autopilot /g), alert.message).to.have.length(1)
 
-      const page = await followLink(alert)
+      expect(alert.click, 'link to a loopback address').to.equal(undefined)
+
+      const page = await logIn()
       await openPage(page, 'Alerts')
       expect(await page.innerText('main')).to.contain(alert.title)
       await openPage(page, 'Backups')

@@ -62,11 +62,6 @@ export function usesTls(flags: ServeFlags): boolean {
   return flags['tls-cert'] !== undefined || ((flags.tls as boolean | undefined) ?? isOnNetwork)
 }
 
-/** True if only this machine can open the URL. */
-export function isLoopbackUrl(url: string): boolean {
-  return LOOPBACK.test(URL.parse(url)?.hostname.replaceAll(/[[\]]/g, '') ?? '')
-}
-
 /** Converts the `serve` flags back to arguments, with absolute paths so that they work from any directory. */
 export function serveArguments(flags: ServeFlags, cwd: string): string[] {
   const words = ['--listen', flags.listen, ...(flags.host ?? []).flatMap((name) => ['--host', name])]

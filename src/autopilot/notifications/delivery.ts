@@ -8,7 +8,7 @@ import {byCause, kindOfEvent, messageOf, type Message, type Notification} from '
 import {serviceInName} from '../core/settings/monitored.js'
 import type {Channel} from '../core/settings/settings.js'
 import {withConfigFile} from '../core/settings/suggested-commands.js'
-import {dashboardBaseUrl} from '../core/state/daemons.js'
+import {dashboardBaseUrl, isLoopbackUrl} from '../core/state/daemons.js'
 import type {StoredNotification} from '../core/state/messages.js'
 import {nextStep, type Alert} from '../core/alert.js'
 
@@ -106,7 +106,8 @@ export class Delivery {
   private linkTo(notifications: readonly Notification[]): string | undefined {
     const {services} = this.autopilot.settings
     const base = URL.parse(dashboardBaseUrl(this.autopilot) ?? '')
-    if (base === null) return undefined
+    // A phone cannot open a loopback address.
+    if (base === null || isLoopbackUrl(base.href)) return undefined
     const names = new Set(notifications.map(({service}) => serviceInName(service.split('@')[0] ?? service)))
     const service = names.size === 1 ? services.find(({name}) => names.has(name)) : undefined
     // Use only the origin and path of the dashboard URL, because its login or query could contain a secret.

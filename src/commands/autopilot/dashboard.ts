@@ -1,7 +1,7 @@
 import {dashboardLogin} from '../../autopilot/cli/login-link.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {phoneAccessText} from '../../autopilot/setup/install/install.js'
-import {isLoopbackUrl} from '../../autopilot/cli/serve.js'
+import {isLoopbackUrl} from '../../autopilot/core/state/daemons.js'
 import {LOGIN_LINK_MINUTES} from '../../autopilot/server/dashboard/access/login-codes.js'
 
 export default class AutopilotDashboard extends AutopilotCommand {

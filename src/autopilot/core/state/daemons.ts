@@ -2,6 +2,7 @@ import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../../domain/failure.js'
+import {isLoopbackHost} from '../../../domain/shell/simulation.js'
 import {parseJson, type Database} from './database.js'
 import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {loadSqlite, type Sqlite} from './sqlite.js'
@@ -107,6 +108,11 @@ export function dashboardBaseUrl(autopilot: {
 }): string | undefined {
   const {settings, state} = autopilot
   return settings.dashboardUrl ?? state.daemons.find()?.dashboard?.urls[0]
+}
+
+/** True if only this machine can open the URL. */
+export function isLoopbackUrl(url: string): boolean {
+  return isLoopbackHost(URL.parse(url)?.hostname ?? '')
 }
 
 function alreadyRunning({dashboard, processId}: RunningDaemon): Result<never, Failure> {

@@ -120,7 +120,7 @@ export function phoneAccessText(environment: AppEnvironment, fileWords: string):
   const step = fs.existsSync(unitFor([], environment).file)
     ? 'run: homelab autopilot install --start'
     : 'stop the daemon and run: homelab autopilot serve'
-  return `only this machine can open the dashboard and the links in alerts. To open them on your phone, ${step} ${LISTEN_ON_NETWORK}${fileWords}`
+  return `only this machine can open the dashboard, so alerts have no links to it. To open it on your phone, ${step} ${LISTEN_ON_NETWORK}${fileWords}`
 }
 
 /**

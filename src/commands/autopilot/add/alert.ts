@@ -14,9 +14,8 @@ import {
   type Kind,
 } from '../../../autopilot/setup/add/setting-flags.js'
 import {phoneAccessText} from '../../../autopilot/setup/install/install.js'
-import {isLoopbackUrl} from '../../../autopilot/cli/serve.js'
 import type {Fields} from '../../../autopilot/platforms/service-kind.js'
-import {dashboardBaseUrl} from '../../../autopilot/core/state/daemons.js'
+import {dashboardBaseUrl, isLoopbackUrl} from '../../../autopilot/core/state/daemons.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'

@@ -160,6 +160,18 @@ describe('alerts', () => {
     expect((await lab.messages()).map(({url}) => url)).to.deep.equal(['https://lab.lan/home/'])
   })
 
+  it('alerts have no link to a dashboard on a loopback address', async () => {
+    lab.state.daemons.register()
+    for (const [index, host] of ['127.0.0.1', 'localhost', '[::1]'].entries()) {
+      lab.state.daemons.setDashboard({urls: [`http://${host}:8417`]})
+      lab.outbox.queue(backupFailed(`db@usb${index}`, 'the disk is full'))
+      expect(
+        (await lab.messages()).map(({url}) => url),
+        host,
+      ).to.deep.equal([undefined])
+    }
+  })
+
   it('a mute without an end does not hide a deleted backup', async () => {
     await lab.night()
     lab.state.messages.mute('db', undefined)

@@ -58,6 +58,8 @@ const REPEAT_MS = 7 * DAY_MS
 
 const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === true
 
+const resolvedTitle = (title: string): string => (title === '' ? 'resolved' : `resolved (${title})`)
+
 /** Removes dates, sizes and IDs from a failure's text, so that repeats of the same failure compare as equal. */
 const reasonOf = ({text}: SubjectChange): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
 
@@ -90,6 +92,8 @@ export function dueMessage(
     const current = phase === 'ends' ? [] : problems
     const latest = current.at(-1)
     const nextStep = latest?.nextStep
+    // "recovered" is the natural opposite of "down". For other problems, the title has to say which one has ended.
+    const isResolved = phase === 'ends' && topic !== 'health'
     return {
       phase,
       event: phase === 'ends' ? newest.event : begun.event,
@@ -98,7 +102,7 @@ export function dueMessage(
       text: [...new Set([...texts, ...impacts].flatMap((text) => text.split('\n'))), period, nextStep]
         .filter(Boolean)
         .join('\n'),
-      ...defined({nextStep, title: latest?.title}),
+      ...defined({nextStep, title: isResolved ? resolvedTitle(problems.at(-1)?.title ?? title) : latest?.title}),
       ...(topic !== 'health' && {cause: [...new Set(problems.map(({text}) => text))].join('\n')}),
     }
   }

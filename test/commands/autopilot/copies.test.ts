@@ -174,7 +174,7 @@ describe('copies at other destinations', () => {
     expect((await run('status')).stderr).to.contain('usb lacks the newest backup of photos')
     await backUp(4)
     expect((await run('status')).stderr).to.equal('')
-    expect(messages()).to.contain('photos@usb: recovered')
+    expect(messages()).to.contain('photos@usb: resolved (no recent copy)')
   })
 
   it('a copy that was never made is reported', async () => {
@@ -185,7 +185,7 @@ describe('copies at other destinations', () => {
     expect(messages())
       .to.match(/^photos@usb: no recent copy/)
       .and.contain('/sys/homelab')
-      .and.not.contain('recovered')
+      .and.not.contain('resolved')
   })
 
   it('copies that run more often than the backups are not reported as too old', async () => {
@@ -476,7 +476,7 @@ describe('copies at other destinations', () => {
       expect(messages()).to.contain('db@offsite: no recent copy')
       sync()
       await backUp(4.1)
-      expect(messages()).to.contain('db@offsite: recovered')
+      expect(messages()).to.contain('db@offsite: resolved (no recent copy)')
     })
 
     it('backups and copies are marked as damaged when their verification on the backup server fails', async () => {

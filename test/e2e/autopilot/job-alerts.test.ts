@@ -122,7 +122,7 @@ describe('the backup audit in the autopilot', () => {
     await autopilot.part(DoctorMonitor).run()
     expect([...(await night()), ...(await night())]).to.deep.equal([])
     await cluster.simulator.faults.clear(id)
-    expect(titles(await night())).to.deep.equal(['job nightly: recovered'])
+    expect(titles(await night())).to.deep.equal(['job nightly: resolved (backup failed)'])
     expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
   })
 
@@ -226,7 +226,7 @@ describe('the backup audit in the autopilot', () => {
     expect(await night()).to.deep.equal([])
     await cluster.simulator.faults.clear(id)
     expect(titles(await watch(2 * HOUR))).to.deep.equal(['job nightly: did not run'])
-    expect(titles(await night())).to.deep.equal(['job nightly: recovered'])
+    expect(titles(await night())).to.deep.equal(['job nightly: resolved (did not run)'])
   })
 
   it('adds no alert to the outage of a storage', async () => {

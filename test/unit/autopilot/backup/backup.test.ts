@@ -252,7 +252,7 @@ describe('the backup job', () => {
       titles.push(...(await lab.messages()).map(({title}) => title))
     }
 
-    expect(titles).to.deep.equal(['db: backup failed', 'db: backed up'])
+    expect(titles).to.deep.equal(['db: backup failed', 'db: resolved (backup failed)'])
     expect(runHistory(lab.state, 5).map(({outcome}) => outcome)).to.have.members(['ok', 'open', 'failed'])
   })
 

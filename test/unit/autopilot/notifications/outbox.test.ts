@@ -63,7 +63,7 @@ describe('the outbox', () => {
     expect(lab.received.slice(1).map(({message}) => message.title)).to.deep.equal([
       'channel phone: delivery failed',
       'db: backup failed',
-      'channel phone: recovered',
+      'channel phone: resolved (delivery failed)',
     ])
   })
 
@@ -90,7 +90,7 @@ describe('the outbox', () => {
     lab.clock.advance(DAY_MS)
     // The daemon sends messages while it works.
     await lab.backups.start(lab.settings.services, {...RUN_OPTIONS, onDone: () => void lab.outbox.deliver()})
-    expect(await titles()).to.deep.equal(['db and 1 other: backed up'])
+    expect(await titles()).to.deep.equal(['db and 1 other: resolved (backup failed)'])
   })
 
   it('backups that an offline node prevents are named in the alert about that node', async () => {

@@ -7,6 +7,7 @@ import {text} from 'node:stream/consumers'
 
 import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {actionsOf} from '../../src/autopilot/cli/actions.js'
+import type {Finding} from '../../src/autopilot/core/state/catalog-records.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
@@ -84,12 +85,13 @@ describe('actions of the dashboard', () => {
     )
     expect((await lab.run('update', 'db')).exitCode).to.equal(0)
     expect((await lab.run('backup', 'run', 'db')).exitCode).to.equal(0)
-    // The Acknowledge action needs an open finding.
+    // The Acknowledge and Ignore actions each need an open finding.
     const database = Database.open(
       `${lab.folder.path}/state/autopilot/autopilot.db`,
       await loadSqlite(),
     )._unsafeUnwrap()
-    new Catalog(database, Date.now).saveFinding({
+    const catalog = new Catalog(database, Date.now)
+    const notice: Finding = {
       id: 'abc123',
       service: 'db',
       kind: 'size-dropped',
@@ -98,6 +100,13 @@ describe('actions of the dashboard', () => {
       message: 'The backup shrank',
       nextStep: 'Check the guest',
       openedAt: Date.now(),
+    }
+    catalog.saveFinding(notice)
+    catalog.saveFinding({
+      ...notice,
+      id: 'def456',
+      subject: 'scsi1',
+      ignore: {setting: 'not_backed_up', subject: 'scsi1'},
     })
     database.close()
     // Each daemon needs its own state folder.

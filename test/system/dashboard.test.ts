@@ -12,6 +12,7 @@ import type {TestGuest} from '../../src/autopilot/core/drivers/restorer.js'
 import {saveScreenshot} from '../../src/autopilot/restore/restore-tests/screenshots.js'
 import type {RunningTest} from '../../src/autopilot/restore/restore-tests/trial.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
+import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {Messages} from '../../src/autopilot/core/state/messages.js'
 import {AutopilotState} from '../../src/autopilot/core/state/state.js'
@@ -325,7 +326,8 @@ describe('dashboard', () => {
     await page.click('button.danger:text("Restore in place")')
     await page.waitForSelector('[role=status] >> text=1 ok')
     expect(fs.readFileSync(path.join(home, 'photos/deleted-album/11.jpg'), 'utf8')).to.equal('photo 11')
-    await page.click('th >> text=photos')
+    await page.getByRole('navigation', {name: 'Pages'}).getByRole('link', {name: 'Alerts'}).click()
+    await page.waitForURL('**/alerts')
     await page.click('.findings li:has-text("deleted-album") >> a:text("Acknowledge")')
     await page.waitForLoadState()
     expect(await page.textContent('pre')).to.contain('would release 1 held backup')
@@ -334,6 +336,36 @@ describe('dashboard', () => {
     expect(await page.textContent('main'))
       .not.to.contain('deleted-album')
       .and.not.contain('kept because of finding')
+    await page.context().close()
+  })
+
+  it('ignores a parent folder from the alerts page, and closes the notice', async () => {
+    const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const inbox = path.join(home, 'photos/inbox')
+    new Catalog(database, Date.now).saveFinding({
+      id: 'abc123',
+      service: 'photos',
+      kind: 'files-lost',
+      subject: `${inbox}/may`,
+      severity: 'notice',
+      message: 'inbox/may lost 12 of 12 files',
+      nextStep: 'Restore the files',
+      openedAt: Date.now(),
+      ignore: {setting: 'volatile', subject: `${inbox}/may`},
+    })
+    database.close()
+    const page = await visit({viewport: PHONE})
+    await page.getByRole('navigation', {name: 'Pages'}).getByRole('link', {name: 'Alerts'}).click()
+    await page.click('.findings li:has-text("inbox/may") >> a:text-is("Ignore")')
+    await page.waitForURL('**/do/ignore*')
+    await expectUsable(page)
+    await page.selectOption('[name=path]', inbox)
+    await page.waitForSelector(`pre:has-text("volatile: [${inbox}]")`)
+    await page.click('button:text-is("Ignore")')
+    await page.waitForURL('**/services/photos')
+    expect(await page.textContent('main')).not.to.contain('inbox/may')
+    const {services} = JSON.parse(fs.readFileSync(path.join(home, 'homelab-autopilot.yaml'), 'utf8'))
+    expect(services.at(-1).volatile).to.deep.equal([inbox])
     await page.context().close()
   })
 

@@ -223,7 +223,7 @@ for (const viewport of [PHONE, DESKTOP]) {
 
       const page = await logIn()
       await openPage(page, 'Alerts')
-      expect(await page.innerText('main')).to.contain(alert.title)
+      expect(await page.getByLabel('Open alerts').innerText()).to.contain('trip')
       await openPage(page, 'Backups')
       await openPage(page, 'Overview')
       await restoreHeldBackup(page)

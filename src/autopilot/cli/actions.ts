@@ -1,5 +1,6 @@
-import {err, ok, type Result} from 'neverthrow'
+import {err, ok, safeTry, type Result} from 'neverthrow'
 
+import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -9,7 +10,8 @@ import type {Finding} from '../core/state/catalog-records.js'
 import {openFindingsOf} from '../backup/catalog/status.js'
 import {BackupRuns} from '../backup/backup.js'
 import {acknowledge, findingToAcknowledge} from '../backup/findings.js'
-import type {Action} from '../server/dashboard/site.js'
+import {applyIgnore, planIgnore, previewIgnore} from '../config/ignore.js'
+import type {Action, ActionPlan} from '../server/dashboard/site.js'
 import {RestoreTests} from '../restore/restore-tests/runs.js'
 import {RollbackRuns} from '../updates/rollback.js'
 import {kindOf} from '../platforms/service-kinds.js'
@@ -19,13 +21,14 @@ import {planRestore, type RestoreEngine} from './restore-action.js'
 import {backupPreviewText, hasOnlyImages, rollbackText, testPreviewText, updatePreviewText} from './output/runs.js'
 
 /** The daemon functions that dashboard actions call to start runs. */
-interface Engine extends Omit<RestoreEngine, 'command'> {
+interface Engine extends Omit<RestoreEngine, 'command' | 'home'> {
   /** Starts a run in the background, and returns its id. */
   start(kind: string, service: string): Result<string, Failure>
   /**
    * The text to append to suggested commands so that they use the same config file: ` --file FILE`, or an empty string.
    */
   readonly fileWords: string
+  readonly environment: AppEnvironment
 }
 
 const HOUR_MS = 3_600_000
@@ -66,7 +69,10 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
   const restore = (inPlace: boolean): Pick<Action, 'fits' | 'plan'> => ({
     fits: (service) => service.backup || service.isGone === true,
     plan: async (service, chosen) =>
-      planRestore(installed.fresh(), {...engine, command}, service, {...chosen, inPlace}),
+      planRestore(installed.fresh(), {...engine, command, home: engine.environment.home}, service, {
+        ...chosen,
+        inPlace,
+      }),
   })
   const isUpdated = ({update}: ServiceSettings): boolean => update !== undefined
   const isBackedUp = ({backup}: ServiceSettings): boolean => backup
@@ -117,6 +123,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     'restore-in-place': {label: 'Restore in place', isDestructive: true, ...restore(true)},
     start: {label: 'Start', ...power('start')},
     stop: {label: 'Stop', isDestructive: true, ...power('stop')},
+    ignore: ignoreAction(installed, engine, command),
     acknowledge: acknowledgeAction(installed, command),
     mute: {
       label: 'Mute',
@@ -167,5 +174,45 @@ function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly st
         begin: () => findingToAcknowledge(autopilot, id).map((current) => void acknowledge(autopilot, current)),
       })
     },
+  }
+}
+
+/** Returns the dashboard action that declares the cause of a finding intended, like the `autopilot ignore` command. */
+function ignoreAction(
+  autopilot: Autopilot,
+  {environment}: Engine,
+  command: (...words: readonly string[]) => string,
+): Action {
+  const candidates = (service: ServiceSettings): Finding[] =>
+    openFindingsOf(autopilot, service).filter(({ignore}) => ignore !== undefined)
+  return {
+    label: 'Ignore',
+    fits: (service) => candidates(service).length > 0,
+    plan: async (service, {finding: wanted, path}) =>
+      safeTry(async function* () {
+        const finding = candidates(service).find(({id}) => wanted === undefined || id === wanted)
+        if (finding === undefined)
+          return fail('not-found', `${service.name} has no open finding "${wanted}" that can be ignored`)
+        const {holds = [], id, message} = finding
+        const plan = yield* planIgnore(autopilot, id, path)
+        const {choices, effect, line, subject} = plan
+        const equivalent = command('ignore', id, ...(choices.length > 1 ? ['--path', subject] : []))
+        // The daemon may lack write access to the config file, which its owner has.
+        const {file} = yield* previewIgnore(autopilot, plan, environment).mapErr((failed) =>
+          failed.kind === 'config-invalid' ? {...failed, hint: `Try it in a terminal: ${equivalent}`} : failed,
+        )
+        const isNotice = canAcknowledge(finding)
+        const outcome = isNotice ? `would acknowledge finding ${id}` : `the next backup would close finding ${id}`
+        return ok<ActionPlan>({
+          text: `would add to the service ${service.name} in ${file}:\n  ${line}\n${effect}\n${outcome}: ${message}`,
+          warnings: isNotice && holds.length > 0 ? [RELEASE_WARNING] : [],
+          command: equivalent,
+          fields: [
+            {name: 'finding', label: 'Finding', value: id, options: [[id, id]]},
+            {name: 'path', label: 'Ignore', value: subject, options: choices.map((choice) => [choice, choice])},
+          ],
+          begin: async () => applyIgnore(autopilot, plan, environment).map(() => undefined),
+        })
+      }),
   }
 }

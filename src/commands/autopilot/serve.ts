@@ -86,8 +86,8 @@ export default class AutopilotServe extends CredentialCommand {
           actions: actionsOf(autopilot, {
             start: (kind, service) => daemon.start(kind, [service], this.signal),
             restore: (service, order) => daemon.restore(service, order, this.signal),
-            home: this.environment.home,
             fileWords: this.fileWords,
+            environment: this.environment,
           }),
           reloadSettings: async () => (watch.hasChanged() ? daemon.reload() : undefined),
           onError: (error) => log(`dashboard: ${error.stack ?? error.message}`),

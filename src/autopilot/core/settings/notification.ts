@@ -1,8 +1,9 @@
 import {dictionary} from '../../../domain/dictionary.js'
 import {counted, trimmedLines} from '../../../domain/text/lines.js'
 
-/** The category of a problem that causes alerts. A service can have only one unresolved problem in each category. */
-export type Topic = 'backup' | 'channel' | 'finding' | 'health' | 'restore-test' | 'update'
+/** The categories of problems that cause alerts. A service can have only one unresolved problem in each category. */
+export const TOPICS = ['health', 'backup', 'restore-test', 'update', 'finding', 'channel'] as const
+export type Topic = (typeof TOPICS)[number]
 
 /** Alert severities, highest first. `critical` is for outages and threats to data, and `info` for alerts that need no action. */
 const SEVERITIES = ['critical', 'warning', 'info'] as const

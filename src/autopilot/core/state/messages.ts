@@ -12,6 +12,8 @@ import {processIdentity, isAlive} from '../../../config/process/identity.js'
 
 export interface StoredNotification extends Notification {
   readonly channel: string
+  /** The key of the `Subject` that the notification is about. Absent for one-time announcements. */
+  readonly subject?: string
   readonly notBefore: number
   /** The message ID from an earlier, unconfirmed attempt to send this notification. A retry uses the same ID. */
   readonly message?: string
@@ -287,6 +289,7 @@ function notificationOf(row: Row): StoredNotification {
     createdAt: Number(row['created_at']),
     notBefore: Number(row['not_before']),
     ...defined({
+      subject: textIn('subject'),
       message: textIn('message'),
       phase: textIn('phase') as Phase | undefined,
       cause: textIn('cause'),

@@ -48,7 +48,7 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
   /**
    * Maps each recent form submission to its redirect URL, so that a double click opens the same run instead of failing.
    */
-  const started = new Map<string, string>()
+  const started = new Map<string, Promise<Result<string, Failure>>>()
 
   const planned = async (c: Context, chosen: Readonly<Record<string, string>>): Promise<Result<Planned, Failure>> => {
     const [name = '', wanted = ''] = [c.req.param('name'), c.req.param('action')]
@@ -83,19 +83,25 @@ export function addActions(app: Hono, autopilot: Autopilot, pages: Pages): void 
     if (preview !== undefined) return c.redirect(`${actionPath(c)}?${new URLSearchParams(chosen)}`, 303)
     const found = await planned(c, chosen)
     const submission = JSON.stringify([actionPath(c), form])
+    const redirect = (next: Result<string, Failure>): Reply =>
+      next.isOk() ? c.redirect(next.value, 303) : showError(c, next.error)
     const earlier = started.get(submission)
-    if (earlier !== undefined) return c.redirect(earlier, 303)
+    if (earlier !== undefined) return redirect(await earlier)
     if (found.isErr()) return showError(c, found.error)
     const {plan} = found.value
     if (digest !== found.value.digest) return showPlan(c, found.value, CHANGED_PLAN)
     if (plan.answer !== undefined && answer?.trim() !== plan.answer) return showPlan(c, found.value, WRONG_NAME)
-    const run = plan.begin()
-    if (run.isErr()) return showError(c, run.error)
-    const next = run.value === undefined ? servicePath(c.req.param('name')) : `/runs/${run.value}`
+    const next = begin(plan, c.req.param('name'))
     if (formId !== undefined) started.set(submission, next)
     for (const old of [...started.keys()].slice(0, -MAX_REMEMBERED)) started.delete(old)
-    return c.redirect(next, 303)
+    if ((await next).isErr()) started.delete(submission)
+    return redirect(await next)
   })
+}
+
+/** Starts an action, and returns the path of the page to show next. */
+async function begin(plan: ActionPlan, service: string): Promise<Result<string, Failure>> {
+  return (await plan.begin()).map((run) => (run === undefined ? servicePath(service) : `/runs/${run}`))
 }
 
 const actionPath = (c: Context): string => servicePath(c.req.param('name') ?? '', 'do', c.req.param('action') ?? '')

@@ -7,6 +7,7 @@ import {lastScreenshot} from '../../restore/restore-tests/screenshots.js'
 import type {Pages} from './actions.js'
 import type {DataSources} from '../api.js'
 import {openFindings} from './components/findings.js'
+import {alertsOf} from './data/alerts.js'
 import {backupCalendar} from './data/calendar.js'
 import {configurationText} from './data/configuration.js'
 import {destinationSummaries, offlineDestinations} from './data/destinations.js'
@@ -21,8 +22,6 @@ import {RunPage, RunsPage} from './pages/runs.js'
 import {ServicePage} from './pages/service.js'
 import {StoragePage} from './pages/storage.js'
 import {rangeOf} from './request.js'
-
-const MAX_SENT_ALERTS = 200
 
 /** Adds the dashboard's routes: one for each page in the menu, and the detail pages for services and runs. */
 export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources: DataSources): void {
@@ -116,17 +115,10 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     )
   })
 
-  app.get('/alerts', (c) => {
-    const {settings, state} = autopilot
-    return show(
-      c,
-      <AlertsPage
-        channels={settings.channels.map(({name}) => name)}
-        services={new Set(settings.services.map(({name}) => name))}
-        notifications={[...state.messages.waiting(0).toReversed(), ...state.messages.sent(MAX_SENT_ALERTS)]}
-        clock={clock()}
-      />,
-    )
+  app.get('/alerts', async (c) => {
+    const findings = openFindings(serviceViews(autopilot, facts.services(), await cluster.latest()))
+    const channels = autopilot.settings.channels.map(({name}) => name)
+    return show(c, <AlertsPage {...alertsOf(autopilot, findings)} channels={channels} clock={clock()} />)
   })
   app.get('/configuration', (c) => {
     const {settings} = autopilot

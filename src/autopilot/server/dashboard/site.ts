@@ -66,7 +66,7 @@ export interface ActionPlan {
   /**
    * Starts the action in the background. Returns the ID of its run, or undefined if the action finished immediately.
    */
-  begin(): Result<string | undefined, Failure>
+  begin(): PromiseLike<Result<string | undefined, Failure>> | Result<string | undefined, Failure>
 }
 
 export interface Field {

@@ -1,9 +1,12 @@
 import {expect} from 'chai'
 import type {Hono} from 'hono'
-import {okAsync} from 'neverthrow'
+import {ok, okAsync} from 'neverthrow'
 import sinon from 'sinon'
 
 import type {Finding, Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
+import {nextStep} from '../../../../src/autopilot/core/alert.js'
+import {EVENT_NAMES} from '../../../../src/autopilot/core/settings/notification.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {actionsOf} from '../../../../src/autopilot/cli/actions.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
@@ -213,6 +216,97 @@ describe('findings in the dashboard', () => {
     expect(await get('/services/db')).not.to.contain('finding=bbb222')
     for (const id of ['bbb222', 'ccc333'])
       expect((await request(`/services/db/do/acknowledge?finding=${id}`)).status, id).to.equal(404)
+  })
+
+  it('the alerts page offers each button only for the findings that it applies to', async () => {
+    const ignore = {setting: 'volatile', subject: '/srv'} as const
+    autopilot.catalog.saveFinding({...NOTICE, ignore})
+    autopilot.catalog.saveFinding({...PROBLEM, kind: 'backup-too-old'})
+    const buttons = (await get('/alerts')).matchAll(/href="\/services\/db\/do\/([^"]+)"/g)
+    expect([...buttons].map(([, action]) => action)).to.deep.equal([
+      `restore?backup=backup-${BACKUPS}`,
+      'acknowledge?finding=aaa111',
+      'ignore?finding=aaa111',
+    ])
+    expect((await request('/services/db/do/ignore?finding=bbb222')).status).to.equal(404)
+    expect((await request('/services/git/do/ignore?finding=aaa111')).status).to.equal(404)
+  })
+
+  describe('open and resolved alerts', () => {
+    const CHANNEL = {name: 'phone', on: new Set(EVENT_NAMES), send: async () => ok()}
+    let outbox: Outbox
+
+    beforeEach(() => {
+      const settings = {...SETTINGS, channels: [CHANNEL]} as unknown as AutopilotSettings
+      outbox = new Outbox(new StubAutopilot({...autopilot.installation, settings}))
+    })
+
+    /** Returns the tone and the title of each card in one list of the alerts page. */
+    async function cards(list: string): Promise<string[]> {
+      const [, items = ''] = new RegExp(`aria-label="${list}">(.*?)</ul>`, 's').exec(await get('/alerts')) ?? []
+      const titles = items.matchAll(/<span class="state (\w+)">.*?<span>(.*?)<\/span>/gs)
+      return [...titles].map(([, tone, title = '']) => `${tone} ${title.replaceAll(/<.*?>/g, '')}`)
+    }
+
+    const failed = (name: string, body: string, outage?: string): void =>
+      outbox.queue({event: 'backup_failed', name, body, outage, nextStep: nextStep('To see more', 'doctor')})
+
+    it('the alerts page sorts alerts and findings by severity', async () => {
+      failed('git', 'the disk is full')
+      autopilot.catalog.saveFinding(PROBLEM)
+      expect(await cards('Open alerts')).to.deep.equal(['bad db: scsi1 was excluded', 'warn git: backup failed'])
+    })
+
+    it('failed and overdue backups with one cause share a card, with the highest severity', async () => {
+      for (const name of ['db', 'git']) {
+        failed(name, 'the disk is full')
+        autopilot.catalog.saveFinding({...PROBLEM, id: name, service: name, kind: 'backup-too-old'})
+      }
+
+      expect(await cards('Open alerts')).to.deep.equal(['bad db and 1 other: backup failed'])
+      expect(await get('/alerts')).to.contain('db: no recent backup, git: no recent backup')
+    })
+
+    it('a failed backup is listed under its outage, and gets a card when the outage ends', async () => {
+      outbox.queue({
+        event: 'node_down',
+        name: 'node pve2',
+        body: 'offline',
+        nextStep: nextStep('To see more', 'doctor'),
+      })
+      failed('db', 'no route', 'node pve2')
+      expect(await cards('Open alerts')).to.deep.equal(['bad node pve2: down'])
+      await outbox.deliver()
+      outbox.queue({event: 'service_recovered', name: 'node pve2', body: 'online'})
+      expect(await cards('Open alerts')).to.deep.equal(['warn db: backup failed'])
+      expect(await cards('Resolved')).to.deep.equal(['good node pve2: recovered'])
+    })
+
+    it('an acknowledged notice moves to the resolved alerts, and sends no message', async () => {
+      autopilot.catalog.saveFinding(NOTICE)
+      outbox.queue(findingAlert(autopilot, NOTICE))
+      await outbox.deliver()
+      expect([(await cards('Open alerts')).length, await cards('Resolved')]).to.deep.equal([1, []])
+      autopilot.with(Outbox, {dismiss: outbox.dismiss.bind(outbox), waiting: () => []})
+      await (
+        await planFor(NOTICE.id)
+      )()
+      expect([await cards('Open alerts'), outbox.waiting()]).to.deep.equal([[], []])
+      expect((await cards('Resolved')).join()).to.match(/^good db: [^,]+$/)
+    })
+
+    it('the alerts page shows findings about the cluster, but nothing about a removed service', async () => {
+      failed('gone', 'the disk is full')
+      autopilot.catalog.saveFinding({...PROBLEM, service: 'gone'})
+      autopilot.catalog.saveFinding({
+        ...PROBLEM,
+        id: 'ccc333',
+        service: '',
+        kind: 'audit',
+        audit: {code: 'run-missed', job: 'nightly', faults: []},
+      })
+      expect(await cards('Open alerts')).to.deep.equal(['bad job nightly: did not run'])
+    })
   })
 
   it('homelab_backup_ok is 0 while a problem is open, but not for a notice', async () => {

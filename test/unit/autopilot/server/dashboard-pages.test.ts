@@ -282,7 +282,7 @@ describe('pages of the dashboard', () => {
     const page = await get('/alerts')
     expect(page.match(/<a href="\/services\/db">db: backup failed</g)).to.have.length(1)
     expect(page).to.contain('the disk is full\nTo retry: <code>homelab autopilot backup run db</code>')
-    expect(page).to.match(/critical · .*waiting for phone, sent to mail/)
+    expect(page).to.match(/waiting for phone, sent to mail/)
   })
 
   describe('backup calendar', () => {

@@ -5,7 +5,7 @@ import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
 import {canAct} from './form.js'
-import {Ago, State, TextWithCommands} from './indicators.js'
+import {Ago, State, TextWithCommands, type Tone} from './indicators.js'
 import {actionUrl, filesUrl, servicePath} from './links.js'
 
 const MAX_EXPANDED = 3
@@ -53,7 +53,9 @@ export function Findings(props: FindingsProps) {
   const {findings, isOverview} = props
   if (findings.length === 0) return <></>
   const firstHeld = findings.find(({finding, service}) => service.held.has(finding.id))
-  const items = findings.map((open) => <FindingItem {...props} {...open} isPrimary={open === firstHeld} />)
+  const items = findings.map((open) => (
+    <FindingItem {...props} {...open} namesService={isOverview === true} isPrimary={open === firstHeld} />
+  ))
   const collapsed = isOverview ? items.splice(MAX_EXPANDED) : []
   return (
     <>
@@ -82,32 +84,49 @@ function restoredText(target: string): string {
   return `${done} The next backup closes this finding if nothing is missing.`
 }
 
-function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: boolean}) {
-  const {clock, finding, hasFiles, isOverview, isPrimary, isShared, service} = props
+/** Removes the name from the start of a message, as the audit writes it, so that the name is not shown twice. */
+function withoutName(message: string, name: string | undefined): string {
+  return name !== undefined && message.startsWith(`${name}: `) ? message.slice(name.length + 2) : message
+}
+
+export function toneOfFinding(finding: FindingStatus): Tone {
+  return finding.severity === 'problem' || isDataLoss(finding) ? 'bad' : 'warn'
+}
+
+interface FindingItemProps extends OpenFinding, Pick<FindingsProps, 'clock' | 'hasFiles'> {
+  /** True on pages about several services. */
+  readonly namesService: boolean
+  /** True if the finding's first button is the main button of the page. */
+  readonly isPrimary?: boolean
+}
+
+export function FindingItem(props: FindingItemProps) {
+  const {clock, finding, hasFiles, namesService, isPrimary, isShared, service} = props
   const {destination, holdExpiresAt, id, message, nextSteps, openedAt, severity} = finding
   const held = service.held.get(id)
-  const tone = severity === 'problem' || isDataLoss(finding) ? 'bad' : 'warn'
+  const tone = toneOfFinding(finding)
+  const canIgnore = service.ignorable.has(id)
   const restoredTo = held?.id === service.restored?.backup ? service.restored?.target : undefined
   const isRestored = restoredTo === '/'
   const advice = restoredTo === undefined ? nextSteps : [restoredText(restoredTo), ...nextSteps.slice(1)]
-  // Hide the suggested `autopilot ack` command if the user can click the Acknowledge button instead.
-  const steps = canAct() && canAcknowledge(finding) ? advice.slice(0, 1) : advice
+  // Hide the suggested `ack` and `ignore` commands if the user can click a button instead.
+  const steps = canAct() && (canAcknowledge(finding) || canIgnore) ? advice.slice(0, 1) : advice
   const subject = isShared ? destination : service.name
   return (
     <li id={`finding-${id}`} class={tone}>
       <State tone={tone}>
-        {isOverview && subject !== undefined && (
+        {namesService && subject !== undefined && (
           <>
             <a href={`${servicePath(service.name)}#finding-${id}`}>{subject}</a>:{' '}
           </>
         )}
-        {message}
+        {namesService ? withoutName(message, subject) : message}
       </State>
       {held !== undefined && (
         <p class="detail">
           The backup from <b>{clock.dateAndAge(held.time)}</b> has the data from before this change.{' '}
           {holdExpiresAt === undefined
-            ? 'The backup is kept until you acknowledge this finding.'
+            ? 'The backup is kept while this finding is open.'
             : `The backup is kept until ${clock.text(Date.parse(holdExpiresAt))}.`}
         </p>
       )}
@@ -133,6 +152,7 @@ function FindingItem(props: FindingsProps & OpenFinding & {readonly isPrimary: b
         {canAct() && canAcknowledge(finding) && (
           <a href={actionUrl(service.name, 'acknowledge', {finding: id})}>Acknowledge</a>
         )}
+        {canAct() && canIgnore && <a href={actionUrl(service.name, 'ignore', {finding: id})}>Ignore</a>}
         <small>
           {isDataLoss(finding) ? 'possible data loss' : severity} · finding {id} · opened{' '}
           <Ago at={openedAt} clock={clock} />

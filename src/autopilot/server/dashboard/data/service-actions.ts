@@ -42,8 +42,9 @@ function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<s
   const hasBackup = backupTime !== undefined || copies.some(({time}) => time !== undefined)
   const lastUpdate = state.lastStep(name, 'update')
   return {
-    // Offer no general Acknowledge button for the service, because each listed problem has its own.
+    // Offer no general Acknowledge or Ignore button for the service, because each listed finding has its own.
     acknowledge: false,
+    ignore: false,
     backup: isAvailable,
     restore: isIdle && hasBackup,
     'restore-in-place': isIdle && hasBackup,

@@ -39,6 +39,8 @@ export interface ServiceContext {
    * protected from deletion.
    */
   readonly held: ReadonlyMap<string, Backup>
+  /** The IDs of the open findings that a setting can declare intended. */
+  readonly ignorable: ReadonlySet<string>
   /**
    * The last complete restore of the service's files: the ID of the backup, and the target folder (`/` for a restore in
    * place). Undefined if there was none since the service's last backup.
@@ -61,6 +63,7 @@ export function serviceViews<Row extends ServiceRow>(
   const services = new Map(settings.services.map((service) => [service.name, service]))
   const knownGuests = state.guests()
   const mutes = state.messages.mutes()
+  const ignorable = new Set(catalog.openFindings().flatMap(({id, ignore}) => (ignore === undefined ? [] : id)))
   return rows.flatMap((row) => {
     const service = services.get(row.name)
     if (service === undefined) return []
@@ -82,6 +85,7 @@ export function serviceViews<Row extends ServiceRow>(
       mutedUntil: mutes.get(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
+      ignorable,
       restored: hasHolds ? lastRestore(autopilot, row.name) : undefined,
     }
   })

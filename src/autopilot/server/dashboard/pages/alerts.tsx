@@ -1,31 +1,27 @@
-import {serviceInName} from '../../../core/settings/monitored.js'
-import {messageOf, NO_CHANNEL, type Severity} from '../../../core/settings/notification.js'
-import type {StoredNotification} from '../../../core/state/messages.js'
-import {capitalized, State, TextWithCommands, type Tone} from '../components/indicators.js'
+import {nameList, NO_CHANNEL} from '../../../core/settings/notification.js'
+import {FindingItem, toneOfFinding} from '../components/findings.js'
+import {Ago, capitalized, State, TextWithCommands, type Tone} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {servicePath} from '../components/links.js'
+import type {AlertCard, Alerts} from '../data/alerts.js'
 import type {PageClock} from '../data/page-clock.js'
 
-const SEVERITY_TONES: Readonly<Record<Severity, Tone>> = {critical: 'bad', warning: 'warn', info: 'good'}
-
-interface AlertsProps {
+interface AlertsProps extends Alerts {
   /** Names of the notification channels. */
   readonly channels: readonly string[]
-  /** Names of the configured services. */
-  readonly services: ReadonlySet<string>
-  /** Queued and sent notifications, newest first. */
-  readonly notifications: readonly StoredNotification[]
   readonly clock: PageClock
 }
 
-/** Lists the queued and sent alerts. An alert that went to several channels appears once. */
-export function AlertsPage({channels, clock, notifications, services}: AlertsProps) {
-  const alerts = new Map<string, StoredNotification[]>()
-  for (const notification of notifications) {
-    const key = JSON.stringify([notification.createdAt, notification.event, notification.service, notification.text])
-    alerts.set(key, [...(alerts.get(key) ?? []), notification])
-  }
+const toneOfAlert = ({severity}: AlertCard): Tone => (severity === 'critical' ? 'bad' : 'warn')
 
+/** Lists the open alerts, the most severe first. Resolved alerts and other messages follow. */
+export function AlertsPage({announcements, channels, clock, findings, open, resolved}: AlertsProps) {
+  const cards = (['bad', 'warn'] as const).flatMap((tone) => [
+    ...open.filter((alert) => toneOfAlert(alert) === tone).map((alert) => <OpenAlert alert={alert} clock={clock} />),
+    ...findings
+      .filter(({finding}) => toneOfFinding(finding) === tone)
+      .map((finding) => <FindingItem {...finding} namesService clock={clock} />),
+  ])
   return (
     <Page title="Alerts" section="/alerts">
       <h1>Alerts</h1>
@@ -34,47 +30,76 @@ export function AlertsPage({channels, clock, notifications, services}: AlertsPro
           <TextWithCommands text={capitalized(NO_CHANNEL)} />
         </p>
       )}
-      {channels.length > 0 && alerts.size === 0 && (
-        <p class="quiet">
-          No alerts yet. To send a test alert, run <code>homelab autopilot notify {channels[0]}</code>
-        </p>
-      )}
-      <ul class="alerts">
-        {[...alerts.values()].map((deliveries) => (
-          <Alert deliveries={deliveries} services={services} clock={clock} />
-        ))}
-      </ul>
+      <section>
+        <h2>Open</h2>
+        {cards.length > 0 ? (
+          <ul class="issues findings" aria-label="Open alerts">
+            {cards}
+          </ul>
+        ) : (
+          <p class="quiet">
+            No open alerts.
+            {channels.length > 0 && (
+              <TextWithCommands text={` To send a test alert: homelab autopilot notify ${channels[0]}`} />
+            )}
+          </p>
+        )}
+      </section>
+      <PastAlerts title="Resolved" tone="good" alerts={resolved} clock={clock} />
+      <PastAlerts title="Other messages" tone="idle" alerts={announcements} clock={clock} />
     </Page>
   )
 }
 
-interface AlertProps extends Pick<AlertsProps, 'clock' | 'services'> {
-  /** The messages that were created for one alert, one per notification channel. */
-  readonly deliveries: readonly StoredNotification[]
+function Title({alert: {service, title}, tone}: {readonly alert: AlertCard; readonly tone: Tone}) {
+  return <State tone={tone}>{service === undefined ? title : <a href={servicePath(service)}>{title}</a>}</State>
 }
 
-function Alert({clock, deliveries, services}: AlertProps) {
-  const first = deliveries[0]!
-  const {severity, text, title} = messageOf(first.id, [first])
-  // Extract the service name from the alert's subject. Alerts about a backup copy or a disk have subjects such as
-  // `photos@usb` or `nas (disk1)`.
-  const service = serviceInName(first.service)?.split('@')[0] ?? ''
-  const channels = deliveries.map(
-    ({channel, sentAt}) => `${sentAt === undefined ? 'waiting for' : 'sent to'} ${channel}`,
-  )
+function OpenAlert({alert, clock}: {readonly alert: AlertCard; readonly clock: PageClock}) {
+  const {deliveries, effects, severity, text, time} = alert
+  const tone = toneOfAlert(alert)
   return (
-    <li>
-      <h2>
-        <State tone={SEVERITY_TONES[severity]}>
-          <a href={services.has(service) ? servicePath(service) : '/'}>{title}</a>
-        </State>
-      </h2>
-      <p class="body">
+    <li class={tone}>
+      <Title alert={alert} tone={tone} />
+      <p class="detail lines">
         <TextWithCommands text={text} />
       </p>
-      <small>
-        {severity} · {clock.dateAndAge(first.createdAt)} · {channels.join(', ')}
-      </small>
+      {effects.length > 0 && <p class="detail">Resulting alerts: {nameList(effects)}</p>}
+      <p class="actions">
+        <small>
+          {severity} · began <Ago at={time} clock={clock} />
+          {deliveries.length > 0 && ` · ${deliveries.join(', ')}`}
+        </small>
+      </p>
     </li>
+  )
+}
+
+interface PastAlertsProps {
+  readonly title: string
+  readonly tone: Tone
+  readonly alerts: readonly AlertCard[]
+  readonly clock: PageClock
+}
+
+function PastAlerts({alerts, clock, title, tone}: PastAlertsProps) {
+  if (alerts.length === 0) return <></>
+  return (
+    <section>
+      <h2>{title}</h2>
+      <ul class="alerts" aria-label={title}>
+        {alerts.map((alert) => (
+          <li>
+            <Title alert={alert} tone={tone} />
+            <p class="quiet lines">
+              <TextWithCommands text={alert.text} />
+            </p>
+            <small>
+              {clock.dateAndAge(alert.time)} · {alert.deliveries.join(', ')}
+            </small>
+          </li>
+        ))}
+      </ul>
+    </section>
   )
 }

@@ -181,7 +181,7 @@ describe('dashboard', () => {
     const page = await visit({})
     const session = page.url()
     // The cluster is examined in the background, and what is found has the longest texts.
-    while (!(await page.textContent('main'))!.includes('package repository needs a subscription')) await page.reload()
+    while (!(await page.textContent('main'))!.includes('also holds the original disks')) await page.reload()
     for (const address of PAGES) {
       await page.goto(session + address)
       // Content that is still loading is part of the page too.

@@ -47,6 +47,14 @@ export interface DatabaseSummary {
   /** The number of tables that have rows. */
   readonly filledTables?: number
   readonly rows?: number
+  /** The totals of each database on a server, so that a small one cannot disappear behind a large one. */
+  readonly databases?: readonly (RowTotals & {readonly name: string})[]
+}
+
+export interface RowTotals {
+  readonly rows: number
+  /** The number of tables that have rows. */
+  readonly filledTables?: number
 }
 
 /**

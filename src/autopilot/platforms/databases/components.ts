@@ -2,7 +2,7 @@ import type {Component} from '../../core/settings/component.js'
 import {filesOf} from './activity.js'
 import {dumpFolder} from './capture-server.js'
 import {engineOf, titleOf} from './list.js'
-import {totalsOf, type Manifest} from './manifest.js'
+import {totalsByDatabase, totalsOf, type Manifest} from './manifest.js'
 import type {Outcome} from './outcome.js'
 
 /**
@@ -23,7 +23,9 @@ export function databaseComponents(
   const live = outcomes.filter((outcome) => !isColdCopy(outcome, previous))
   const components = live.map(({database, method, problem, tables}): Component => {
     const {declared, engine, name, path} = database
-    const common = {database: {engine, method, ...(tables && totalsOf(tables))}, ...problem}
+    const databases = engine === 'sqlite' ? undefined : tables && totalsByDatabase(tables)
+    const summary = {engine, method, ...(tables && totalsOf(tables)), ...(databases && {databases})}
+    const common = {database: summary, ...problem}
     if (engine === 'sqlite')
       return {name, ...common, ...(declared === undefined && !isRequired(name) && {mayBeEmpty: true})}
     return {name: titleOf(database), paths: [dumpFolder(database), ...(path === undefined ? [] : [path])], ...common}

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {ENGINE_NAMES} from '../../core/settings/database.js'
+import {ENGINE_NAMES, type RowTotals} from '../../core/settings/database.js'
 import type {RowCounts} from './engine.js'
 
 /** The file in `METADATA_FOLDER` that describes the databases of a backup. */
@@ -58,4 +58,15 @@ export function totalsOf(tables: RowCounts): Record<'filledTables' | 'rows' | 't
     filledTables: counts.filter((count) => count > 0).length,
     rows: counts.reduce((sum, count) => sum + count, 0),
   }
+}
+
+/** Returns the totals of each database on a server, whose table names begin with the name of their database. */
+export function totalsByDatabase(tables: RowCounts): (RowTotals & {readonly name: string})[] {
+  const totals = new Map<string, {name: string; rows: number; filledTables: number}>()
+  for (const [table, count] of Object.entries(tables)) {
+    const name = table.split('.', 1)[0]!
+    const {rows = 0, filledTables = 0} = totals.get(name) ?? {}
+    totals.set(name, {name, rows: rows + count, filledTables: filledTables + Math.sign(count)})
+  }
+  return [...totals.values()]
 }

@@ -196,7 +196,6 @@ export async function hostileTrials({
       write(text)
       clock.advance(86_400_000)
       const {results} = await new BackupRuns(open('create', first)).start([service], {
-        accept: false,
         parallel: 1,
         signal,
       })

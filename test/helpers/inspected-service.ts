@@ -1,4 +1,4 @@
-import {holdExpiry, reconcile} from '../../src/autopilot/backup/catalog/findings.js'
+import {canAcknowledge, noticeExpiry, reconcile} from '../../src/autopilot/backup/catalog/findings.js'
 import {backupsToCompare, type History, inspect} from '../../src/autopilot/backup/changes/inspection.js'
 import type {FileEntry, Finding, Receipt} from '../../src/autopilot/core/state/catalog-records.js'
 import {expiredReplicas} from '../../src/autopilot/backup/catalog/retention.js'
@@ -23,6 +23,7 @@ interface Options {
   readonly hasChecksums?: boolean
   readonly retention?: Retention
   readonly volatile?: readonly string[]
+  readonly pre?: string
   readonly isGuest?: boolean
 }
 
@@ -31,6 +32,8 @@ export class InspectedService {
   readonly files = new Map<string, FileEntry>()
   components: Component[]
   configuredPaths: readonly string[]
+  volatile: readonly string[]
+  notBackedUp: readonly string[] = []
   warnings: string[] = []
   sizeBytes = 1000
   history: History | undefined
@@ -43,17 +46,20 @@ export class InspectedService {
 
   constructor(private readonly options: Options = {}) {
     this.configuredPaths = options.paths ?? ['/srv']
+    this.volatile = options.volatile ?? []
     this.components = this.configuredPaths.map((name) => ({name, identity: 'first disk'}))
   }
 
-  /** Writes new contents. The clock of the files is unrelated to that of the backups. */
-  write(path: string, sizeBytes = 4000): void {
+  /** Writes new contents, an hour before the next backup. No two writes get the same modification time. */
+  write(path: string, sizeBytes = 4000, ageDays = 0): void {
     this.#writes++
-    this.files.set(path, {path, type: 'file', sizeBytes, modifiedAt: this.#writes, sha256: `contents ${this.#writes}`})
+    const modifiedAt = (START + (this.#nights - ageDays) * DAY_MS + this.#writes) / 1000 - 3600
+    this.files.set(path, {path, type: 'file', sizeBytes, modifiedAt, sha256: `contents ${this.#writes}`})
   }
 
+  /** Imports photos that are a year old. */
   fill(directory: string, count: number, first = 0): void {
-    for (let index = first; index < first + count; index++) this.write(`${directory}/img${index}.jpg`)
+    for (let index = first; index < first + count; index++) this.write(`${directory}/img${index}.jpg`, 4000, 365)
   }
 
   corrupt(path: string): void {
@@ -74,8 +80,12 @@ export class InspectedService {
     for (const path of paths) this.files.delete(path)
   }
 
-  acknowledge(): void {
-    this.findings = this.findings.map((finding) => ({...finding, acknowledgedAt: START + this.#nights * DAY_MS}))
+  /** Acknowledges the selected findings, as far as `autopilot ack` would. */
+  acknowledge(isSelected: (finding: Finding) => boolean = () => true): void {
+    const acknowledgedAt = START + this.#nights * DAY_MS
+    this.findings = this.findings.map((finding) =>
+      canAcknowledge(finding) && isSelected(finding) ? {...finding, acknowledgedAt} : finding,
+    )
   }
 
   get open(): Finding[] {
@@ -96,13 +106,10 @@ export class InspectedService {
   }
 
   backUp({canReadLists = true} = {}): void {
-    const {hasChecksums = true, retention = {last: 1}, volatile = [], isGuest = false} = this.options
+    const {hasChecksums = true, retention = {last: 1}, pre, isGuest = false} = this.options
     const label = {run: `run${this.#nights}`, time: START + this.#nights * DAY_MS}
     this.#nights++
-    this.findings = this.findings.map((finding) => {
-      const expiry = holdExpiry({...finding, remindedAt: 0}, label.time) ?? Infinity
-      return expiry < label.time ? {...finding, acknowledgedAt: label.time} : finding
-    })
+    this.acknowledge((finding) => noticeExpiry(finding)! < label.time)
 
     const files = [...this.files.values()]
     const listed = (entries: FileEntry[]) => (hasChecksums ? entries : entries.map(({sha256: _, ...entry}) => entry))
@@ -111,7 +118,13 @@ export class InspectedService {
     const wanted = canReadLists ? backupsToCompare(this.history, this.findings) : []
     const held = this.backups.filter(({receipt}) => wanted.some(({run}) => run === receipt.run))
     const {components, findings, history} = inspect({
-      service: 'app',
+      service: {
+        name: 'app',
+        paths: this.configuredPaths,
+        volatile: this.volatile,
+        notBackedUp: this.notBackedUp,
+        ...(pre && {pre}),
+      },
       current: {
         ...label,
         sizeBytes: this.sizeBytes,
@@ -124,17 +137,18 @@ export class InspectedService {
         previous: {receipt: previous.receipt, ...(canReadLists && !isGuest && {files: listed(previous.files)})},
       }),
       ...(this.history && {history: this.history}),
-      ...(!isGuest && {earlier: this.backups.map(({receipt}) => receipt).toReversed()}),
+      earlier: this.backups.map(({receipt}) => receipt).toReversed(),
       earlierFiles: new Map(held.map((backup) => [backup.receipt.run, listed(backup.files)])),
       findings: this.findings,
-      configuredPaths: this.configuredPaths,
-      volatile,
     })
     const changes = reconcile(this.findings, {service: 'app'}, findings, label.time)
     this.findings = changes.current
     this.opened.push(...changes.opened)
     this.history = JSON.parse(JSON.stringify(history)) as History
-    this.backups.push({receipt: {...label, id: label.run, sizeBytes: this.sizeBytes, components}, files})
+    this.backups.push({
+      receipt: {...label, id: label.run, sizeBytes: this.sizeBytes, components, findings: this.open},
+      files,
+    })
 
     const replicas = this.backups.map(({receipt}) => ({
       receipt,

@@ -134,7 +134,7 @@ export class LiarHome {
     fs.writeFileSync(this.at('time'), new Date(this.now).toISOString().slice(0, 19).replace('T', ' '))
     const {autopilot} = this
     const named = services.map((service) => this.serviceOf(service))
-    const options = {accept: false, parallel: 4, signal: autopilot.signal}
+    const options = {parallel: 4, signal: autopilot.signal}
     const made = await new BackupRuns(autopilot).start(named, options)
     const {results} = withProblems(await new CopyRuns(autopilot).follow(made, options))
     return new Map(

@@ -231,7 +231,7 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
   const world = new World(database, random)
   const {signal} = new AbortController()
   setMaxListeners(0, signal)
-  const options = {accept: false, parallel: 2, signal}
+  const options = {parallel: 2, signal}
   let daemon: Process | undefined
   const review = (): void => {
     world.storage.isOffline = world.now < world.offlineUntil

@@ -332,7 +332,7 @@ describe('copies', () => {
       expect((await onDay(5, 'run')).warnings.join()).to.contain('usb/photos is full')
       expect(fs.readdirSync(lab.at('usb/photos')).filter((name) => name.endsWith('.zst.part'))).to.deep.equal([])
       lab.configure([{...lab.usb, retention: {keep_last: 1}}])
-      expect(await onDay(5.1, 'copy', '--accept-changes')).to.include({ok: true, isNew: true})
+      expect(await onDay(5.1, 'copy')).to.include({ok: true, isNew: true})
     } finally {
       execFileSync('umount', [lab.at('usb')])
     }
@@ -390,7 +390,7 @@ describe('copies', () => {
     }
   })
 
-  it('accepting changed files does not adopt another disk, and adopting one destination does not adopt another', async () => {
+  it('a backup does not adopt another disk, and adopting one destination does not adopt another', async () => {
     lab.configure([lab.usb])
     lab.write('photos/old.jpg', randomBytes(900_000))
     await lab.run('backup', 'run')
@@ -398,7 +398,7 @@ describe('copies', () => {
     const without = async (disk: string, ...argv: string[]) => {
       fs.renameSync(lab.at(disk), lab.at('away'))
       fs.mkdirSync(lab.at(disk))
-      const {result} = await lab.run(...argv, '--accept-changes')
+      const {result} = await lab.run(...argv)
       expect(fs.readdirSync(lab.at(disk))).to.deep.equal([])
       fs.rmdirSync(lab.at(disk))
       fs.renameSync(lab.at('away'), lab.at(disk))

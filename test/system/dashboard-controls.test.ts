@@ -21,7 +21,7 @@ describe('controls of the dashboard', () => {
   let token: string
 
   async function backUp(service: string): Promise<void> {
-    const made = await cluster.run(['autopilot', 'backup', 'run', service, '--accept-changes'], {configDir: home})
+    const made = await cluster.run(['autopilot', 'backup', 'run', service], {configDir: home})
     expect(made.exitCode, made.stderr).to.equal(0)
   }
 

@@ -128,7 +128,7 @@ describe('dashboard', () => {
     messages.update('phone', ['past'], {sentAt: Date.now()})
     database.close()
     // Backups count only while they are there.
-    const made = await cluster.run(['autopilot', 'backup', 'run', '--accept-changes', '--json'], {
+    const made = await cluster.run(['autopilot', 'backup', 'run', '--json'], {
       configDir: home,
     })
     expect(made.exitCode, made.stdout).to.equal(0)

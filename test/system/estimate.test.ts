@@ -81,7 +81,7 @@ describe('the storage estimate', () => {
       folderUse: 'create',
       keyFile: path.join(root, 'key'),
     })
-    const options = {accept: false, parallel: 1, signal: autopilot.signal}
+    const options = {parallel: 1, signal: autopilot.signal}
     let estimated: ServiceEstimate | undefined
     for (let day = 0; day < VERSIONS; day++) {
       change(source, day)

@@ -259,7 +259,7 @@ describe('file backups', () => {
         await lab.loseState()
         const autopilot = lab.open()
         autopilot.state.addRun(run, 'backup', ['photos'])
-        const options = {accept: false, parallel: 1, signal: autopilot.signal}
+        const options = {parallel: 1, signal: autopilot.signal}
         const {results} = (await autopilot.part(BackupRuns).resume(run, options))._unsafeUnwrap()
         expect(results).to.have.nested.property('[0].value.backup', backup)
         expect((await list()).map(({id}) => id)).to.deep.equal([backup])
@@ -269,7 +269,7 @@ describe('file backups', () => {
         execFileSync('sqlite3', [path.join(lab.source, 'notes.db'), 'create table notes (text)'])
         const services = [lab.service, {...lab.service, name: 'notes', sqlite: 'notes.db'}]
         const autopilot = lab.open(services)
-        const options = {accept: false, parallel: 2, signal: autopilot.signal}
+        const options = {parallel: 2, signal: autopilot.signal}
         const {results} = await autopilot.part(BackupRuns).start(services, options)
         const problems = results.map((result) => (result.ok ? result.value.warnings : result.error.message))
         expect(problems).to.deep.equal([undefined, undefined])

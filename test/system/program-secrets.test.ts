@@ -115,7 +115,7 @@ describe('programs that the autopilot starts', () => {
     }
     for (const compression of ['zstd', 'gzip', 'lz4']) {
       autopilot({compression_algorithm: compression})
-      await run('backup', 'run', '--accept-changes')
+      await run('backup', 'run')
     }
 
     await run('backup', 'restore', 'files', '--in-place', '--yes')
@@ -124,9 +124,9 @@ describe('programs that the autopilot starts', () => {
     await run('update')
     await run('estimate')
     autopilot({backend: 'restic', repository_password_command: 'own-secret'})
-    await run('backup', 'run', '--accept-changes')
+    await run('backup', 'run')
     autopilot({backend: 'restic', repository: `rest:http://a:${LOGIN}@nas.invalid/`, repository_password: SAFE})
-    await run('backup', 'run', '--accept-changes')
+    await run('backup', 'run')
     autopilot({backend: 'restic', repository: 'rclone:far:lab', repository_password: SAFE})
     await run('recovery-kit', '--yes')
     autopilot({backend: 'restic', repository: 'sftp:me@far:/lab', repository_password: SAFE})

@@ -4,7 +4,7 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {reconcile, type FindingChanges} from './catalog/findings.js'
+import {reconcile} from './catalog/findings.js'
 import type {Async} from '../core/drivers/payload.js'
 import type {Label, Receipt} from '../core/state/catalog-records.js'
 import {findingStatus, type FindingStatus} from './catalog/status.js'
@@ -15,7 +15,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster, lacksStorage, primaryTarget, type Target} from '../core/settings/target.js'
 import type {ServiceStep, Step} from '../core/state/state.js'
 import {newestIntact} from './lookup.js'
-import {acknowledgeReported, applyFindings, reviewTarget} from './findings.js'
+import {applyFindings, expireNotices, reviewTarget} from './findings.js'
 import {reviewSpace, type DestinationForecast} from './forecast.js'
 import {CONTENT_FINDINGS, earlierBackups, inspectBackup} from './inspect.js'
 import {expiredAt, maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
@@ -26,11 +26,8 @@ import {reviewRestoreAccess} from './restore-access.js'
 import {reviewUncovered} from './uncovered.js'
 
 export interface BackupOptions extends StoreOptions {
-  /**
-   * Set by `--accept-changes`. Dismisses the services' existing backup problems, but not any that this run finds. Also
-   * allows empty folders in a service's first backup.
-   */
-  readonly accept: boolean
+  /** Overrides two refusals: an unfinished restore, and a VMID that seems to belong to another guest. */
+  readonly force?: boolean
   /** Receives the disk space forecasts for the destinations. Called after a run that made a service's first backup. */
   readonly onForecast?: (forecasts: readonly DestinationForecast[]) => void
 }
@@ -164,7 +161,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
   protected async work(
     run: string,
     service: ServiceSettings,
-    {accept, batch}: BackupOptions,
+    {batch, force = false}: BackupOptions,
     before: Step<'backup'>,
   ): Promise<Result<ServiceResult, Failure>> {
     const {autopilot} = this
@@ -172,9 +169,8 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     const target = primaryTarget(settings, service)
     return safeTry(async function* () {
       const unfinished = unfinishedRestore(autopilot, service)
-      if (unfinished !== undefined && !accept) return err(unfinishedRestoreFailure(service.name, unfinished))
+      if (unfinished !== undefined && !force) return err(unfinishedRestoreFailure(service.name, unfinished))
       state.closeRestores(service.name, run)
-      if (accept) acknowledgeReported(autopilot, target)
       await scanBeforeBackup(autopilot, target, batch)
 
       // A resumed run may have finished its backup just before it was killed. If so, reuse that backup. Only a finished
@@ -183,7 +179,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
         .replicas(target)
         .find(({receipt}) => receipt.run === run && receipt.components !== undefined)
       const isResumed = before.state !== 'planned'
-      const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, accept, isResumed}))
+      const made: NewBackup = finished ?? (yield* makeBackup(autopilot, target, {run, force, isResumed}))
       const {receipt} = made
       const maintenance = await maintainUnlessPooled(autopilot, {target, time: receipt.time})
       if (made.cleanupFailure !== undefined)
@@ -209,7 +205,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
  * Adds the outcome of verification and pruning to the result of a backup. The reported problems are refreshed too,
  * because verifying older backups may have changed them.
  */
-function withMaintenance({catalog, timing}: Autopilot, result: ServiceResult, maintenance: Maintenance): ServiceResult {
+function withMaintenance({catalog}: Autopilot, result: ServiceResult, maintenance: Maintenance): ServiceResult {
   const {findings: _findings, leftOut, warnings: earlier = [], ...backup} = result
   const warnings = [...earlier, ...maintenance.warnings]
   const findings = catalog.openFindings(result.service).filter(({destination}) => destination === undefined)
@@ -218,7 +214,7 @@ function withMaintenance({catalog, timing}: Autopilot, result: ServiceResult, ma
     deleted: maintenance.deleted,
     ...(warnings.length > 0 && {warnings}),
     ...defined({leftOut}),
-    ...(findings.length > 0 && {findings: findings.map((finding) => findingStatus(finding, timing.now()))}),
+    ...(findings.length > 0 && {findings: findings.map((finding) => findingStatus(finding))}),
   }
 }
 
@@ -231,7 +227,7 @@ interface NewBackup {
 function makeBackup(
   autopilot: Autopilot,
   target: Target,
-  {accept, isResumed, run}: {readonly run: string; readonly accept: boolean; readonly isResumed: boolean},
+  {force, isResumed, run}: {readonly run: string; readonly force: boolean; readonly isResumed: boolean},
 ): Async<NewBackup> {
   const {catalog, drivers, settings, state, timing} = autopilot
   const {service} = target
@@ -240,20 +236,15 @@ function makeBackup(
   const options = {isResumed, onTask: (task: string) => state.setTask(run, service.name, task)}
   const all = earlierBackups(autopilot, service)
   const earlier = all.filter((backup, index) => backup.run !== all[index - 1]?.run && backup.run !== run)
-  const refusal = state.lastStep(service.name, 'backup', run)?.result?.reason
-  const context = {
-    run,
-    earlier,
-    ...defined({acceptedRefusal: accept && typeof refusal === 'string' ? refusal : undefined}),
-  }
+  const context = {run, earlier, force}
+  expireNotices(autopilot, service.name, earlier[0]?.time ?? 0)
 
   const stored = storeReplica(autopilot, target, {label, options}, (upload) =>
     safeTry(async function* () {
       const captured = yield* drivers.source(service).capture(context, (payload) => upload.write(payload))
       const {components, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
       const scope = {service: service.name, kinds: CONTENT_FINDINGS}
-      const found = reconcile(catalog.findings(service.name), scope, findings, timing.now())
-      const changes = accept && earlier.length === 0 ? withEmptyAccepted(found, timing.now()) : found
+      const changes = reconcile(catalog.findings(service.name), scope, findings, timing.now())
       const listed = yield* upload.commit({
         components,
         warnings: [...captured.warnings, ...captured.value.warnings],
@@ -288,12 +279,6 @@ async function scanBeforeBackup(autopilot: Autopilot, target: Target, batch: Sca
   await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy)))
 }
 
-function withEmptyAccepted({current, opened, resolved}: FindingChanges, now: number): FindingChanges {
-  const accepted = (findings: FindingChanges['current']) =>
-    findings.map((finding) => (finding.kind === 'component-empty' ? {...finding, acknowledgedAt: now} : finding))
-  return {current: accepted(current), opened: accepted(opened), resolved}
-}
-
 function unfinishedRestore({settings, state}: Autopilot, service: ServiceSettings): ServiceStep | undefined {
   return [service, ...servicesSharingFiles(service, settings.services)]
     .flatMap(({name}) => state.openRestores(name))
@@ -310,7 +295,7 @@ function unfinishedRestoreFailure(name: string, {run, service}: ServiceStep): Fa
       ? `${name} was not backed up, because its restore was not completed`
       : `${name} was not backed up, because the restore of ${service} was not completed. Both services use the same files`
   return failure('refused', message, {
-    hint: `To complete the restore: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --accept-changes`,
+    hint: `To complete the restore: homelab autopilot resume ${run}. To keep ${name} as it is: homelab autopilot backup run ${name} --force`,
     details: {reason: 'restore-open', run},
   })
 }

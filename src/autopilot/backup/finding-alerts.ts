@@ -1,12 +1,15 @@
 import type {AuditCode} from '../../domain/audit/codes.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {restoreCommand} from './changes/wording.js'
-import {canAcknowledge, isDataLoss} from './catalog/findings.js'
+import {canAcknowledge} from './catalog/findings.js'
 import type {Finding, FindingKind} from '../core/state/catalog-records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
 import {outageBehind} from '../core/runs/outages.js'
-import type {ProblemEvent, Severity} from '../core/settings/notification.js'
+import {highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
 import {PRIMARY, primaryTarget} from '../core/settings/target.js'
+
+/** The most notices that one alert lists, because alerts are read on a phone. */
+const MAX_LISTED = 10
 
 /** The alert title for each kind of backup problem. A title must make sense on its own, on a lock screen. */
 const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
@@ -29,7 +32,7 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'not-restorable': () => 'guests cannot be restored with the current credentials',
   'prune-failed': (noun) => `old ${plural(noun)} not deleted`,
   'replica-damaged': (noun) => `damaged ${noun}`,
-  'rows-lost': () => 'database lost most of its rows',
+  'rows-lost': () => 'database lost data',
   'shared-disk': () => 'copies are not on a separate disk',
   'size-dropped': () => 'backup is much smaller than before',
   'source-warning': () => 'backup finished with a warning',
@@ -48,20 +51,31 @@ const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {
   'same-node': 'backups would be lost with the node',
 }
 
+/** Builds the alerts for new findings. The notices of one backup share one alert, which is keyed by the first of them. */
+export function findingAlerts(autopilot: Autopilot, findings: readonly Finding[]): ProblemAlert[] {
+  const notices = findings.filter((finding) => canAcknowledge(finding) && finding.destination === undefined)
+  const [first, ...more] = notices.toSorted((a, b) => Number(b.holds !== undefined) - Number(a.holds !== undefined))
+  const others = findings.filter((finding) => !notices.includes(finding))
+  const alerts = others.map((finding) => findingAlert(autopilot, finding))
+  return first === undefined ? alerts : [...alerts, findingAlert(autopilot, first, more)]
+}
+
 /**
- * Builds the alert for a backup problem. It suggests the command that fixes the problem, or else the command to
- * acknowledge it.
+ * Builds the alert for a finding. It suggests the command that fixes the cause, or else the command to acknowledge it.
+ * @param more further notices to name in the same alert
  */
-export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAlert {
+export function findingAlert(autopilot: Autopilot, finding: Finding, more: readonly Finding[] = []): ProblemAlert {
   const {audit, destination, holds = [], id, kind, message} = finding
   const name = nameOf(finding)
   const {explanations, hasCommand, step} = splitAdvice(finding.nextStep, safeCommands(finding))
-  const lines = [message, ...explanations]
+  const messages = [message, ...more.slice(0, MAX_LISTED - 1).map((notice) => notice.message)]
+  if (more.length >= MAX_LISTED) messages.push(`and ${more.length - MAX_LISTED + 1} more`)
+  const lines = [...messages, ...explanations]
+  const ids = more.length === 0 ? `finding ${id}` : `finding ${id} and ${more.length} more`
   // Leave the problem's start time and the next step out of the alert's body. The notification queue appends both.
-  if (holds.length > 0)
-    lines.push(`The last backup from before this change is protected from deletion (finding ${id}).`)
+  if (holds.length > 0) lines.push(`The last backup from before this change is protected from deletion (${ids}).`)
   else if (hasCommand && canAcknowledge(finding))
-    lines.push(`This problem (finding ${id}) stays open until it is fixed or acknowledged.`)
+    lines.push(`This notice stays open until it is acknowledged (${ids}).`)
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const fallback =
     canAcknowledge(finding) && !hasCommand
@@ -71,7 +85,7 @@ export function findingAlert(autopilot: Autopilot, finding: Finding): ProblemAle
   return {
     ...subjectOf(finding),
     event: eventOf(finding),
-    severity: severityOf(finding),
+    severity: highestSeverity([finding, ...more].map((each) => severityOf(each))),
     name,
     title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[kind](destination === undefined ? 'backup' : 'copy'),
     body: lines.join('\n'),
@@ -107,12 +121,13 @@ function eventOf({audit, kind, severity}: Finding): ProblemEvent {
   return severity === 'problem' ? 'backup_failed' : 'backup_notice'
 }
 
-function severityOf({audit, destination, kind, severity}: Finding): Severity {
-  // A guest without a job is a gap in the setup, and no reason to wake anybody.
-  if (audit?.code === 'no-job') return 'warning'
-  // An overdue copy is only a warning, because the primary destination still has a recent backup.
-  if (kind === 'backup-too-old' && destination !== undefined) return 'warning'
-  return severity === 'problem' || isDataLoss({kind}) ? 'critical' : 'warning'
+/** Returns how urgent a finding is. It is critical only if data is at risk now. */
+function severityOf({audit, destination, isCritical, kind, severity}: Finding): Severity {
+  if (severity !== 'problem') return isCritical ? 'critical' : 'warning'
+  // A guest without a job and missing permissions are gaps in the setup, and no reason to wake anybody.
+  if (audit?.code === 'no-job' || kind === 'access-missing' || kind === 'not-restorable') return 'warning'
+  // If a copy has a problem, the primary destination still has the backup.
+  return destination === undefined ? 'critical' : 'warning'
 }
 
 /** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */

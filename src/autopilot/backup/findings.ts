@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
-import {counted} from '../../domain/text/lines.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -10,8 +9,7 @@ import {
   ALL_SERVICES,
   canAcknowledge,
   explainsAge,
-  holdExpiry,
-  isReminderDue,
+  noticeExpiry,
   reconcile,
   type FindingChanges,
   type FindingScope,
@@ -22,9 +20,9 @@ import {assess} from './catalog/verdict.js'
 import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
 import {CLUSTER_EXPORT, primaryTarget, targetsOf, type Target} from '../core/settings/target.js'
 import {Outbox} from '../notifications/outbox.js'
-import {findingAlert, nameOf, plural, subjectOf} from './finding-alerts.js'
+import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
 
-/** The kinds of problems that the stored backups at a destination can have: too old, deleted or damaged. */
+/** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
 /** Saves the current backup problems, and queues alerts for those that are new or resolved. */
@@ -33,11 +31,14 @@ export function applyFindings(autopilot: Autopilot, {current, opened, resolved}:
   state.transaction(() => {
     for (const finding of current) catalog.saveFinding(finding)
     const outbox = autopilot.part(Outbox)
-    for (const finding of opened)
-      if (finding.acknowledgedAt === undefined) outbox.queue(findingAlert(autopilot, finding))
+    // A problem can leave a notice behind, such as a damaged backup that is no longer the newest. That is no news.
+    const isKnown = (finding: Finding) =>
+      canAcknowledge(finding) && resolved.some((other) => other.severity === 'problem' && isAboutSame(other, finding))
+    const news = opened.filter((finding) => !isKnown(finding))
+    for (const alert of findingAlerts(autopilot, news)) outbox.queue(alert)
     for (const finding of resolved) {
       catalog.forgetFinding(finding)
-      const isAwaited = finding.severity === 'problem' && finding.acknowledgedAt === undefined
+      const isAwaited = finding.severity === 'problem'
       const isJob = finding.audit?.job !== undefined
       if (isAwaited || isJob)
         outbox.queue({
@@ -49,6 +50,10 @@ export function applyFindings(autopilot: Autopilot, {current, opened, resolved}:
       else outbox.dismiss(subjectOf(finding))
     }
   })
+}
+
+function isAboutSame(a: Finding, b: Finding): boolean {
+  return a.kind === b.kind && a.subject === b.subject
 }
 
 export function reportFindings(autopilot: Autopilot, scope: FindingScope, drafts: readonly FindingDraft[]): void {
@@ -92,24 +97,17 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
     .some(({destination, kind}) => kind === 'backup-too-old' && destination === scope.destination)
 }
 
-/**
- * Reports overdue backups, and destinations that share a disk. Also checks the backups that were kept because of a data
- * loss, and releases expired ones for pruning.
- */
+/** Reports overdue backups, and destinations that share a disk. */
 export function reviewAll(autopilot: Autopilot): void {
   const {settings, state} = autopilot
   state.transaction(() => {
     const targets = settings.services.flatMap((service) => targetsOf(settings, service))
     for (const target of targets) review(autopilot, target, () => true)
     reviewDisks(autopilot)
-    expireHolds(autopilot)
   })
 }
 
-/**
- * Looks up a reported problem by its ID in order to acknowledge it. Fails with `not-found` for an unknown ID, and with
- * `refused` if the problem must be fixed and cannot be acknowledged.
- */
+/** Looks up a notice by its ID. Fails with `not-found` for an unknown ID, and with `refused` for a problem or warning. */
 export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<Finding, Failure> {
   const finding = catalog.findings().find((candidate) => candidate.id === id)
   if (finding === undefined) {
@@ -121,7 +119,7 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<F
 
   return canAcknowledge(finding)
     ? ok(finding)
-    : fail('refused', `finding ${id} cannot be acknowledged, and stays open until it is fixed: ${finding.message}`, {
+    : fail('refused', `${id} is a ${finding.severity}, which stays open until it is fixed: ${finding.message}`, {
         hint:
           finding.kind === 'backup-too-old'
             ? `${finding.nextStep}. To allow older backups, set max_age in the config file`
@@ -129,10 +127,7 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<F
       })
 }
 
-/**
- * Marks a reported problem as acknowledged. Any backups that were kept because of it can be pruned after the next
- * backup.
- */
+/** Closes a notice. The backups that it holds can be pruned after the next backup. */
 export function acknowledge(autopilot: Autopilot, finding: Finding): void {
   const {catalog, settings, state, timing} = autopilot
   state.transaction(() => {
@@ -157,12 +152,12 @@ export function acknowledge(autopilot: Autopilot, finding: Finding): void {
 }
 
 /**
- * Acknowledges a service's reported backup problems at one destination. This implements the `--accept-changes` flag.
+ * Closes a service's notices that are older than 90 days.
+ * @param now the time of the previous backup, so that a single run with a wrong clock releases no held backup
  */
-export function acknowledgeReported(autopilot: Autopilot, target: Target): void {
-  const {destination, service} = scopeOf(target, [])
+export function expireNotices(autopilot: Autopilot, service: string, now: number): void {
   for (const finding of autopilot.catalog.openFindings(service))
-    if (finding.destination === destination && canAcknowledge(finding)) acknowledge(autopilot, finding)
+    if ((noticeExpiry(finding) ?? Infinity) <= now) acknowledge(autopilot, finding)
 }
 
 function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
@@ -170,18 +165,21 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
   const backupOrCopy = destination.isPrimary ? 'backup' : 'copy'
   const where = destination.isPrimary ? '' : ` in ${destination.name}`
   const replicas = autopilot.catalog.replicas(target).map((replica) => ({...replica, ...assess(replica)}))
-  const damaged = replicas.filter(({condition, isAcknowledged}) => condition === 'damaged' && !isAcknowledged)
+  const [newest] = replicas.filter(({condition}) => condition !== 'missing')
+  const damaged = replicas.filter(
+    (replica) => replica.condition === 'damaged' && (!replica.isAcknowledged || replica === newest),
+  )
   const missing = replicas.filter(({condition}) => condition === 'missing')
   const drafts: FindingDraft[] = []
 
   if (damaged[0] !== undefined) {
     const count = damaged.length === 1 ? `damaged ${backupOrCopy}` : `${damaged.length} damaged ${plural(backupOrCopy)}`
     // The usual advice for a damaged backup is to back up again. That is pointless if the newest backup is intact.
-    const isSuperseded = replicas[0]?.condition === 'ok'
+    const isSuperseded = newest?.condition === 'ok'
     drafts.push({
       kind: 'replica-damaged',
       subject: '',
-      severity: 'problem',
+      severity: damaged[0] === newest ? 'problem' : 'notice',
       message: `${count}${where}: ${damaged[0].reason}`,
       nextStep: isSuperseded
         ? `The newest ${backupOrCopy} is intact, but check the disk for errors`
@@ -193,8 +191,9 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
     const missingBackups = missing.length === 1 ? `1 ${backupOrCopy}` : `${missing.length} ${plural(backupOrCopy)}`
     drafts.push({
       kind: 'history-deleted',
-      subject: '',
-      severity: 'problem',
+      // Each further deletion is a new notice.
+      subject: String(missing.length),
+      severity: 'notice',
       message: `someone else deleted ${missingBackups}${where} that the retention policy should have kept`,
       nextStep: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
     })
@@ -286,35 +285,12 @@ function reviewDisks(autopilot: Autopilot): void {
     const draft: FindingDraft = {
       kind: 'shared-disk',
       subject: '',
-      severity: 'notice',
+      severity: 'warning',
       message: `the copies in ${name} are on ${sharedDisk}, and would be lost if that disk fails`,
       nextStep: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
     }
     const scope: FindingScope = {service: ALL_SERVICES, destination: name, kinds: ['shared-disk']}
     reportFindings(autopilot, scope, sharedDisk === undefined ? [] : [draft])
-  }
-}
-
-function expireHolds(autopilot: Autopilot): void {
-  const {catalog, settings, timing} = autopilot
-  const now = timing.now()
-  for (const finding of catalog.openFindings()) {
-    const expiry = holdExpiry(finding, now)
-    // If a service is no longer backed up, its old backups are never pruned. So do not warn that they will be deleted
-    // soon.
-    const isPruned = settings.services.some(({backup, name}) => backup && name === finding.service)
-    if (expiry === undefined || !isPruned) continue
-    if (expiry <= now) acknowledge(autopilot, finding)
-    else if (isReminderDue(finding, now)) {
-      catalog.saveFinding({...finding, remindedAt: now})
-      const heldBackups = counted(finding.holds?.length ?? 0, 'backup')
-      const expiryDate = zonedTimeFormatter(settings.timeZone)(expiry)
-      const message = `${heldBackups} will be protected from deletion only until ${expiryDate}. The protection was added because of this problem: ${finding.message}`
-      const reminder = findingAlert(autopilot, {...finding, message})
-      autopilot
-        .part(Outbox)
-        .queue({...reminder, title: 'backup loses its deletion protection soon', severity: 'warning'})
-    }
   }
 }
 

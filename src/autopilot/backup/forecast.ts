@@ -187,7 +187,7 @@ export function spaceWarning(forecast: DestinationForecast): FindingDraft | unde
   return {
     kind: 'low-space',
     subject: '',
-    severity: 'notice',
+    severity: 'warning',
     message: `the ${backupsOrCopies} will not fit in ${space.folder}: ${sizes}`,
     nextStep:
       deduplicatedBytes <= space.availableBytes

@@ -80,7 +80,8 @@ export function inspectBackup(
   return safeTry(async function* () {
     const files = written.files === undefined ? undefined : yield* readTable(written.files, new FileStore())
     const readFiles = files && tableReader(autopilot, service, files, written.sameAs)
-    const previous = await previousBackup(earlier, readFiles)
+    const restored = restoredBackup(autopilot, service, earlier)
+    const previous = await previousBackup([...restored, ...earlier], readFiles)
     const isHere = previous?.files !== undefined && previous.receipt.place === undefined
     const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
     const modified = diff?.unwrapOr(undefined)
@@ -93,16 +94,27 @@ export function inspectBackup(
     const history = catalog.history(service.name)
     const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))
     const input = {
-      service: service.name,
+      service,
       current: {...current, ...defined({files, modified})},
       findings,
       earlier,
-      configuredPaths: service.paths,
-      volatile: service.volatile ?? [],
+      isRestored: previous !== undefined && restored.includes(previous.receipt),
       ...defined({previous, history, earlierFiles}),
     }
     return Result.fromThrowable(inspect)(input).orElse(() => ok(withoutComparison(input)))
   })
+}
+
+/**
+ * Returns the backup whose files were all restored in place after the newest backup, or an empty list. The next backup
+ * is compared with it, because the user has chosen to go back to it.
+ */
+function restoredBackup({state}: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Backup[] {
+  const {outcome, result, run = ''} = state.lastStep(name, 'restore') ?? {}
+  const {backup, path, target, undone, vmid} = result ?? {}
+  const isWhole = [path, target, undone, vmid].every((value) => value === undefined)
+  const isLatest = run > (earlier[0]?.run ?? '')
+  return outcome === 'ok' && isWhole && isLatest ? earlier.filter(({id}) => id === backup) : []
 }
 
 /**

@@ -194,7 +194,7 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
   return new Map(results)
 }
 
-/** Opens or resolves the `prune-failed` notice. A failed prune does not fail the backup. */
+/** Opens or resolves the `prune-failed` warning. A failed prune does not fail the backup. */
 function report(autopilot: Autopilot, target: Target, pruned: Result<string[], Failure>): Maintenance {
   if (pruned.isErr() && autopilot.signal.aborted) return NOTHING
   const backupsOrCopies = target.destination.isPrimary ? 'backups' : `copies in ${target.destination.name}`
@@ -202,7 +202,7 @@ function report(autopilot: Autopilot, target: Target, pruned: Result<string[], F
   const drafts = warnings.map((message): FindingDraft => {
     const nextStep =
       'The destination will keep filling up until old backups can be deleted again. Check its permissions and free space'
-    return {kind: 'prune-failed', subject: '', severity: 'notice', message, nextStep}
+    return {kind: 'prune-failed', subject: '', severity: 'warning', message, nextStep}
   })
   reportFindings(autopilot, scopeOf(target, ['prune-failed']), [...drafts, ...pileUp(autopilot, target)])
   reviewTarget(autopilot, target)
@@ -217,7 +217,7 @@ function pileUp(autopilot: Autopilot, target: Target): FindingDraft[] {
     {
       kind: 'prune-failed',
       subject: 'server',
-      severity: 'notice',
+      severity: 'warning',
       message: `old backups are piling up on ${address}`,
       nextStep: 'Add a prune job on the Proxmox Backup Server. The autopilot does not delete old backups there',
     },

@@ -280,7 +280,7 @@ function review(autopilot: Autopilot, target: Target, failed: Failure | undefine
     return
   const message = `cannot export the cluster config: ${failed.message}`
   const nextStep = retryStep(target.service)
-  const draft: FindingDraft = {kind: 'export-failed', subject: '', severity: 'notice', message, nextStep}
+  const draft: FindingDraft = {kind: 'export-failed', subject: '', severity: 'warning', message, nextStep}
   reportFindings(autopilot, scope, [draft])
 }
 

@@ -33,7 +33,7 @@ export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
       .map(({name}) => name)
       .sort()
       .join('\n'),
-    severity: blocked.every(({isMinor}) => isMinor) ? 'notice' : 'problem',
+    severity: blocked.every(({isMinor}) => isMinor) ? 'warning' : 'problem',
     message: `the current credentials cannot restore some settings of ${guests}. Only root@pam may restore them, and ${blocked[0]?.reason}`,
     nextStep: 'Allow SSH as root to the nodes, or log in as root@pam with a password',
   }

@@ -1,5 +1,5 @@
 import * as z from 'zod/mini'
-import {FINDING_KINDS, type Summary} from '../core/state/catalog-records.js'
+import {FINDING_KINDS, FINDING_SEVERITIES, type Summary} from '../core/state/catalog-records.js'
 
 const text = z.optional(z.string())
 const flag = z.optional(z.literal(true))
@@ -19,6 +19,7 @@ const componentSchema = z.object({
       tables: z.optional(z.int()),
       filledTables: z.optional(z.int()),
       rows: z.optional(z.int()),
+      databases: z.optional(z.array(z.object({name: z.string(), rows: z.int(), filledTables: z.optional(z.int())}))),
     }),
   ),
   leftOut: text,
@@ -35,10 +36,12 @@ const findingSchema = z.object({
   destination: text,
   kind: z.enum(FINDING_KINDS),
   subject: z.string(),
-  severity: z.enum(['notice', 'problem']),
+  severity: z.enum(FINDING_SEVERITIES),
+  isCritical: flag,
   message: z.string(),
   nextStep: z.string(),
   holds: z.optional(z.array(holdSchema)),
+  ignore: z.optional(z.object({setting: z.enum(['not_backed_up', 'volatile']), subject: z.string(), parent: text})),
   openedAt: z.number(),
 })
 

@@ -1,3 +1,4 @@
+import {FINDING_SEVERITIES} from '../core/state/catalog-records.js'
 import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 
 import {groupBy} from '../../domain/group-by.js'
@@ -11,7 +12,6 @@ const DAY_SECONDS = 86_400
 const ALL = -1
 /** How long a scrape waits for the cluster. Prometheus times out after 10 seconds by default. */
 const MAX_WAIT_MS = 5000
-const SEVERITIES = ['problem', 'notice'] as const
 const OUTCOMES = ['ok', 'failed', 'open'] as const
 /** Default Node.js metrics to omit. They are gauges, but Prometheus reserves their suffix `_total` for counters. */
 const MISNAMED = ['handles', 'requests', 'resources'].map((kind) => `nodejs_active_${kind}_total`)
@@ -42,7 +42,7 @@ export const GAUGES = [
   {
     name: 'findings_open',
     labelNames: ['service', 'severity'],
-    help: 'Number of open findings by severity: problem or notice. A finding about a destination counts for each service that uses it.',
+    help: 'Number of open findings by severity: problem, notice or warning. A finding about a destination counts for each service that uses it.',
   },
   {name: 'backup_timestamp_seconds', labelNames: ['service'], help: 'Unix time of the latest verified backup.'},
   {name: 'backup_size_bytes', labelNames: ['service'], help: 'Size of the latest verified backup.'},
@@ -169,7 +169,7 @@ export class Metrics {
         ]),
       ),
       findings_open: services.flatMap(({backup, findings = [], labels}) =>
-        SEVERITIES.map((severity): Sample => [
+        FINDING_SEVERITIES.map((severity): Sample => [
           {...labels, severity},
           backup === 'off' ? undefined : findings.filter((finding) => finding.severity === severity).length,
         ]),

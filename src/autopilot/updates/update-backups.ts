@@ -48,7 +48,7 @@ export class UpdateBackups {
     const backups = this.autopilot.part(BackupRuns)
     const backupRun = backups.plan([service])
     state.setProgress(parent, name, {backupRun} satisfies ProgressOf<'update'>)
-    const made = onlyResult(await backups.resume(backupRun, {accept: false, parallel: 1, parent, signal}))
+    const made = onlyResult(await backups.resume(backupRun, {parallel: 1, parent, signal}))
     if (made.isErr())
       return err({...made.error, message: `${name} was not updated, because its backup failed: ${made.error.message}`})
 
@@ -68,7 +68,7 @@ export class UpdateBackups {
   async finishInterrupted(parent: string, {name}: ServiceSettings, {signal}: RunOptions): Promise<void> {
     const backupRun = this.autopilot.state.step(parent, name, 'update')?.result?.backupRun
     if (backupRun === undefined) return
-    await this.autopilot.part(BackupRuns).resume(backupRun, {accept: false, parallel: 1, parent, signal})
+    await this.autopilot.part(BackupRuns).resume(backupRun, {parallel: 1, parent, signal})
   }
 
   /** Returns the pre-update backup, if an intact copy of it exists at any destination. */

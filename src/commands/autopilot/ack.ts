@@ -7,17 +7,18 @@ import {dryRunFlag} from '../../cli/flags.js'
 import {previewsOf, showResults} from '../../cli/output/results.js'
 
 export default class AutopilotAck extends AutopilotCommand {
-  static override summary = 'Acknowledge a finding and release its held backup.'
+  static override summary = 'Acknowledge a notice and release its held backup.'
   static override description = [
-    'Closes a finding that `homelab autopilot status` lists, such as deleted files or a disk that is excluded from the backup. All checks stay active, so a further change opens a new finding.',
-    'If the finding holds a backup, the retention policy may delete that backup after the next backup run. Restore anything that you still need first.',
+    'Closes a notice that `homelab autopilot status` lists, such as deleted files. All checks stay active, so a further loss opens a new notice.',
+    'If the notice holds a backup, the retention policy may delete that backup after the next backup run. Restore anything that you still need first.',
+    'A problem or a warning cannot be acknowledged. Fix its cause, or declare it intended with `homelab autopilot ignore`.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> 3fa91c',
-    {description: 'Acknowledge several findings', command: '<%= config.bin %> <%= command.id %> 3fa91c 07be52'},
+    {description: 'Acknowledge several notices', command: '<%= config.bin %> <%= command.id %> 3fa91c 07be52'},
   ]
   static override args = {
-    id: Args.string({description: 'IDs of the findings to acknowledge.', ignoreStdin: true, required: true}),
+    id: Args.string({description: 'IDs of the notices to acknowledge.', ignoreStdin: true, required: true}),
   }
   static override strict = false
   static override flags = dryRunFlag
@@ -35,9 +36,8 @@ export default class AutopilotAck extends AutopilotCommand {
       const released = holds.length === 0 ? '' : '\n  the retention policy now applies to the held backup'
       return `${verb} ${id}: ${message}${flags['dry-run'] ? '' : released}`
     })
-    const now = autopilot.timing.now()
     const results = findings.map((finding) => {
-      const value = {service: finding.service, ...findingStatus(finding, now)}
+      const value = {service: finding.service, ...findingStatus(finding)}
       return {ok: true as const, target: finding.id, value}
     })
     return showResults(this, flags['dry-run'] ? previewsOf(results) : results, results.length, {text: lines.join('\n')})

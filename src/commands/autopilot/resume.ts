@@ -97,7 +97,7 @@ export default class AutopilotResume extends AutopilotCommand {
     const open = state.steps(run).filter(({outcome}) => outcome !== 'ok' && outcome !== 'failed').length
     const resume = (runs: Resumable, words: RunTexts<object>): Promise<object> =>
       this.report(autopilot, open, words, async (onDone, onPhase) => {
-        const options = {accept: false, parallel: flags.parallel, signal: this.signal, onDone, onPhase}
+        const options = {parallel: flags.parallel, signal: this.signal, onDone, onPhase}
         return this.unwrap(await runs.resume(run, options))
       })
     if (kind === 'drill') {

@@ -109,7 +109,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     })
     // Print the findings when the command closes, so that they appear below the table.
     const problems = flags.columns === undefined ? rows.flatMap(({problem}) => problem ?? []) : []
-    const findings = statusNotes(rows, problems, isOne ? [] : clusterFindings(autopilot, timing.now()))
+    const findings = statusNotes(rows, problems, isOne ? [] : clusterFindings(autopilot))
     if (this.format === 'table' && findings.length > 0) this.onClose(() => this.note(['', ...findings].join('\n')))
     return shown
   }

@@ -204,7 +204,13 @@ describe('autopilot', () => {
 
   it('reports a drill although another run holds one of its services', async () => {
     const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
-    const services = ['one', 'two'].map((name) => ({name, type: 'generic', backup_paths: [home], exclude: ['*']}))
+    const services = ['one', 'two'].map((name) => ({
+      name,
+      type: 'generic',
+      backup_paths: [home],
+      exclude: ['*'],
+      volatile: [home],
+    }))
     const drills = [{name: 'fire', steps: [{restore: 'all'}]}]
     const write = (pre: string) =>
       fs.writeFileSync(
@@ -216,7 +222,7 @@ describe('autopilot', () => {
         }),
       )
     write('true')
-    await run('backup', 'run', '--accept-changes')
+    await run('backup', 'run')
     write(waits)
     const running = cluster.run(['autopilot', 'backup', 'run', 'two', '--json'], {configDir: home})
     while (!fs.existsSync(`${home}/waits`)) await new Promise(setImmediate)
@@ -324,7 +330,7 @@ describe('autopilot', () => {
       await proxmox('create', 'scratch', '--empty', '--vmid', '950', '--disk', 'nas:1GiB')
       await proxmox('create', 'other', '--empty', '--vmid', '103', '--disk', 'nas:1GiB')
       expect((await run('backup', 'verify')).exitCode).to.equal(0)
-      const {backup: own} = (await run('backup', 'run', '--accept-changes')).result.results[0]
+      const {backup: own} = (await run('backup', 'run')).result.results[0]
       const found = async () =>
         (await run('backup', 'list')).result.map((backup: {id: string; from?: string}) => [backup.id, backup.from])
       expect(await found()).to.deep.equal([
@@ -454,6 +460,11 @@ describe('autopilot', () => {
       for (const name of 'abcde') fs.rmSync(at(`photos/${name}.jpg`))
     })
 
+    async function acknowledge(): Promise<void> {
+      const {findings} = (await run('status', 'photos')).result
+      expect((await run('ack', ...findings.map(({id}: {id: string}) => id))).exitCode).to.equal(0)
+    }
+
     it('the status table shows a possible data loss next to an intact backup', async () => {
       await backUp()
       const {exitCode, stdout} = await cluster.run(['autopilot', 'status', '-o', 'table'], {configDir: home})
@@ -462,10 +473,10 @@ describe('autopilot', () => {
     })
 
     it('the name of a lost file cannot pass for a suggested command', async () => {
-      const names = [...'12345'].map((number) => at(`photos/${number}". Run: homelab autopilot ack; reboot`))
+      const names = [...'0123456789'].map((number) => at(`photos/${number}". Run: homelab autopilot ack; reboot`))
       for (const name of names) fs.writeFileSync(name, name.repeat(99))
       await backUp()
-      await backUp('--accept-changes')
+      await acknowledge()
       for (const name of names) fs.rmSync(name)
       const [{message}] = (await run('backup', 'run')).result.results[0].findings
       expect(message).to.match(/such as "\d\?\. Run\? homelab autopilot ack; reboot"$/)
@@ -481,7 +492,9 @@ describe('autopilot', () => {
       expect([await backUp(), await backUp()]).to.deep.equal([['files-lost'], ['files-lost']])
       fs.rmSync(at('state'), {recursive: true})
       expect(await held()).to.deep.equal([false, false, true])
-      expect([await backUp(), await backUp('--accept-changes')]).to.deep.equal([['files-lost'], []])
+      expect(await backUp()).to.deep.equal(['files-lost'])
+      await acknowledge()
+      expect(await backUp()).to.deep.equal([])
       fs.rmSync(at('state'), {recursive: true})
       expect(await held()).not.to.include(true)
     })
@@ -500,6 +513,8 @@ describe('autopilot', () => {
     expect((await run('backup', 'run')).result.results[0].error?.message).to.contain(
       'VMID 150 of wiki used to belong to notes',
     )
+    expect((await run('backup', 'run', '--force')).exitCode).to.equal(2)
+    expect((await run('backup', 'run', 'wiki', '--force')).exitCode).to.equal(0)
   })
 
   it('warns before the first backup if it would stay on the node of its guest', async () => {
@@ -513,8 +528,8 @@ describe('autopilot', () => {
         file(),
         JSON.stringify({backup: {root: `${home}/backups`}, services: [{name: 'pve1', type: 'host', ...service}]}),
       )
-    write({backup_paths: [home], exclude: ['*']})
-    await run('backup', 'run', '--accept-changes')
+    write({backup_paths: [home], exclude: ['*'], volatile: [home]})
+    await run('backup', 'run')
     write({})
     // Finds everything.
     fs.mkdirSync(`${home}/bin`)

@@ -97,7 +97,9 @@ describe('autopilot findings', () => {
     expect(kind).to.equal('backup-too-old')
     const refused = await run('ack', id)
     expect(refused.exitCode).to.equal(EXIT_CODES.refused)
-    expect(refused.stderr).to.contain(`finding ${id} cannot be acknowledged`).and.contain('backup run photos')
+    expect(refused.stderr)
+      .to.contain(`${id} is a problem, which stays open until it is fixed`)
+      .and.contain('backup run photos')
     const {exitCode, stderr, stdout} = await run('status')
     expect(exitCode).to.equal(EXIT_CODES['check-failed'])
     expect((stdout + stderr).match(/the last backup is from/g)).to.have.length(1)
@@ -163,7 +165,7 @@ describe('autopilot findings', () => {
     expect(recovered.stdout).to.match(/Restored, but data is missing:\n.*nas is empty/)
   })
 
-  it('backup adopt accepts a new disk, which --accept-changes does not', async () => {
+  it('backup adopt accepts a new disk, which --force does not', async () => {
     configure({copies: [{name: 'usb', root: at('usb')}]})
     await backUp()
     for (const name of ['backups', 'usb']) {
@@ -172,7 +174,7 @@ describe('autopilot findings', () => {
     }
 
     day = 1
-    const [refused] = (await json('backup', 'run', '--accept-changes')).results
+    const [refused] = (await json('backup', 'run', 'photos', '--force')).results
     expect(refused.error.hint).to.contain('homelab autopilot backup adopt')
     expect(fs.readdirSync(at('backups'))).to.deep.equal([])
     expect((await run('backup', 'adopt')).stdout).to.contain('adopted the primary destination, which has 0 backups')

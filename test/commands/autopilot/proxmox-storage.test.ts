@@ -155,17 +155,17 @@ describe('guest backups on a simulated Proxmox storage', () => {
   })
 
   describe('capture', () => {
-    function capture(service: ServiceSettings, earlier: readonly Receipt[], acceptedRefusal?: string) {
-      const context = {run: lab.newRun(), earlier, ...(acceptedRefusal !== undefined && {acceptedRefusal})}
+    function capture(service: ServiceSettings, earlier: readonly Receipt[], force = false) {
+      const context = {run: lab.newRun(), earlier, force}
       return guestCapturer(service, lab.autopilot()).capture(context, (payload) => okAsync(payload))
     }
 
-    it('refuses a guest that took over the VMID, until exactly that refusal is accepted', async () => {
+    it('refuses a guest that took over the VMID, unless the backup is forced', async () => {
       const {receipt} = await lab.backUp(pinned)
       await replaceScratch()
-      for (const refused of [await capture(pinned, [receipt], 'other'), await capture(pinned, [])])
+      for (const refused of [await capture(pinned, [receipt]), await capture(pinned, [])])
         expect(refused._unsafeUnwrapErr()).to.deep.include({kind: 'conflict', details: {reason: 'guest-replaced'}})
-      const {components, value} = (await capture(pinned, [receipt], 'guest-replaced'))._unsafeUnwrap()
+      const {components, value} = (await capture(pinned, [receipt], true))._unsafeUnwrap()
       expect(value).to.deep.equal({native: {hypervisor: 'proxmox'}})
       expect(components.map(({name}) => name)).to.deep.equal(['scsi0'])
       expect(components[0]?.identity).to.match(/^[\da-f-]{36}$/)
@@ -180,7 +180,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
     it("never backs up another service's guest because of a wrong VMID", async () => {
       const web = guestService('web', 'vm', {vmid: 103})
       lab.services = [web, scratch]
-      const {message} = (await capture(web, [], 'guest-replaced'))._unsafeUnwrapErr()
+      const {message} = (await capture(web, [], true))._unsafeUnwrapErr()
       expect(message).to.equal('VMID 103 of web is now used by another service, scratch')
       lab.services = [web, {...scratch, vmid: 104}]
       expect((await capture(web, [])).isOk()).to.equal(true)

@@ -73,7 +73,7 @@ describe('alerts about a dead node', () => {
   afterEach(() => cluster.stop())
 
   async function backUp(): Promise<void> {
-    const options = {accept: false, isScheduled: true, parallel: 1, signal}
+    const options = {isScheduled: true, parallel: 1, signal}
     const backups = new BackupRuns(autopilot)
     await backups.resume(backups.plan(autopilot.settings.services, true), options)
   }

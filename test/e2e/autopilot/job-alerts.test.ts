@@ -254,7 +254,7 @@ describe('the backup audit in the autopilot', () => {
   it('reports a guest that nothing backs up, and leaves the services ok', async () => {
     ignore = [{code: 'disk-excluded'}]
     expect(titles(await start())).to.deep.equal(['backup audit: guests are not backed up'])
-    expect(clusterFindings(autopilot, now()).map(({code}) => code)).to.deep.equal(['no-job'])
+    expect(clusterFindings(autopilot).map(({code}) => code)).to.deep.equal(['no-job'])
     expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
   })
 })

@@ -20,7 +20,7 @@ import {memoryDatabase} from '../../helpers/memory-database.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
 
 const DAY = 86_400
-const OPTIONS = {accept: false, parallel: 1, signal: new AbortController().signal}
+const OPTIONS = {parallel: 1, signal: new AbortController().signal}
 const scratch = guestService('scratch', 'vm', {vmid: 103})
 
 describe('the backups of a Proxmox job in the catalog', () => {

@@ -75,7 +75,7 @@ export class FileLab {
   }
 
   backUp(service = this.service, autopilot = this.open([service])): Async<ServiceResult> {
-    const run = autopilot.part(BackupRuns).start([service], {accept: false, parallel: 1, signal: autopilot.signal})
+    const run = autopilot.part(BackupRuns).start([service], {parallel: 1, signal: autopilot.signal})
     return ResultAsync.fromSafePromise(run).andThen(({results: [result]}) =>
       result!.ok ? okAsync(result!.value) : errAsync(result!.error),
     )

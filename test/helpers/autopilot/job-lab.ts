@@ -33,7 +33,7 @@ export const MINUTE_MS = 60_000
 export const HOUR_MS = 60 * MINUTE_MS
 export const DAY_MS = 24 * HOUR_MS
 export const MIB = 2 ** 20
-export const RUN_OPTIONS = {parallel: 1, accept: false, signal: new AbortController().signal}
+export const RUN_OPTIONS = {parallel: 1, signal: new AbortController().signal}
 
 export function serviceNamed(name: string, settings: Partial<ServiceSettings> = {}): ServiceSettings {
   return {name, type: 'vm', backup: true, paths: [], exclude: [], ...settings}
@@ -146,16 +146,16 @@ export class JobLab {
   }
 
   /** Backs up and copies all services now. `outcomes` has `ok` or the failure kind of each service. */
-  async backUp(options: {readonly accept?: boolean} = {}) {
-    const made = await this.backups.start(this.settings.services, {...RUN_OPTIONS, ...options})
+  async backUp() {
+    const made = await this.backups.start(this.settings.services, RUN_OPTIONS)
     const {results, run} = await this.copies.follow(made, RUN_OPTIONS)
     return {run, results, outcomes: results.map((result) => (result.ok ? 'ok' : result.error.kind))}
   }
 
   /** Backs up and copies all services a day later. */
-  async night(options: {readonly accept?: boolean} = {}) {
+  async night() {
     this.clock.advance(DAY_MS)
-    return this.backUp(options)
+    return this.backUp()
   }
 
   /** Returns the runs of several nights. */

@@ -143,7 +143,7 @@ function draftOf(autopilot: Autopilot, subject: string, faults: readonly Fault[]
   return {
     kind: 'audit',
     subject,
-    severity: severity === 'problem' ? 'problem' : 'notice',
+    severity: severity === 'problem' ? 'problem' : 'warning',
     message: causes.join('; '),
     nextStep: step,
     audit: {code, faults: audited, ...defined({job, outage: outages.size === 1 ? [...outages][0] : undefined})},

@@ -1,6 +1,6 @@
 import {decideRetention, keepsAll, type Retention} from '../../../domain/backup/retention.js'
 import type {Hold, Replica} from '../../core/state/catalog-records.js'
-import {assess, isUsable} from './verdict.js'
+import {assess, isUsable, problemOf} from './verdict.js'
 
 export interface RetentionRules {
   readonly retention: Retention
@@ -15,7 +15,7 @@ export interface RetentionRules {
 
 /**
  * Returns the backups that the retention policy deletes, for one service at one destination. It always keeps:
- * - the newest intact backup
+ * - the newest intact backup, and the newest one without a problem such as an unmounted disk
  * - backups protected by the user, or because of possible data loss
  * - backups modified since their last verification
  * - possibly intact backups in a damaged repository
@@ -32,8 +32,11 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
     return {replica, condition, group, time: replica.receipt.time / 1000, protected: replica.protection === 'user'}
   })
 
-  const newestIntact = newest(counted.flatMap(({condition, replica}) => (condition === 'ok' ? replica : [])))
-  const kept = new Set([newestIntact, ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
+  const intact = counted.flatMap(({condition, replica}) => (condition === 'ok' ? replica : []))
+  const complete = counted.flatMap(({group, replica}) =>
+    group === 'good' && !problemOf(replica.receipt) ? replica : [],
+  )
+  const kept = new Set([newest(intact), newest(complete), ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
   return decideRetention(counted, retention, timeZone)
     .filter(({item, mark}) => mark === 'remove' && !kept.has(item.replica))
     .map(({item}) => item.replica)

@@ -5,9 +5,10 @@ import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
-import {adviceFor, ALL_SERVICES, holdExpiry} from './findings.js'
+import {adviceFor, ALL_SERVICES, noticeExpiry} from './findings.js'
 import {isPlaceholder, type Finding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
+import {problemOf} from './verdict.js'
 import {testHistory} from './test-outcome.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 
@@ -123,6 +124,8 @@ export function serviceStatus(
       stepProblem(failedStep(state, service, catalog.owningJob(primary) && stored.newest?.time)),
       backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
       findings.find(({severity}) => severity === 'problem')?.message,
+      // The findings are only a cache. They may be newer than the newest backup that still exists.
+      service.backup && stored.newest ? problemOf(stored.newest) : undefined,
       service.backup && catalog.scan(primary)?.isUnscheduled ? UNSCHEDULED : undefined,
       unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
       backup === 'missing' ? lostPrimary(copies) : undefined,
@@ -149,7 +152,7 @@ export function serviceStatus(
       ...defined({
         leftOut: nonEmpty([...excluded, ...unsaved]),
         warnings: nonEmpty(stored.newest?.warnings ?? []),
-        findings: nonEmpty(findings.map((finding) => findingStatus(finding, now))),
+        findings: nonEmpty(findings.map((finding) => findingStatus(finding))),
         backupTime: stored.newest && iso(stored.newest.time),
         backupAgeSeconds: stored.ageSeconds,
         sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
@@ -212,16 +215,16 @@ export function openFindingsOf({catalog, settings}: CatalogView, service: Servic
 }
 
 /** Returns the audit's findings that concern no service: those about a job, or about guests outside the config file. */
-export function clusterFindings({catalog}: CatalogView, now: number): FindingStatus[] {
+export function clusterFindings({catalog}: CatalogView): FindingStatus[] {
   return catalog
     .openFindings(ALL_SERVICES)
     .filter(({audit}) => audit?.faults.every(({service}) => service === undefined))
-    .map((finding) => findingStatus(finding, now))
+    .map((finding) => findingStatus(finding))
 }
 
-export function findingStatus(finding: Finding, now: number): FindingStatus {
+export function findingStatus(finding: Finding): FindingStatus {
   const {destination, holds = [], id, kind, message, openedAt, severity} = finding
-  const expiry = holdExpiry(finding, now)
+  const expiry = holds.length === 0 ? undefined : noticeExpiry(finding)
   return {
     id,
     kind,
@@ -313,7 +316,7 @@ function findingsAbout(findings: readonly Finding[], service: ServiceSettings, c
     if (finding.audit === undefined) return concernsService(finding, service, copies) ? [finding] : []
     // A failed job is only a warning for a guest that has been backed up since.
     const faults = finding.audit.faults.filter((fault) => fault.service === service.name)
-    const severity = faults.some((fault) => fault.severity === 'problem') ? 'problem' : 'notice'
+    const severity = faults.some((fault) => fault.severity === 'problem') ? 'problem' : 'warning'
     return faults.length === 0 ? [] : [{...finding, severity}]
   })
 }

@@ -1,6 +1,6 @@
 import type {FileEntry, Hold} from '../../core/state/catalog-records.js'
 import type {FileTable} from './file-table.js'
-import {nameOf, withoutSuffix} from './paths.js'
+import {hashOf, nameOf, withoutSuffix} from './paths.js'
 import type {RowSelection} from './selection.js'
 
 /** A file counts as truncated if it shrinks below this fraction of its size. Vacuuming a database shrinks it less. */
@@ -12,7 +12,7 @@ const MIN_TRUNCATED_BYTES = 1024
 /**
  * Matches rotated logs such as `access.log.2.gz`. Rotation reuses their names, so their size may change arbitrarily.
  */
-export const ROTATED = /\.\d{1,3}(?:\.(?:gz|xz|zst|bz2))?$/
+const ROTATED = /\.\d{1,3}(?:\.(?:gz|xz|zst|bz2))?$/
 
 export interface IndexedBackup extends Hold {
   readonly files: FileTable
@@ -49,16 +49,16 @@ export function contains(backup: IndexedBackup, file: FileEntry): boolean {
   return other !== undefined && isSame(file, other)
 }
 
-/**
- * Compares two backups, and lists the files that were deleted or overwritten in between. Moved files do not count.
- * @param modified the paths of changed files, for backups without checksums. If omitted, sizes and modification times
- * are compared.
- */
-export function compare(
-  earlier: IndexedBackup,
-  current: IndexedBackup,
-  modified?: Pick<ReadonlySet<string>, 'has'>,
-): Comparison {
+interface CompareOptions {
+  /** The paths of changed files, for backups without checksums. By default, sizes and modification times are compared. */
+  readonly modified?: Pick<ReadonlySet<string>, 'has'> | undefined
+  /** Selects the paths to leave out. A file that moves to such a path, as into the trash, counts as deleted. */
+  readonly isSkipped: (path: string) => boolean
+}
+
+/** Compares two backups, and lists the files that were deleted or overwritten in between. Moved files do not count. */
+export function compare(earlier: IndexedBackup, current: IndexedBackup, options: CompareOptions): Comparison {
+  const {isSkipped, modified} = options
   const isKept = (before: FileEntry | undefined, after: FileEntry | undefined): boolean => {
     if (before === undefined || after === undefined) return false
     if (after.type === 'link') return true
@@ -73,9 +73,9 @@ export function compare(
   const arrivals = current.files.changedFrom(
     earlier.files,
     modified,
-    (file, before) => hasContents(file) && !isKept(before, file),
+    (file, before) => hasContents(file) && !isKept(before, file) && !isSkipped(file.path),
   )
-  const lost = withoutMoved(departures, arrivals, earlier)
+  const lost = withoutMoved(departures, arrivals, earlier).filter(({path}) => !isSkipped(path))
   const kinds = new Uint8Array(earlier.files.store.rowCount)
   for (const {file, row} of lost.map((file, row) => ({file, row})))
     kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))
@@ -123,12 +123,7 @@ function withoutMoved(
  */
 function bloomFilter(files: RowSelection<FileEntry>, keyOf: (file: FileEntry) => string): (key: string) => boolean {
   const slots = new Uint8Array(files.length * 8)
-  function slotOf(key: string): number {
-    let hash = 0
-    for (let index = 0; index < key.length; index++) hash = Math.imul(hash ^ key.codePointAt(index)!, 16_777_619)
-    return (hash >>> 1) % slots.length
-  }
-
+  const slotOf = (key: string) => hashOf(key) % slots.length
   for (const file of files) slots[slotOf(keyOf(file))] = 1
   return (key) => slots[slotOf(key)] === 1
 }
@@ -155,7 +150,7 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   return wasInUse || current.files.has(`${before.path}-wal`) ? 'overwritten' : 'corrupted'
 }
 
-export function isSame(a: FileEntry, b: FileEntry): boolean {
+function isSame(a: FileEntry, b: FileEntry): boolean {
   return haveChecksums(a, b) ? a.sha256 === b.sha256 : hasSameMetadata(a, b)
 }
 

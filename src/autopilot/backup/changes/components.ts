@@ -1,39 +1,34 @@
 import {counted} from '../../../domain/text/lines.js'
 import type {Component} from '../../core/settings/component.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
-import {type Comparison, hasContents} from './compare.js'
+import {type Comparison, hasContents, isGone, type Loss} from './compare.js'
+import type {InspectionContext} from './context.js'
 import {isWithinAny} from './paths.js'
-import {
-  holdOf,
-  isOpen,
-  pathOfSubject,
-  quoted,
-  quotedPath,
-  restoreCommand,
-  subjectSince,
-  unchangedDraft,
-} from './wording.js'
+import {hasLostRows} from './rows.js'
+import {holdOf, pathOfSubject, quoted, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
-export interface ComponentContext {
-  readonly service: string
-  readonly isGuest: boolean
-  /** The disks, volumes, paths and databases in the new backup, with their file counts and sizes. */
-  readonly components: readonly Component[]
-  readonly previous: Receipt | undefined
-  readonly findings: readonly Finding[]
-  /**
-   * The differences between the new backup and the previous one, ignoring files that are expected to come and go.
-   * Absent if either backup has no file list.
-   */
-  readonly latest: Comparison | undefined
-  readonly comparisonWith: (hold: Hold) => Comparison | undefined
-  readonly isVolatile: (path: string) => boolean
+export interface ComponentContext extends InspectionContext {
   /** True if the user has removed this path from the service's `backup_paths` setting. */
   readonly wasRemoved: (path: string) => boolean
+  /** The service's `not_backed_up` setting. */
+  readonly notBackedUp: readonly string[]
+  /** True if `previous` is a backup that was restored in place after the last backup. */
+  readonly isRestored: boolean
+  /** True if a `pre` hook runs before each backup. It may create a directory anew, with new files under the old names. */
+  readonly hasPreHook: boolean
 }
 
 export function pathsOf({name, paths}: Component): readonly string[] {
   return paths ?? [name]
+}
+
+/** Marks a component as left out on purpose if the setting `not_backed_up` names it. */
+export function withIntention(component: Component, notBackedUp: readonly string[]): Component {
+  const {problem, ...rest} = component
+  const leftOut = component.leftOut ?? problem
+  return leftOut !== undefined && notBackedUp.includes(component.name)
+    ? {...rest, leftOut, isIntended: true}
+    : component
 }
 
 export function withCounts(component: Component, entries: Iterable<FileEntry>): Component {
@@ -62,13 +57,17 @@ export function componentOf({kind, subject, holds = []}: FindingDraft): string |
   return hasRun ? pathOfSubject(subject) : subject
 }
 
+export function holdsData({holds = []}: FindingDraft): boolean {
+  return holds.length > 0
+}
+
 /**
  * Reports the disks, volumes, paths and databases of a service that are missing, excluded, empty or faulty in the new
  * backup.
  */
 export function inspectComponents(context: ComponentContext): FindingDraft[] {
-  const {components, findings, previous} = context
-  const lasting = findings.filter((finding) => isOpen(finding) && stillApplies(finding, context))
+  const {components, open, previous} = context
+  const lasting = open.flatMap((finding) => continued(finding, context) ?? [])
   const isReported = (name: string) => lasting.some((finding) => componentOf(finding) === name)
   const present = components.flatMap((component) => {
     if (component.problem !== undefined) return problemFinding(component, context)
@@ -77,44 +76,63 @@ export function inspectComponents(context: ComponentContext): FindingDraft[] {
   })
   const missing = (previous?.components ?? [])
     .filter(({name}) => !components.some((component) => component.name === name) && !isReported(name))
-    .flatMap((component) => missingFinding(component, context) ?? [])
-  return [...lasting.map((finding) => unchangedDraft(finding)), ...present, ...missing]
+    .filter((component) => isMissing(component, context))
+    .map(({name}) => missingFinding(name, previous!, context))
+  return [...lasting, ...present, ...missing]
 }
 
-function stillApplies(finding: Finding, {components, comparisonWith}: ComponentContext): boolean {
-  const component = components.find(({name}) => name === componentOf(finding))
+/** Returns what becomes of a recorded finding about a component. Undefined if it has ended. */
+function continued(finding: Finding, context: ComponentContext): FindingDraft | undefined {
+  const {components, earlier, isRestored, isSkipped, notBackedUp, previous, wasRemoved} = context
+  const name = componentOf(finding)
+  if (name === undefined) return undefined
+  const component = components.find((candidate) => candidate.name === name)
   const [hold] = finding.holds ?? []
-  if (finding.kind === 'component-missing') return component === undefined || component.leftOut !== undefined
-  if (finding.kind === 'component-excluded') return component?.leftOut !== undefined && component.isIntended !== true
-  if (finding.kind !== 'component-empty') return false
-  if (hold === undefined) return component?.files === 0 && component.mayBeEmpty !== true
-  if (component === undefined || component.files === 0) return true
-  // A folder that was reported as empty has files again. These may be just a few new files, written while its disk is
-  // unmounted. Keep the problem open if most of the old files are still missing.
-  const comparison = comparisonWith(hold)
-  return comparison === undefined || hasLostMostFiles(component, comparison)
+  if (finding.kind === 'component-problem') {
+    // A folder that was unreadable is a component of its own only while it has the problem.
+    const hasVanished = component === undefined && !isWithinAny(name, includedPaths(components))
+    return hasVanished && hold !== undefined ? missingFinding(name, hold, context) : undefined
+  }
+
+  if (finding.kind === 'component-excluded')
+    return component?.leftOut !== undefined && !component.isIntended ? finding : undefined
+
+  if (component === undefined || component.leftOut !== undefined) {
+    if (hold === undefined) return undefined
+    if (finding.severity === 'notice') return finding
+    const isIntended = component?.isIntended === true || notBackedUp.includes(name) || wasRemoved(name)
+    return isIntended ? removedNotice(name, hold, context) : finding
+  }
+
+  if (finding.kind === 'component-missing' && finding.severity === 'notice') return undefined
+  if (isSkipped(name)) return undefined
+  if (hold === undefined) return component.files === 0 && !component.mayBeEmpty ? finding : undefined
+  const reference = isRestored ? previous : earlier.find(({run}) => run === hold.run)
+  if (reference === undefined) return component.files === 0 ? finding : undefined
+  return isReplaced(component, reference, context) ? replacedFinding(component, reference, context, finding) : undefined
 }
 
 function problemFinding(component: Component, context: ComponentContext): FindingDraft {
-  const {name, problem = '', remedy} = component
-  const recorded = context.findings.find(({kind, subject}) => kind === 'component-problem' && subject === name)
+  const {database, name, problem = '', remedy} = component
   return {
     kind: 'component-problem',
     subject: name,
     severity: 'problem',
     message: `${quotedPath(name)} is not protected: ${quoted(problem)}`,
     nextStep: retryStep(remedy ?? 'Fix the cause', context),
-    holds: recorded?.holds ?? lastHolds(name, context),
+    holds: lastHolds(name, context),
+    ...(database === undefined && {ignore: {setting: 'not_backed_up', subject: name}}),
   }
 }
 
 function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
   const {name, leftOut = '', remedy, isIntended} = component
-  const {previous, isGuest} = context
+  const {previous} = context
+  const isGuest = context.files === undefined
   // A backup lists no components if Proxmox made it, or if its summary is unreadable. For a guest, assume that all
   // disks were included. For other services, the contents are unknown.
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
-  if (earlierComponent(name, context)?.leftOut !== undefined) return undefined
+  if (componentIn(previous, name)?.leftOut !== undefined) return undefined
   return {
     kind: 'component-excluded',
     subject: name,
@@ -122,82 +140,147 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
     message: `${quotedPath(name)} is not in the backup: ${quoted(leftOut)}`,
     nextStep: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
     holds: lastHolds(name, context),
+    ignore: {setting: 'not_backed_up', subject: name},
   }
 }
 
 function emptyFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
-  const {name, files, identity, mayBeEmpty} = component
-  const {previous, latest} = context
-  if (files === undefined || mayBeEmpty || context.isVolatile(name)) return undefined
-  const before = earlierComponent(name, context)
-  const nextStep = retryStep('Check that its disk is mounted', context)
-  if (previous === undefined || before === undefined || before.leftOut !== undefined) {
-    if (files > 0 || (previous !== undefined && previous.components === undefined)) return undefined
-    return {
-      kind: 'component-empty',
-      subject: name,
-      severity: 'problem',
-      message: `${quotedPath(name)} is empty`,
-      nextStep,
-    }
-  }
-  const {files: filesBefore = 0} = before
-  const isComparable = identity !== undefined && before.identity !== undefined
-  const mayBeOtherDisk = isComparable ? identity !== before.identity : files === 0
-  const isLost = latest === undefined ? files * 2 < filesBefore : hasLostMostFiles(before, latest)
-  if (!mayBeOtherDisk || !isLost) return undefined
-  const dataLoss = files === 0 ? `${quotedPath(name)} is empty` : `${quotedPath(name)} lost most of its files`
+  const {name, files, mayBeEmpty} = component
+  const {isSkipped, open, previous} = context
+  if (files === undefined || isSkipped(name)) return undefined
+  // The directory has just come back, so it rightly differs from the previous backup.
+  if (open.some((finding) => finding.kind === 'component-empty' && componentOf(finding) === name)) return undefined
+  const before = componentIn(previous, name)
+  if (previous !== undefined && before !== undefined && before.leftOut === undefined && before.problem === undefined)
+    return isReplaced(component, previous, context) ? replacedFinding(component, previous, context) : undefined
+  if (files > 0 || mayBeEmpty || (previous !== undefined && previous.components === undefined)) return undefined
   return {
     kind: 'component-empty',
-    subject: subjectSince(name, previous),
+    subject: name,
     severity: 'problem',
-    message: `${dataLoss} (it had ${counted(filesBefore, 'file')} before). Its disk may not be mounted`,
-    nextStep,
-    holds: [holdOf(previous)],
+    message: `${quotedPath(name)} is empty`,
+    nextStep: retryStep('Check that its disk is mounted', context),
+    ignore: {setting: 'volatile', subject: name},
   }
 }
 
-function missingFinding(before: Component, context: ComponentContext): FindingDraft | undefined {
-  const {service, previous, latest, isGuest, components} = context
-  const {name, leftOut, mayBeEmpty, files} = before
-  if (previous === undefined || leftOut !== undefined || mayBeEmpty || files === 0) return undefined
-  const includedPaths = components.flatMap((other) => (other.leftOut === undefined ? pathsOf(other) : []))
-  const isLost = latest === undefined ? !isWithinAny(name, includedPaths) : hasLostMostFiles(before, latest)
-  if (!isLost) return undefined
-  const isDeliberate = isGuest || context.wasRemoved(name)
+/**
+ * True if a directory is not the one that an earlier backup read, and has other contents. Its disk is not mounted, or
+ * its volume was deleted, and the application may have written new default files.
+ */
+function isReplaced(component: Component, reference: Receipt, context: ComponentContext): boolean {
+  const {name, files = 0, identity, mayBeEmpty} = component
+  const before = componentIn(reference, name)
+  if (before === undefined) return false
+  const isComparable = identity !== undefined && before.identity !== undefined
+  if (isComparable ? identity === before.identity : files > 0 || mayBeEmpty) return false
+  if (hasLostRows(pathsOf(component), reference, context.components)) return true
+  const comparison = context.comparisonWith(reference)
+  if (comparison === undefined) return files * 2 < (before.files ?? 0)
+  // A database in use changes all the time, so only its rows tell whether it is still the same.
+  const databases = context.components.filter(({database}) => database?.rows !== undefined).map((other) => other.name)
+  const countsOverwritten = !context.isRestored && !context.hasPreHook
+  const isOther = (loss: Loss) => isGone(loss) || (countsOverwritten && !databases.includes(loss.file.path))
+  return hasLostMost(before, comparison, isOther, context)
+}
+
+/** @param recorded the finding about the same component that this one continues */
+function replacedFinding(
+  {files, name}: Component,
+  reference: Receipt,
+  context: ComponentContext,
+  recorded?: Finding,
+): FindingDraft {
+  if (recorded?.kind === 'component-empty') return recorded
+  const filesBefore = componentIn(reference, name)?.files ?? 0
+  const isEmpty = files === 0 && filesBefore > 0
+  const what = isEmpty
+    ? `is empty (it had ${counted(filesBefore, 'file')} before). Its disk may not be mounted`
+    : 'is a new directory with other contents. Its disk may not be mounted, or its volume was deleted'
+  return {
+    kind: 'component-empty',
+    subject: subjectSince(name, reference),
+    severity: 'problem',
+    message: `${quotedPath(name)} ${what}`,
+    nextStep: retryStep('Mount its disk, or restore its data', context),
+    holds: [holdOf(reference)],
+    ignore: {setting: 'volatile', subject: name},
+  }
+}
+
+function isMissing(before: Component, context: ComponentContext): boolean {
+  const {comparisonWith, components, notBackedUp, previous} = context
+  const {name, leftOut, mayBeEmpty, files, problem} = before
+  if (leftOut !== undefined || problem !== undefined || mayBeEmpty || files === 0 || notBackedUp.includes(name))
+    return false
+  const latest = comparisonWith(previous!)
+  if (latest !== undefined) return hasLostMost(before, latest, ({kind}) => kind === 'deleted', context)
+  return !isWithinAny(name, includedPaths(components))
+}
+
+function includedPaths(components: readonly Component[]): string[] {
+  return components.flatMap((component) => (component.leftOut === undefined ? pathsOf(component) : []))
+}
+
+function missingFinding(name: string, before: Hold, context: ComponentContext): FindingDraft {
+  if (context.files === undefined || context.wasRemoved(name)) return removedNotice(name, before, context)
+  return {
+    ...removedNotice(name, before, context),
+    severity: 'problem',
+    message: `${quotedPath(name)} is missing from the backup`,
+    ignore: {setting: 'not_backed_up', subject: name},
+  }
+}
+
+function removedNotice(name: string, before: Hold, {files, service}: ComponentContext): FindingDraft {
   return {
     kind: 'component-missing',
-    subject: subjectSince(name, previous),
-    severity: isDeliberate ? 'notice' : 'problem',
-    message: `${quotedPath(name)} ${isDeliberate ? 'was removed and is no longer backed up' : 'is missing from the backup'}`,
-    nextStep: `To restore the missing data, run: ${restoreCommand(service, previous, isGuest)}`,
-    holds: [holdOf(previous)],
+    subject: subjectSince(name, before),
+    severity: 'notice',
+    message: `${quotedPath(name)} was removed and is no longer backed up`,
+    nextStep: `To restore the missing data, run: ${restoreCommand(service, before, files === undefined)}`,
+    holds: [holdOf(before)],
   }
 }
 
-function hasLostMostFiles(component: Component, {earlier, losses}: Comparison): boolean {
+/** True if most of a component's files are among the selected losses, or most of its bytes are gone. */
+function hasLostMost(
+  component: Component,
+  {earlier, losses}: Comparison,
+  isSelected: (loss: Loss) => boolean,
+  {isSkipped}: ComponentContext,
+): boolean {
   const paths = pathsOf(component)
-  const deleted = losses.filter(({file, kind}) => kind === 'deleted' && isWithinAny(file.path, paths)).length
-  if (deleted === 0) return false
-  const files = earlier.files.filter((file) => hasContents(file) && isWithinAny(file.path, paths))
-  return deleted * 2 > files.length
+  const lost = losses.filter((loss) => isSelected(loss) && isWithinAny(loss.file.path, paths))
+  if (lost.length === 0) return false
+  const files = earlier.files.filter(
+    (file) => hasContents(file) && isWithinAny(file.path, paths) && !isSkipped(file.path),
+  )
+  const gone = lost.filter((loss) => isGone(loss)).map(({file}) => file)
+  return lost.length * 2 > files.length || bytesOf(gone) * 2 > bytesOf(files)
 }
 
-function earlierComponent(name: string, {previous}: ComponentContext): Component | undefined {
-  return previous?.components?.find((component) => component.name === name)
+function bytesOf(files: Iterable<FileEntry>): number {
+  let bytes = 0
+  for (const {sizeBytes = 0} of files) bytes += sizeBytes
+  return bytes
+}
+
+function componentIn(receipt: Receipt | undefined, name: string): Component | undefined {
+  return receipt?.components?.find((component) => component.name === name)
 }
 
 /** Returns the last backup that still contained a disk, path or database, so that it can be kept from deletion. */
-function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
-  const {previous, findings, isGuest} = context
-  const inherited = findings.find((finding) => isOpen(finding) && componentOf(finding) === name)?.holds ?? []
-  if (previous === undefined || inherited.length > 0) return inherited
-  const before = earlierComponent(name, context)
+function lastHolds(name: string, {components, files, open, previous}: ComponentContext): readonly Hold[] {
+  const recorded = open.find((finding) => componentOf(finding) === name)
+  if (recorded !== undefined || previous === undefined) return recorded?.holds ?? []
+  const before = componentIn(previous, name)
+  if (before !== undefined) return before.leftOut === undefined ? [holdOf(previous)] : []
   // If a Proxmox job made the previous backup, there is no record of which disks it contains.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
-  const isUnknown = included === undefined || (isGuest && included.length === 0)
-  const hadIt = before === undefined ? isUnknown : before.leftOut === undefined
-  return hadIt ? [holdOf(previous)] : []
+  const isUnknown = included === undefined || (files === undefined && included.length === 0)
+  const wasInside = components.some((other) => other.name !== name && isWithinAny(name, pathsOf(other)))
+  return isUnknown || wasInside ? [holdOf(previous)] : []
 }
 
 function retryStep(action: string, {service}: ComponentContext): string {

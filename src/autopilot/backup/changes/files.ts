@@ -1,236 +1,181 @@
+import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {Component} from '../../core/settings/component.js'
-import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
-import {type BaselineHistory, nextBaselines} from './baselines.js'
-import {compare, type Comparison, hasContents, type Loss} from './compare.js'
-import {componentOf, pathsOf} from './components.js'
-import {type FileContext, unexplainedLosses, withCorruption, withLosses} from './file-findings.js'
-import {isWithinAny, shortHash, withoutSuffix} from './paths.js'
-import {grouping, recordTurnover, type ReportedTree, type Turnover, forgetTurnover} from './routine.js'
-import type {RowSelection} from './selection.js'
-import {isOpen, pathOfSubject, unchangedDraft} from './wording.js'
+import type {Finding, FindingDraft, Hold, StoredHistory} from '../../core/state/catalog-records.js'
+import {FileAges, MIN_AGE_MS, type Rewrite} from './ages.js'
+import {type Comparison, contains, hasContents, type IndexedBackup} from './compare.js'
+import {componentOf, holdsData, pathsOf} from './components.js'
+import type {InspectionContext} from './context.js'
+import {areFilesBack, corruptionNotice, treeNotice, vitalNotice} from './file-notices.js'
+import {isWithinAny, withoutSuffix} from './paths.js'
+import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './small-losses.js'
+import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees} from './trees.js'
+import {vitalLosses} from './vital.js'
+import {holdOf, pathOfSubject} from './wording.js'
 
-const MAX_REPORTED_TREES = 20
-const MAX_REWRITTEN_FILES = 200
+const WEEK_MS = 7 * DAY_MS
 
-export interface FileHistory extends BaselineHistory {
-  readonly turnovers?: readonly Turnover[]
+export interface FileHistory extends StoredHistory {
+  readonly rewrites?: readonly Rewrite[]
+  readonly smallLosses?: readonly SmallLoss[]
   /**
-   * The run ID of the last backup that updated the file deletion statistics. It keeps the same deletions from being
-   * counted twice.
+   * The runs of the baselines whose losses are counted in `smallLosses`. Any other baseline has yet to be compared: its
+   * file list was unreadable, or the state database was lost.
    */
-  readonly learnedFrom?: string
-  readonly reportedTrees?: readonly ReportedTree[]
-  /**
-   * Directories whose lost files the user has acknowledged. Backups from before `time` are ignored for each directory,
-   * so that the same loss is not reported twice.
-   */
-  readonly accepted?: readonly {readonly path: string; readonly time: number}[]
-  /**
-   * Path hashes of files already reported as possibly corrupt, because their contents changed but their mtime did not.
-   * If that happens to a file again, it counts as a normal edit.
-   */
-  readonly rewritten?: readonly string[]
-  /**
-   * Backed-up folders that have been empty before, such as an inbox. If such a folder has only a few files, their
-   * deletion is not reported as data loss.
-   */
-  readonly onceEmpty?: readonly string[]
+  readonly compared?: readonly string[]
+  /** How many files each backup of the last week deleted or overwrote without a notice, if it was 10 or more. */
+  readonly quietChanges?: readonly {readonly at: number; readonly count: number}[]
 }
 
-interface FileInput extends Pick<FileContext, 'comparisonWith' | 'isRoutine' | 'service'> {
-  readonly isVolatile: (path: string) => boolean
-  readonly now: number
-  readonly previous: Receipt | undefined
-  readonly components: readonly Component[]
-  readonly history: FileHistory
-  readonly findings: readonly Finding[]
-  /**
-   * Problems that affect a whole disk, volume or backed-up path. If a disk is reported as missing, for example, its
-   * files need no separate alert.
-   */
-  readonly componentFindings: readonly FindingDraft[]
+/** The result of checking the changes since one earlier backup. */
+interface Verdict {
+  readonly notices: readonly FindingDraft[]
+  /** All unreported losses of the last 30 days, including those of this comparison. */
+  readonly smallLosses: readonly SmallLoss[]
+  /** The number of changed files that no notice covers. */
+  readonly quiet: number
+  readonly isSuspicious: boolean
 }
 
-/** Reports the files that were lost or corrupted since earlier backups. */
-export function inspectFiles(input: FileInput): {findings: FindingDraft[]; history: FileHistory} {
-  const {now, previous, history, comparisonWith} = input
-  const accepted = acceptedTrees(input)
-  const onceEmpty = input.components
-    .filter(({name, files}) => files === 0 || history.onceEmpty?.includes(name))
-    .map(({name}) => name)
-  const latest = previous && comparisonWith(previous)
+/** Returns the baselines that no backup has been compared with. */
+export function uncomparedBaselines({baselines, compared = []}: FileHistory): Hold[] {
+  return baselines.filter(({run}) => !compared.includes(run))
+}
 
-  const recorded = input.findings.filter((finding) => isAboutFiles(finding) && isOpen(finding))
-  const resolved = recorded.filter((finding) => areFilesBack(finding, latest, input))
-  const open = recorded.filter((finding) => !resolved.includes(finding)).map((finding) => unchangedDraft(finding))
+/**
+ * Reports the files that were lost or corrupted since the previous backup. The rules are in docs/concepts/backups.md.
+ * Earlier notices have no influence on them.
+ * @param componentFindings the current findings about whole disks and paths, whose files need no separate notice
+ * @returns the new notices, and the open ones whose files are not back
+ */
+export function inspectFiles(
+  context: InspectionContext,
+  history: FileHistory,
+  componentFindings: readonly FindingDraft[],
+): {findings: FindingDraft[]; history: FileHistory} {
+  const {comparisonWith, now, previous} = context
+  const ages = new FileAges(history.rewrites ?? [], now)
+  const recorded = context.open.filter(({kind}) => kind === 'files-lost' || kind === 'files-corrupted')
+  const resolved = recorded.filter((notice) => areFilesBack(notice, context))
+  const findings: FindingDraft[] = recorded.filter((notice) => !resolved.includes(notice))
+  const references = [...uncomparedBaselines(history), ...(previous === undefined ? [] : [previous])]
 
-  // If the user has restored damaged files, they look overwritten compared with the previous backup. Do not report that
-  // as a new data loss.
-  const restored = resolved.flatMap((finding) => heldFiles(finding, input))
-  const restoredPaths = new Set<string>()
-  for (const files of restored) for (const {path} of files) restoredPaths.add(path)
-  const isRestoring = ({file}: Loss) =>
-    restoredPaths.size > 0 && (restoredPaths.has(file.path) || restoredPaths.has(withoutSuffix(file.path)))
-  const context = fileContext({...input, isRoutine: (loss) => isRestoring(loss) || input.isRoutine(loss)}, accepted)
-
-  const rewritten = new Set(history.rewritten)
-  const ordinary = latest && withRewrites(latest, new Set(rewritten))
-  const comparisons = referenceBackups(input).flatMap(
-    (hold) => (hold.run === previous?.run ? ordinary : comparisonWith(hold)) ?? [],
-  )
-  let findings = withLosses(open, comparisons, context)
-
-  const isCorrupted = ({kind, file}: Loss) =>
-    kind === 'corrupted' &&
-    !input.isVolatile(file.path) &&
-    !restoredPaths.has(file.path) &&
-    !rewritten.has(shortHash(file.path))
-  const corrupted = Array.from(latest?.losses.filter(isCorrupted) ?? [], ({file}) => file.path)
-  if (previous !== undefined) findings = withCorruption(findings, corrupted, previous, context)
-  for (const path of corrupted.slice(0, MAX_REWRITTEN_FILES)) rewritten.add(shortHash(path))
-  if (rewritten.size > 0) for (const path of restoredPaths) rewritten.delete(shortHash(path))
-
-  const reportedTrees = withReportedTrees(history.reportedTrees ?? [], findings, context)
-  const groupsOf = grouping(reportedTrees)
-  let turnovers = history.turnovers ?? []
-  if (latest !== undefined && latest.earlier.run !== history.learnedFrom) {
-    turnovers = recordTurnover(turnovers, groupsOf, latest, now - latest.earlier.time)
+  let smallLosses: readonly SmallLoss[] = (history.smallLosses ?? []).filter(({at}) => now - at < MIN_AGE_MS)
+  let quiet = 0
+  let isSuspicious = false
+  for (const changes of changesToCheck(references, componentFindings, resolved, context)) {
+    const verdict = judge(changes, smallLosses, ages, context)
+    findings.push(...verdict.notices)
+    smallLosses = verdict.smallLosses
+    quiet += verdict.quiet
+    isSuspicious ||= verdict.isSuspicious
   }
 
-  const unexplained = new Map(
-    comparisons.map((comparison) => [comparison.earlier.run, unexplainedLosses(comparison, findings, context)]),
-  )
-  const baselines = nextBaselines({history, now, previous, unexplained})
+  // A backup whose file list is unreadable is held, so that the next backup can try again.
+  const unread = references.filter((hold) => !comparisonWith(hold) && now - hold.time <= MAX_BASELINE_AGE_MS)
+  const counted = history.baselines.filter((baseline) => !unread.includes(baseline))
+  const baselines = nextBaselines(counted, isSuspicious ? previous : undefined, smallLosses, now)
+  const quietChanges = [...(history.quietChanges ?? []), {at: now, count: quiet}]
   return {
     findings,
     history: {
-      ...baselines,
-      turnovers: forgetTurnover(turnovers, groupsOf, restored),
-      learnedFrom: latest?.earlier.run ?? history.learnedFrom ?? '',
-      reportedTrees,
-      accepted: accepted.filter(({time}) => baselines.baselines.some((baseline) => baseline.time < time)),
-      rewritten: [...rewritten].slice(-MAX_REWRITTEN_FILES),
-      onceEmpty,
+      baselines: [...baselines, ...unread.slice(0, 2).map((hold) => holdOf(hold))],
+      compared: baselines.map(({run}) => run),
+      rewrites: ages.after((previous && comparisonWith(previous)?.losses) ?? []),
+      smallLosses: compacted(smallLosses),
+      quietChanges: quietChanges.filter(({at, count}) => count >= MIN_FILES && now - at < WEEK_MS),
     },
   }
 }
 
-export function isAboutFiles({kind}: FindingDraft): boolean {
-  return kind === 'files-lost' || kind === 'files-corrupted'
-}
+/** Compares the new backup with earlier ones, such that each change is in only one of the results. */
+function changesToCheck(
+  references: readonly Hold[],
+  componentFindings: readonly FindingDraft[],
+  resolved: readonly Finding[],
+  context: InspectionContext,
+): Comparison[] {
+  const {comparisonWith, open} = context
+  const comparisonsOf = (holds: readonly Hold[] = []) => holds.flatMap((hold) => comparisonWith(hold) ?? [])
+  const covered = componentFindings
+    .filter((draft) => holdsData(draft))
+    .flatMap((draft) => pathsOfFinding(draft, context))
 
-/**
- * Some programs edit a file without updating its modification time, which looks like corruption. If this has happened
- * to the same file before, treats the change as an ordinary edit.
- */
-function withRewrites(comparison: Comparison, rewritten: ReadonlySet<string>): Comparison {
-  if (rewritten.size === 0) return comparison
-  const losses = comparison.losses.map((loss): Loss =>
-    loss.kind === 'corrupted' && rewritten.has(shortHash(loss.file.path))
-      ? {file: loss.file, kind: 'overwritten'}
-      : loss,
-  )
-  return {...comparison, losses}
-}
-
-function fileContext(input: FileInput, accepted: NonNullable<FileHistory['accepted']>): FileContext {
-  const {service, comparisonWith, isRoutine, isVolatile, previous, history, findings} = input
-  const isAcknowledged = (draft: FindingDraft) =>
-    findings.some((finding) => !isOpen(finding) && finding.kind === draft.kind && finding.subject === draft.subject)
-  const reportedPaths = input.componentFindings
-    .filter((draft) => (draft.holds ?? []).length > 0 && !isAcknowledged(draft))
-    .flatMap((draft) => pathsOfFinding(draft, input))
-  const roots = (previous?.components ?? input.components)
-    .filter(({name, leftOut}) => leftOut === undefined && !history.onceEmpty?.includes(name))
-    // Leave auto-detected SQLite databases out of this list of backed-up paths. They are checked for loss along with
-    // the other files in their folder.
-    .filter(({database, mayBeEmpty}) => database === undefined || mayBeEmpty === undefined)
-    .flatMap((component) => pathsOf(component))
-  return {
-    service,
-    roots,
-    comparisonWith,
-    isRoutine,
-    isIgnored: (path, earlier) =>
-      isVolatile(path) ||
-      isWithinAny(path, reportedPaths) ||
-      accepted.some((tree) => earlier.time < tree.time && isWithin(path, tree.path)),
-  }
-}
-
-/** Returns the earlier backups that the new backup is compared with to find lost files, newest first. */
-function referenceBackups({previous, history, findings, componentFindings}: FileInput): Hold[] {
-  // A disk or folder that was reported missing is back, but it may have lost files. To find out, also compare with the
-  // last backup from before it went missing.
-  const ending = findings
-    .filter((finding) => isOpen(finding) && componentOf(finding) !== undefined)
+  // While a disk was missing, its backups said nothing about its files. Once it is back, compare it with the last backup
+  // from before.
+  const ended = open
+    .filter((finding) => holdsData(finding) && componentOf(finding) !== undefined)
     .filter(({kind, subject}) => !componentFindings.some((draft) => draft.kind === kind && draft.subject === subject))
-    .flatMap(({holds = []}) => holds)
-  const holds = [...history.baselines, ...ending, ...(previous === undefined ? [] : [previous])]
-  return [...new Map(holds.map((hold) => [hold.run, hold])).values()].sort((a, b) => b.time - a.time)
+    .map((finding) => ({paths: pathsOfFinding(finding, context), comparisons: comparisonsOf(finding.holds)}))
+    .filter(({comparisons}) => comparisons.length > 0)
+  const returned = ended.flatMap(({comparisons, paths}) =>
+    comparisons.map((comparison) =>
+      only(comparison, (path) => isWithinAny(path, paths) && !isWithinAny(path, covered)),
+    ),
+  )
+
+  const excluded = [...covered, ...ended.flatMap(({paths}) => paths)]
+  const restored = resolved.flatMap(({holds, subject}) =>
+    comparisonsOf(holds).map(({earlier}) => ({tree: pathOfSubject(subject), files: earlier.files})),
+  )
+  // Putting lost files back overwrites or deletes their damaged versions, which is no loss.
+  const isRestored = (path: string) =>
+    restored.some(({files, tree}) => isWithin(path, tree) && (files.has(path) || files.has(withoutSuffix(path))))
+  const ordered = [...new Set(comparisonsOf(references))].sort((a, b) => a.earlier.time - b.earlier.time)
+  const regular = ordered.map((comparison, index) => {
+    const reported = reportedSince(comparison.earlier, open)
+    const skipped = [...excluded, ...reported]
+    const {earlier, losses, arrivals} = only(comparison, (path) => !isWithinAny(path, skipped) && !isRestored(path))
+    const next = ordered[index + 1]?.earlier
+    return {earlier, arrivals, losses: next === undefined ? losses : losses.filter(({file}) => !contains(next, file))}
+  })
+  return [...returned, ...regular].filter(({losses}) => losses.length > 0)
 }
 
-/**
- * Returns the directories in which the user has acknowledged a loss of files. Each has a cutoff time, so that later
- * losses in the directory are still reported.
- */
-function acceptedTrees(input: FileInput): NonNullable<FileHistory['accepted']> {
-  const {previous, history, findings} = input
-  // If the user acknowledges an alert about lost files, treat the loss as intended. Do not do so for faults such as an
-  // unmounted disk, because that would hide files that were lost during the fault.
-  const paths = findings
-    .filter((finding) => !isOpen(finding) && finding.kind !== 'component-problem')
-    .flatMap((finding) => pathsOfFinding(finding, input))
-  const earlier = (history.accepted ?? []).filter(({path}) => !paths.includes(path))
-  return [...earlier, ...paths.map((path) => ({path, time: previous?.time ?? 0}))]
+/** Returns the paths whose changes after this backup already have a notice. For the previous backup, there are none. */
+function reportedSince(backup: IndexedBackup, open: readonly Finding[]): string[] {
+  return open
+    .filter(({kind}) => kind === 'files-lost')
+    .filter(({holds = []}) => holds.some(({run, time}) => run === backup.run || time > backup.time))
+    .map(({subject}) => pathOfSubject(subject))
 }
 
-function pathsOfFinding(finding: FindingDraft, {components, previous}: FileInput): readonly string[] {
-  if (finding.kind === 'files-lost') return [pathOfSubject(finding.subject)]
-  const name = componentOf(finding)
-  if (name === undefined) return []
-  const versions = [...components, ...(previous?.components ?? [])].filter((component) => component.name === name)
-  return [name, ...versions.flatMap((component) => pathsOf(component))]
-}
+function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges, context: InspectionContext): Verdict {
+  const {earlier, losses} = changes
+  const files = earlier.files.filter((file) => hasContents(file) && !context.isSkipped(file.path))
+  const trees = tallyTrees(files, losses, before, ages)
+  const root = trees.at(-1)!
+  const damaged = damagedTrees(trees).map((tree) => ({tree, path: pathOf(tree)}))
+  const paths = damaged.map(({path}) => path)
 
-function areFilesBack(finding: Finding, latest: Comparison | undefined, input: FileInput): boolean {
-  const tree = pathOfSubject(finding.subject)
-  const {holds = []} = finding
-  const hasLoss = ({losses}: Comparison) =>
-    losses.some(({file}) => isWithin(file.path, tree) && !input.isVolatile(file.path))
-  const comparisons = holds.flatMap((hold) => input.comparisonWith(hold) ?? [])
-  if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
-  if (heldFiles(finding, input).every((files) => files.every(({sha256}) => sha256 !== undefined))) return true
-  // Without checksums, the lost files may only look restored, because some damage keeps a file's size and time. Count
-  // them as restored only if the previous backup still showed them as missing or changed.
-  if (latest === undefined || finding.kind === 'files-corrupted') return false
-  return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier)))
-}
+  const rest = only(changes, (path) => !isWithinAny(path, paths))
+  const corrupted = rest.losses.filter((loss) => ages.isCorrupted(loss))
+  const drafts = [
+    ...damaged.map(({path, tree}) => {
+      const earlierLosses = before.filter(({directory}) => isWithin(directory, path))
+      return treeNotice(tree, earlier, earlierLosses, context)
+    }),
+    ...vitalLosses(rest, files, ages, context).map((vital) => vitalNotice(vital, earlier, context)),
+    ...(corrupted.length === 0 ? [] : [corruptionNotice(corrupted, earlier, context)]),
+  ]
 
-function heldFiles({subject, holds = []}: FindingDraft, {comparisonWith}: FileInput): RowSelection<FileEntry>[] {
-  const tree = pathOfSubject(subject)
-  return holds
-    .flatMap((hold) => comparisonWith(hold) ?? [])
-    .map(({earlier}) => earlier.files.filter((file) => hasContents(file) && isWithin(file.path, tree)))
-}
-
-function withReportedTrees(
-  known: readonly ReportedTree[],
-  findings: readonly FindingDraft[],
-  {comparisonWith}: FileContext,
-): ReportedTree[] {
-  const trees = [...known]
-  for (const {kind, subject, holds: [hold] = []} of findings) {
-    const path = pathOfSubject(subject)
-    const comparison = hold && comparisonWith(hold)
-    if (kind !== 'files-lost' || comparison === undefined || trees.some((tree) => tree.path === path)) continue
-    const deleted = comparison.losses.filter((loss) => loss.kind === 'deleted')
-    let stableUntil = 0
-    for (const file of comparison.earlier.files.values().without(deleted)) {
-      if (isWithin(file.path, path)) stableUntil = Math.max(stableUntil, file.modifiedAt ?? 0)
-    }
-    trees.push({path, stableUntil})
+  const isReported = (path: string) => isWithinAny(path, paths)
+  const unreported = trees
+    .filter(({own}) => own.lost > 0)
+    .map((tree) => ({directory: pathOf(tree), count: tree.own.lost, before: earlier.time, at: context.now}))
+  return {
+    notices: isMostlyChanged(root) ? drafts.map((draft) => ({...draft, isCritical: true})) : drafts,
+    smallLosses: [...before, ...unreported].filter(({directory}) => !isReported(directory)),
+    quiet: rest.losses.length,
+    isSuspicious: trees.some((tree) => mayBeSlowLoss(tree) && !isReported(pathOf(tree))),
   }
-  return trees.slice(-MAX_REPORTED_TREES)
+}
+
+function only(comparison: Comparison, isWanted: (path: string) => boolean): Comparison {
+  return {...comparison, losses: comparison.losses.filter(({file}) => isWanted(file.path))}
+}
+
+function pathsOfFinding(finding: FindingDraft, {components, previous}: InspectionContext): string[] {
+  const name = componentOf(finding)
+  const versions = [...components, ...(previous?.components ?? [])].filter((component) => component.name === name)
+  return name === undefined ? [] : [name, ...versions.flatMap((component) => pathsOf(component))]
 }

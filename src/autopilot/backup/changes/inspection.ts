@@ -1,23 +1,20 @@
 import type {Component} from '../../core/settings/component.js'
 import {compare, type Comparison} from './compare.js'
-import {type ComponentContext, inspectComponents, withCounts} from './components.js'
+import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
+import type {InspectionContext} from './context.js'
 import {FileTable} from './file-table.js'
-import {type FileHistory, inspectFiles, isAboutFiles} from './files.js'
-import {inspectIdentity, inspectSize} from './guests.js'
-import {isWithinAny, parentOf, volatileTest} from './paths.js'
-import {grouping, routineTest} from './routine.js'
+import {type FileHistory, inspectFiles, uncomparedBaselines} from './files.js'
+import {type GuestHistory, inspectIdentity, inspectSize} from './guests.js'
+import {isWithinAny, parentOf, skipTest} from './paths.js'
 import {inspectRows, pathsCheckedByRows} from './rows.js'
-import {inspectWarnings, type SeenWarning} from './warnings.js'
-import {isOpen, unchangedDraft} from './wording.js'
+import {inspectWarnings, type SeenWarnings} from './warnings.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
-import type {FileEntry, Finding, FindingDraft, Hold, Receipt, StoredHistory} from '../../core/state/catalog-records.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 
-/**
- * Data about a service's earlier backups, used to spot unusual changes in a new one. Stored as JSON in the state
- * database.
- */
-export interface History extends FileHistory, StoredHistory {
-  readonly warnings?: readonly SeenWarning[]
+/** What a service's earlier backups leave for the comparison of the next one. Stored as JSON in the state database. */
+export interface History extends FileHistory, GuestHistory {
+  readonly seenWarnings?: SeenWarnings
   /** The service's `backup_paths` setting at the time of the previous backup. */
   readonly configuredPaths?: readonly string[]
 }
@@ -27,7 +24,7 @@ export interface History extends FileHistory, StoredHistory {
  * same `FileStore`.
  */
 export interface InspectionInput {
-  readonly service: string
+  readonly service: Pick<ServiceSettings, 'name' | 'notBackedUp' | 'paths' | 'pre' | 'volatile'>
   readonly current: Hold & {
     readonly sizeBytes: number
     readonly components: readonly Component[]
@@ -45,27 +42,19 @@ export interface InspectionInput {
    * destination.
    */
   readonly previous?: {readonly receipt: Receipt; readonly files?: Iterable<FileEntry>}
-  /** The metadata of all earlier backups. Their sizes are used to detect that a guest is gradually losing data. */
-  readonly earlier?: readonly Receipt[]
+  /** True if `previous` is a backup that was restored in place after the last backup. */
+  readonly isRestored?: boolean
+  /** The metadata of all earlier backups, newest first. */
+  readonly earlier: readonly Receipt[]
   /** The file lists of the earlier backups to compare with, by run ID. Lists that could not be read are left out. */
   readonly earlierFiles?: ReadonlyMap<string, Iterable<FileEntry>>
-  /**
-   * Statistics from the service's earlier backups, such as the folders in which files are often deleted. Absent before
-   * the first backup, and after the state database was lost.
-   */
+  /** Absent before the first backup, and after the state database was lost. */
   readonly history?: History
   /**
    * The problems and notices already reported for the service, even if the user has acknowledged them. Excludes
    * problems with backup destinations.
    */
   readonly findings: readonly Finding[]
-  /** The `backup_paths` setting of the service. Empty if its paths are discovered automatically. */
-  readonly configuredPaths: readonly string[]
-  /**
-   * The `volatile` setting from the config file. It lists absolute paths or name patterns where files are routinely
-   * deleted.
-   */
-  readonly volatile: readonly string[]
 }
 
 export interface Inspection {
@@ -79,13 +68,10 @@ export interface Inspection {
   readonly history: History
 }
 
-/**
- * Returns the earlier backups to compare a new backup with. These comparisons reveal files that disappear gradually,
- * and lost files that have come back.
- */
+/** Returns the backups whose file lists `inspect` needs, apart from the previous one. */
 export function backupsToCompare(history: History | undefined, findings: readonly Finding[]): Hold[] {
   const held = findings.filter((finding) => isOpen(finding)).flatMap(({holds = []}) => holds)
-  return [...new Map([...(history?.baselines ?? []), ...held].map((hold) => [hold.run, hold])).values()]
+  return [...uncomparedBaselines(history ?? {baselines: []}), ...held]
 }
 
 /**
@@ -93,78 +79,90 @@ export function backupsToCompare(history: History | undefined, findings: readonl
  * docs/concepts/backups.md. Has no side effects.
  */
 export function inspect(input: InspectionInput): Inspection {
-  const {service, current, findings, configuredPaths} = input
-  const {files, time: now} = current
+  const {service, current, findings, isRestored = false} = input
   const history: History = input.history ?? {baselines: []}
-  const previous = input.previous?.receipt
-  const components = current.components.map((component) => (files ? withCounts(component, files) : component))
+  const context = contextOf(input)
+  const {components, files, now, open, previous} = context
 
-  const comparisonWith = comparer(input)
-  const latest = previous && comparisonWith(previous)
-  const isDeclaredVolatile = volatileTest(input.volatile, input.previous?.files ?? files ?? [])
-  const serverPaths = pathsCheckedByRows(components, input.earlier ?? [])
-  const isVolatile = (path: string) =>
-    isDeclaredVolatile(path) || isWithinAny(path, serverPaths) || isMetadataFile(path)
-  const isRoutine = routineTest(history.turnovers ?? [], grouping(history.reportedTrees ?? []), latest)
   const wasConfigured = (path: string) =>
-    history.configuredPaths === undefined ? configuredPaths.length > 0 : isWithinAny(path, history.configuredPaths)
-  const context: ComponentContext = {
-    service,
-    isGuest: files === undefined,
-    components,
-    previous,
-    findings,
-    latest: latest && {...latest, losses: latest.losses.filter(({file}) => !isVolatile(file.path))},
-    comparisonWith,
-    isVolatile,
-    wasRemoved: (path) => wasConfigured(path) && !isWithinAny(path, configuredPaths),
-  }
-  const componentFindings = inspectComponents(context)
-  const warnings = inspectWarnings({service, now, warnings: current.warnings, findings, seen: history.warnings})
-
+    history.configuredPaths === undefined ? service.paths.length > 0 : isWithinAny(path, history.configuredPaths)
+  const componentFindings = inspectComponents({
+    ...context,
+    wasRemoved: (path) => wasConfigured(path) && !isWithinAny(path, service.paths),
+    notBackedUp: service.notBackedUp ?? [],
+    isRestored,
+    hasPreHook: service.pre !== undefined,
+  })
+  const replaced = componentFindings.flatMap((draft) => (draft.kind === 'component-empty' ? componentOf(draft)! : []))
   const contents =
     files === undefined
-      ? inspectSize({...context, now, history, sizeBytes: current.sizeBytes, earlier: input.earlier ?? []})
-      : inspectFiles({...context, now, history, componentFindings, isRoutine})
-  const guestFindings = files === undefined ? [...inspectIdentity(context), ...openFileFindings(findings)] : []
-  const rowFindings = inspectRows(context, input.earlier ?? [])
+      ? inspectSize(context, history, current.sizeBytes)
+      : inspectFiles(context, history, componentFindings)
+  const seen = history.seenWarnings ?? {}
+  const warnings = inspectWarnings({service: service.name, now, warnings: current.warnings, findings, seen})
+
+  // Nothing in a guest's backup can show that lost data is back.
+  const guestNotices = open.filter(({kind}) => kind === 'guest-replaced' || kind === 'size-dropped')
   const gap = history.gap ?? {after: previous?.components === undefined ? 0 : previous.time, before: now}
   return {
     components,
-    findings: [...componentFindings, ...contents.findings, ...guestFindings, ...rowFindings, ...warnings.findings],
-    history: {...contents.history, warnings: warnings.seen, configuredPaths, gap},
+    findings: [
+      ...componentFindings,
+      ...guestNotices,
+      ...(files === undefined ? inspectIdentity(context) : []),
+      ...contents.findings,
+      ...inspectRows(context, replaced),
+      ...warnings.findings,
+    ],
+    history: {...contents.history, seenWarnings: warnings.seen, configuredPaths: service.paths, gap},
   }
 }
 
-/**
- * Returns a memoized function that compares the files of an earlier backup with those of the new one. The function
- * returns undefined if either backup has no file list.
- */
-function comparer({current, previous, earlierFiles}: InspectionInput): (hold: Hold) => Comparison | undefined {
-  const newest = current.files && {run: current.run, time: current.time, files: FileTable.from(current.files)}
+function contextOf(input: InspectionInput): InspectionContext {
+  const {current, earlier, previous, service} = input
+  const files = current.files && FileTable.from(current.files)
+  const previousFiles = files && previous?.files && FileTable.from(previous.files, files.store)
+  const components = current.components
+    .map((component) => withIntention(component, service.notBackedUp ?? []))
+    .map((component) => (files ? withCounts(component, files) : component))
+  // An SQLite database that was found automatically is just one of the files in its folder.
+  const sources = [...components, ...(previous?.receipt.components ?? [])].filter(
+    ({database, leftOut, mayBeEmpty}) => leftOut === undefined && (database === undefined || !mayBeEmpty),
+  )
+  const roots = [...new Set(sources.flatMap((component) => pathsOf(component)))]
+  const isVolatile = skipTest(service.volatile ?? [], roots, previousFiles ?? files)
+  const intended = components.flatMap(({isIntended, name}) =>
+    isIntended && service.notBackedUp?.includes(name) ? name : [],
+  )
+  const unchecked = [...pathsCheckedByRows(components, earlier), ...intended]
+  const isSkipped = (path: string) =>
+    isVolatile(path) || isWithinAny(path, unchecked) || parentOf(path) === METADATA_FOLDER
+
   const comparisons = new Map<string, Comparison>()
-  return (hold) => {
-    const isPrevious = hold.run === previous?.receipt.run
-    const files = (isPrevious ? previous.files : undefined) ?? earlierFiles?.get(hold.run)
-    if (newest === undefined || files === undefined) return undefined
-    const comparison =
-      comparisons.get(hold.run) ??
-      compare(
-        {run: hold.run, time: hold.time, files: FileTable.from(files, newest.files.store)},
-        newest,
-        isPrevious ? current.modified : undefined,
-      )
-    comparisons.set(hold.run, comparison)
-    return comparison
+  function comparisonWith({run, time}: Hold): Comparison | undefined {
+    const isPrevious = run === previous?.receipt.run
+    const list = (isPrevious ? previousFiles : undefined) ?? input.earlierFiles?.get(run)
+    if (files === undefined || list === undefined || comparisons.has(run)) return comparisons.get(run)
+    const before = {run, time, files: FileTable.from(list, files.store)}
+    const options = {isSkipped, modified: isPrevious ? current.modified : undefined}
+    comparisons.set(run, compare(before, {run: current.run, time: current.time, files}, options))
+    return comparisons.get(run)
+  }
+
+  return {
+    service: service.name,
+    now: current.time,
+    components,
+    files,
+    roots,
+    previous: previous?.receipt,
+    earlier,
+    open: input.findings.filter((finding) => isOpen(finding)),
+    comparisonWith,
+    isSkipped,
   }
 }
 
-function isMetadataFile(path: string): boolean {
-  return parentOf(path) === METADATA_FOLDER
-}
-
-function openFileFindings(findings: readonly Finding[]): FindingDraft[] {
-  return findings
-    .filter((finding) => isAboutFiles(finding) && isOpen(finding))
-    .map((finding) => unchangedDraft(finding))
+function isOpen({acknowledgedAt}: Finding): boolean {
+  return acknowledgedAt === undefined
 }

@@ -1,7 +1,6 @@
-import {createHash} from 'node:crypto'
 import {memoize} from '../../../domain/memoize.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {FileEntry} from '../../core/state/catalog-records.js'
+import type {FileTable} from './file-table.js'
 
 export function parentOf(path: string): string {
   return path.slice(0, Math.max(1, path.lastIndexOf('/')))
@@ -21,12 +20,13 @@ export function isWithinAny(path: string, trees: readonly string[]): boolean {
 }
 
 /** Returns the longest common ancestor of the given file paths. */
-export function commonTree(paths: readonly string[]): string {
-  let tree = paths[0] ?? '/'
+export function commonTree(paths: Iterable<string>): string {
+  let tree: string | undefined
   for (const path of paths) {
+    tree ??= path
     while (tree.length > 1 && !isWithin(path, tree)) tree = parentOf(tree)
   }
-  return tree
+  return tree ?? '/'
 }
 
 /**
@@ -40,44 +40,53 @@ export function withoutNumbers(path: string): string {
     .join('/')
 }
 
-/** Returns a 16-character hash of a text, so that long paths take little space in the state database. */
-export function shortHash(text: string): string {
-  return createHash('sha256').update(text).digest('hex').slice(0, 16)
+/** Returns a 31-bit FNV-1a hash, which is fast enough to compute for every file of a backup. */
+export function hashOf(text: string): number {
+  let hash = 2_166_136_261
+  for (let index = 0; index < text.length; index++) hash = Math.imul(hash ^ text.codePointAt(index)!, 16_777_619)
+  return hash >>> 1
 }
 
 /** Matches SQLite's journal files, which disappear whenever the database is closed. */
 const JOURNAL = /-(?:journal|shm|wal)$/
+/** Linux's `PATH_MAX`. Looking up a tag in every parent of a longer path would take quadratic time. */
+const MAX_PATH_LENGTH = 4096
+const SCRATCH_FOLDERS = new Set(['tmp', 'cache', '.cache', 'Trash', 'node_modules', 'transcodes'])
 
 /**
- * Returns a predicate for paths to ignore when comparing backups: SQLite journals, cache directories (marked by
- * `CACHEDIR.TAG`), and matches of `patterns`.
- * @param patterns globs for absolute paths, or for names at any depth
- * @param previous the files of the previous backup. Cache directories are taken from this list, so that a new
- * `CACHEDIR.TAG` cannot hide lost files.
+ * Returns a predicate for the paths that are left out when backups are compared: matches of `patterns`, SQLite
+ * journals, folders with a `CACHEDIR.TAG`, Git's `objects` folders, and the usual names of scratch folders.
+ * @param patterns globs for absolute paths, or for names at any depth. A backslash escapes the next character.
+ * @param roots the source directories. Only the folders below them are judged by name, so a source may be in `/tmp`.
+ * @param previous the files of the previous backup. Tags are taken from this list, so that a new tag cannot hide a loss.
  */
-export function volatileTest(patterns: readonly string[], previous: Iterable<FileEntry>): (path: string) => boolean {
-  const tagged = new Set<string>()
-  for (const {path} of previous) if (path.endsWith('/CACHEDIR.TAG')) tagged.add(parentOf(path))
-  const tagLengths = new Set([...tagged].map((path) => path.length))
-  const isTagged = memoize((directory: string) => {
-    for (let end = directory.length; end > 0; end = directory.lastIndexOf('/', end - 1)) {
-      if (tagLengths.has(end) && tagged.has(directory.slice(0, end))) return true
+export function skipTest(
+  patterns: readonly string[],
+  roots: readonly string[],
+  previous: FileTable | undefined,
+): (path: string) => boolean {
+  const isInScratchFolder = memoize((directory: string) => {
+    let isBelowRoot = true
+    for (let folder = directory; folder.length > 1; folder = parentOf(folder)) {
+      isBelowRoot &&= !roots.includes(folder)
+      const name = nameOf(folder)
+      if (isBelowRoot && SCRATCH_FOLDERS.has(name)) return isWithinAny(directory, roots)
+      if (name === 'objects' && previous?.has(`${parentOf(folder)}/HEAD`)) return true
+      if (folder.length <= MAX_PATH_LENGTH && previous?.has(`${folder}/CACHEDIR.TAG`)) return true
     }
     return false
   })
   const expressions = patterns.map((pattern) => globToRegExp(pattern))
   return (path) =>
-    JOURNAL.test(path) ||
-    tagged.has(path) ||
-    (tagged.size > 0 && isTagged(parentOf(path))) ||
-    expressions.some((expression) => expression.test(path))
+    JOURNAL.test(path) || isInScratchFolder(parentOf(path)) || expressions.some((expression) => expression.test(path))
 }
 
 function globToRegExp(pattern: string): RegExp {
-  const source = pattern
-    .replace(/\/+$/, '')
-    .replaceAll(/[$()+.[\\\]^{|}]/g, String.raw`\$&`)
-    .replaceAll('?', '[^/]')
-    .replaceAll(/\*+/g, (stars) => (stars.length > 1 ? '.*' : '[^/]*'))
+  const source = pattern.replace(/\/+$/, '').replaceAll(/\\.|\*+|[$()+.?[\\\]^{|}]/g, (token) => {
+    if (token === '?') return '[^/]'
+    if (token.startsWith('*')) return token.length > 1 ? '.*' : '[^/]*'
+    const character = token.at(-1)!
+    return /\w/.test(character) ? character : `\\${character}`
+  })
   return new RegExp(`${pattern.startsWith('/') ? '^' : '/'}${source}(?:/|$)`, 's')
 }

@@ -1,13 +1,14 @@
 import {counted} from '../../../domain/text/lines.js'
 import type {Component} from '../../core/settings/component.js'
-import type {DatabaseSummary} from '../../core/settings/database.js'
+import type {DatabaseSummary, RowTotals} from '../../core/settings/database.js'
 import type {Finding, FindingDraft, Receipt} from '../../core/state/catalog-records.js'
-import type {ComponentContext} from './components.js'
-import {holdOf, isOpen, pathOfSubject, quotedPath, restoreCommand, subjectSince, unchangedDraft} from './wording.js'
+import type {InspectionContext} from './context.js'
+import {isWithinAny} from './paths.js'
+import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
-/**
- * Databases with fewer rows are not checked for lost rows, because sessions and queues can empty them in normal use.
- */
+/** A database with at least this many rows is reported if it loses all of them. */
+export const MIN_EMPTIED_ROWS = 10
+/** A smaller database is not reported for a partial loss, because sessions and queues cause that in normal use. */
 const MIN_ROWS = 100
 /**
  * A database that loses more than this fraction of its rows between backups is reported. Routine cleanups rarely delete
@@ -19,6 +20,7 @@ const LOST_SHARE = 0.75
  * database, emptying a few tables is normal.
  */
 const MIN_FILLED_TABLES = 6
+const MAX_LISTED = 3
 
 /**
  * Returns the database directories that are checked for data loss by counting the rows in their dumps. Comparing their
@@ -32,43 +34,72 @@ export function pathsCheckedByRows(components: readonly Component[], earlier: re
 }
 
 /**
- * Reports databases that have lost most of their rows, for example because the server started with a new, empty data
- * directory. File sizes do not reveal such a loss. The report is closed when half of the rows are back.
+ * Reports databases that were dropped or emptied, or have lost most of their rows. File sizes do not reveal such a loss.
+ * @param reported the paths of the volumes that were replaced as a whole. Their databases need no separate notice.
+ * @returns the new notices, and the open ones whose rows are not back
  */
-export function inspectRows(context: ComponentContext, earlier: readonly Receipt[]): FindingDraft[] {
-  const {components, findings, isVolatile, service} = context
-  const open = findings.filter(
-    (finding) => finding.kind === 'rows-lost' && isOpen(finding) && !areRowsBack(finding, components, earlier),
-  )
-  const opened = components.flatMap(({database, name}): FindingDraft[] => {
-    const now = countsOf(name, components)
-    // Compare the database's row counts with those in the latest backup that recorded them. That is not always the
-    // previous backup, because a backup without a dump has no row counts.
-    const reference = earlier.find((receipt) => countsOf(name, receipt.components) !== undefined)
-    if (now === undefined || reference === undefined || isVolatile(name)) return []
-    const before = countsOf(name, reference.components)!
-    const largest = Math.max(...(reference.components ?? []).map((component) => component.database?.rows ?? 0))
-    // Applications often keep caches and logs in small SQLite files, where deleting rows is normal. So check an SQLite
-    // file only if it is the service's largest database.
-    const isMinor = database?.engine === 'sqlite' && before.rows < largest
-    const loss = lossBetween(before, now)
-    if (isMinor || loss === undefined || open.some(({subject}) => pathOfSubject(subject) === name)) return []
+export function inspectRows(context: InspectionContext, reported: readonly string[]): FindingDraft[] {
+  const {components, earlier, isSkipped, previous, service} = context
+  const open = context.open.filter((finding) => finding.kind === 'rows-lost' && !areRowsBack(finding, context))
+  const opened = components.flatMap((component): FindingDraft[] => {
+    const {database, name} = component
+    if (isSkipped(name) || isStoredIn(component, reported)) return []
+    // The previous backup has no row counts if its dump failed.
+    const candidates = [...(previous === undefined ? [] : [previous]), ...earlier]
+    const reference = candidates.find((receipt) => countsOf(name, receipt.components) !== undefined)
+    const loss = reference && lossOf(name, reference.components, components)
+    if (reference === undefined || loss === undefined) return []
     return [
       {
         kind: 'rows-lost',
         subject: subjectSince(name, reference),
         severity: 'notice',
-        message: `${quotedPath(name)} has ${loss}`,
+        message: `${quotedPath(name)} ${loss}`,
         nextStep: `To restore the lost rows, run: ${restoreCommand(service, reference)}`,
         holds: [holdOf(reference)],
+        ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
       },
     ]
   })
-  return [...open.map((finding) => unchangedDraft(finding)), ...opened]
+  return [...open.filter(({subject}) => !opened.some((draft) => draft.subject === subject)), ...opened]
 }
 
-function lossBetween(before: Counts, now: Counts): string | undefined {
-  if (before.rows >= MIN_ROWS && now.rows <= before.rows * (1 - LOST_SHARE))
+/** True if a database below these paths has lost half of its rows since an earlier backup. */
+export function hasLostRows(paths: readonly string[], before: Receipt, components: readonly Component[]): boolean {
+  return components.some((component) => {
+    const [was, is] = [countsOf(component.name, before.components), countsOf(component.name, components)]
+    if (was === undefined || is === undefined || !isStoredIn(component, paths)) return false
+    return is.rows * 2 < was.rows || lossOf(component.name, before.components, components) !== undefined
+  })
+}
+
+function isStoredIn({name, paths = [name]}: Component, folders: readonly string[]): boolean {
+  return paths.some((path) => isWithinAny(path, folders))
+}
+
+/** Describes what a database, or the databases of a server, lost between two backups. Undefined if it is not much. */
+function lossOf(name: string, earlier: Receipt['components'], later: Receipt['components']): string | undefined {
+  const [before, now] = [countsOf(name, earlier), countsOf(name, later)]
+  if (before === undefined || now === undefined) return undefined
+  if (before.databases === undefined || now.databases === undefined) {
+    const loss = rowLoss(before, now)
+    return loss && `has ${loss}`
+  }
+
+  const losses = before.databases.flatMap((was) => {
+    const is = now.databases!.find((database) => database.name === was.name)
+    const label = `database ${quotedPath(was.name)}`
+    if (is === undefined) return was.rows === 0 ? [] : `${label} is gone, with its ${counted(was.rows, 'row')}`
+    const loss = rowLoss(was, is)
+    return loss === undefined ? [] : `${label} has ${loss}`
+  })
+  const more = losses.length > MAX_LISTED ? `; and ${losses.length - MAX_LISTED} more` : ''
+  return losses.length === 0 ? undefined : `lost data (${losses.slice(0, MAX_LISTED).join('; ')}${more})`
+}
+
+function rowLoss(before: RowTotals, now: RowTotals): string | undefined {
+  const isEmptied = before.rows >= MIN_EMPTIED_ROWS && now.rows === 0
+  if (isEmptied || (before.rows >= MIN_ROWS && now.rows <= before.rows * (1 - LOST_SHARE)))
     return `${counted(now.rows, 'row')}, down from ${before.rows}`
   // Also compare the number of non-empty tables, because a freshly reset database can have almost as many rows as a
   // used one. For example, Immich imports 200,000 place names on installation.
@@ -78,20 +109,17 @@ function lossBetween(before: Counts, now: Counts): string | undefined {
   return undefined
 }
 
-function areRowsBack(
-  {holds = [], subject}: Finding,
-  components: readonly Component[],
-  earlier: readonly Receipt[],
-): boolean {
+/** True if each database has at least half of the rows again that it has in the notice's held backup. */
+function areRowsBack({holds = [], subject}: Finding, {components, earlier}: InspectionContext): boolean {
   const name = pathOfSubject(subject)
-  const held = countsOf(name, earlier.find(({run}) => run === holds[0]?.run)?.components)
-  const now = countsOf(name, components)
-  return held !== undefined && now !== undefined && now.rows * 2 >= held.rows && lossBetween(held, now) === undefined
+  const heldComponents = earlier.find(({run}) => run === holds[0]?.run)?.components
+  const [held, now] = [countsOf(name, heldComponents), countsOf(name, components)]
+  if (held === undefined || now === undefined || lossOf(name, heldComponents, components) !== undefined) return false
+  const rowsOf = (database: string) => now.databases?.find((other) => other.name === database)?.rows ?? 0
+  return now.rows * 2 >= held.rows && (held.databases ?? []).every((was) => rowsOf(was.name) * 2 >= was.rows)
 }
 
-type Counts = DatabaseSummary & {readonly rows: number}
-
-function countsOf(name: string, components: readonly Component[] = []): Counts | undefined {
+function countsOf(name: string, components: readonly Component[] = []): (DatabaseSummary & RowTotals) | undefined {
   const database = components.find((component) => component.name === name)?.database
   return database?.rows === undefined ? undefined : {...database, rows: database.rows}
 }

@@ -52,14 +52,4 @@ export class RowSelection<T> implements Iterable<T> {
   take(count: number): T[] {
     return Array.from(this.rows.subarray(0, count), (row) => this.itemAt(row))
   }
-
-  /** Returns this list without the items of `other`. `other` must be a subset of this list, in the same order. */
-  without(other: RowSelection<unknown>): RowSelection<T> {
-    let next = 0
-    return this.filter((_, row) => {
-      const isInOther = row === other.rows[next]
-      if (isInOther) next++
-      return !isInOther
-    })
-  }
 }

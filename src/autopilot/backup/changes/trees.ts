@@ -1,49 +1,48 @@
 import {memoize} from '../../../domain/memoize.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
-import {isGone, type Loss} from './compare.js'
+import type {FileAges} from './ages.js'
+import type {Loss} from './compare.js'
 import {parentOf} from './paths.js'
+import type {SmallLoss} from './small-losses.js'
+
+/** Fewer files count as everyday cleanup and editing. */
+export const MIN_FILES = 10
+/** If more than this many directories in a tree have lost files, the tree is reported instead. */
+const MAX_SEPARATE_TREES = 5
+
+const COUNTS = ['files', 'changed', 'deleted', 'old', 'lost', 'lostEarlier'] as const
 
 /**
- * The minimum numbers of deleted and of overwritten files for a data loss alert. Anything less counts as everyday
- * cleanup and editing.
+ * File counts of a directory:
+ * - `files`: all files in the earlier backup
+ * - `changed`: those that the new backup deleted or overwrote, of any age
+ * - `deleted`: those that it deleted
+ * - `old` and `lost`: like `files` and `changed`, but only the files that are old enough to count as lost
+ * - `lostEarlier`: the unreported losses of the last 30 days
  */
-const MIN_GONE_FILES = 5
-const MIN_OVERWRITTEN_FILES = 8
-/**
- * A directory normally triggers a data loss alert when it loses a third of its files. If it loses at least this many
- * files, a quarter is enough.
- */
-const MANY_FILES = 25
-/** If more than this many subdirectories have lost many files, their parent directory is reported instead. */
-const MAX_SEPARATE_TREES = 2
+type Counts = Record<(typeof COUNTS)[number], number>
 
-export interface Tally {
-  total: number
-  /** Number of files that were deleted, truncated or overwritten. */
-  lost: number
-  /** Number of files that were deleted or truncated. */
-  gone: number
-}
-
-/**
- * A directory in a backup, with counts of its total and lost files, including subdirectories. A critical file, such as
- * a database, is counted separately as if it were a directory.
- */
-export interface Tree extends Tally {
+/** A directory in a backup. Its counts include its subdirectories. */
+export interface Tree extends Counts {
   readonly name: string
   readonly parent: Tree | undefined
   readonly children: Map<string, Tree>
-  /** The file counts of this directory alone, without its subdirectories. */
-  readonly own: Tally
-  isVital: boolean
+  /** The counts without the subdirectories. */
+  readonly own: Counts
+  /** One of the changed files, if possible a lost one. */
+  example: Loss | undefined
 }
 
 /**
- * Counts the total and lost files at every directory level. Avoids recursion, because paths may be very deep.
- * @param vital critical paths, such as databases, whose loss is reported even if it is only one file
+ * Counts the files and their changes at every directory level. Avoids recursion, because paths may be very deep.
  * @returns the directories, children before their parents; the last one is the root
  */
-export function tallyTrees(files: Iterable<FileEntry>, losses: Iterable<Loss>, vital: ReadonlySet<string>): Tree[] {
+export function tallyTrees(
+  files: Iterable<FileEntry>,
+  changes: Iterable<Loss>,
+  earlier: readonly SmallLoss[],
+  ages: FileAges,
+): Tree[] {
   const root = emptyTree('', undefined)
   const trees = [root]
   const treeAt = memoize((path: string) => {
@@ -59,63 +58,85 @@ export function tallyTrees(files: Iterable<FileEntry>, losses: Iterable<Loss>, v
     }
     return tree
   })
-  const tallyOf = ({path}: FileEntry): Tally => treeAt(vital.has(path) ? path : parentOf(path)).own
-  for (const path of vital) treeAt(path).isVital = true
-  for (const file of files) tallyOf(file).total++
-  for (const loss of losses) add(tallyOf(loss.file), {total: 0, lost: 1, gone: isGone(loss) ? 1 : 0})
+  for (const file of files) {
+    const {own} = treeAt(parentOf(file.path))
+    own.files++
+    if (ages.isOld(file)) own.old++
+  }
+  for (const change of changes) {
+    const tree = treeAt(parentOf(change.file.path))
+    tree.example ??= change
+    tree.own.changed++
+    if (change.kind === 'deleted') tree.own.deleted++
+    if (!ages.isLost(change)) continue
+    if (tree.own.lost++ === 0) tree.example = change
+    if (!ages.isOld(change.file)) tree.own.old++
+  }
+  for (const {count, directory} of earlier) treeAt(directory).own.lostEarlier += count
+
   trees.reverse()
   for (const tree of trees) {
     add(tree, tree.own)
-    if (tree.parent !== undefined) add(tree.parent, tree)
+    if (tree.parent === undefined) continue
+    if (tree.lost > 0 && tree.parent.own.lost === 0) tree.parent.example = tree.example
+    tree.parent.example ??= tree.example
+    add(tree.parent, tree)
   }
   return trees
 }
 
+/** True if one backup deleted or overwrote at least 10 files and half of all files, of any age. */
+export function isMostlyChanged({changed, files}: Counts): boolean {
+  return changed >= MIN_FILES && changed * 2 >= files
+}
+
 /**
- * Returns the directories to report as having lost many files. The list is kept short, and no directory in it contains
- * another.
+ * Returns the directories to report: those that have lost at least 10 files and a third of their old files. If half of
+ * the service has changed, files of any age count. No directory in the result contains another.
+ * @param trees the result of `tallyTrees`
  */
-export function damagedTrees(trees: readonly Tree[]): string[] {
+export function damagedTrees(trees: readonly Tree[]): Tree[] {
+  const countsAnyAge = isMostlyChanged(trees.at(-1)!)
+  const isDamaged = (counts: Counts) => hasLostAThird(counts) || (countsAnyAge && isMostlyChanged(counts))
   const reports = new Map<Tree, Tree[]>()
   let reported: Tree[] = []
   for (const tree of trees) {
     const below = [...tree.children.values()].flatMap((child) => reports.get(child) ?? [])
-    reported = explainsLoss(tree, below) ? [tree] : below
+    const rest = emptyCounts()
+    add(rest, tree)
+    for (const other of below) add(rest, other, -1)
+    const standsForAll = below.length > MAX_SEPARATE_TREES || (below.length > 1 && rest.changed === rest.files)
+    reported = standsForAll || isDamaged(rest) || isDamaged(tree.own) ? [tree] : below
     if (reported.length > 0) reports.set(tree, reported)
   }
-  return reported.map((tree) => pathOf(tree))
+  return reported
 }
 
-function explainsLoss(tree: Tree, below: readonly Tree[]): boolean {
-  if (below.length > MAX_SEPARATE_TREES || isLargeLoss(tree.own)) return true
-  const rest = {total: tree.total, lost: tree.lost, gone: tree.gone}
-  for (const {total, lost, gone} of below) add(rest, {total: -total, lost: -lost, gone: -gone})
-  if (below.length === 0) return tree.isVital || isLargeLoss(rest)
-  if (rest.total === 0) return below.length > 1
-  // If files are also disappearing from the rest of this folder, report the whole folder now. Otherwise, each subfolder
-  // would soon trigger its own alert.
-  const isSpreading = rest.lost >= MIN_GONE_FILES && rest.lost * 10 >= rest.total
-  return isSpreading || rest.gone * 2 > rest.total
+/** True if a directory would be reported within 30 days, if it lost as many files every day as it did in this backup. */
+export function mayBeSlowLoss({deleted, lost, lostEarlier, old}: Counts): boolean {
+  const isOneEdit = deleted === 0 && lost + lostEarlier === 1
+  return !isOneEdit && old >= MIN_FILES && lost * 100 >= old
 }
 
-function isLargeLoss({total, lost, gone}: Tally): boolean {
-  if (gone < MIN_GONE_FILES && lost < MIN_OVERWRITTEN_FILES) return false
-  return lost * (lost >= MANY_FILES ? 4 : 3) >= total
-}
-
-function pathOf(tree: Tree): string {
+export function pathOf(tree: Tree): string {
   const names: string[] = []
   for (let at = tree; at.parent !== undefined; at = at.parent) names.push(at.name)
   return `/${names.reverse().join('/')}`
 }
 
-function emptyTree(name: string, parent: Tree | undefined): Tree {
-  const own = {total: 0, lost: 0, gone: 0}
-  return {name, parent, children: new Map(), own, total: 0, lost: 0, gone: 0, isVital: false}
+function hasLostAThird({lost, lostEarlier, old}: Counts): boolean {
+  const total = lost + lostEarlier
+  return lost > 0 && total >= MIN_FILES && total * 3 >= old
 }
 
-function add(sum: Tally, {total, lost, gone}: Tally): void {
-  sum.total += total
-  sum.lost += lost
-  sum.gone += gone
+function emptyTree(name: string, parent: Tree | undefined): Tree {
+  return {name, parent, children: new Map(), own: emptyCounts(), example: undefined, ...emptyCounts()}
+}
+
+function emptyCounts(): Counts {
+  return {files: 0, changed: 0, deleted: 0, old: 0, lost: 0, lostEarlier: 0}
+}
+
+function add(sum: Counts, counts: Counts, factor = 1): void {
+  for (const key of COUNTS) sum[key] += counts[key] * factor
 }

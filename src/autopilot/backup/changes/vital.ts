@@ -1,7 +1,12 @@
+import {counted} from '../../../domain/text/lines.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
-import {type Comparison, isGone} from './compare.js'
-import {nameOf, withoutNumbers} from './paths.js'
+import type {FileAges} from './ages.js'
+import {type Comparison, isGone, type Loss} from './compare.js'
+import {pathsOf} from './components.js'
+import type {InspectionContext} from './context.js'
+import {isWithinAny, nameOf, withoutNumbers} from './paths.js'
+import {MIN_EMPTIED_ROWS} from './rows.js'
 import type {RowSelection} from './selection.js'
 
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
@@ -11,61 +16,86 @@ const MIN_DATABASE_BYTES = 1024
  * alert if it held most of the data.
  */
 const MAX_SMALL_COMPONENT_FILES = 10
+/** One backup gets at most this many notices about single files. All of them hold the same backup. */
+const MAX_SINGLE_FILES = 5
+
+export interface VitalLoss {
+  readonly path: string
+  /** What happened to the path, such as `was deleted`. */
+  readonly what: string
+}
 
 /**
- * Returns the paths whose loss deserves an alert even if few files are affected:
+ * Returns the losses that deserve a notice even if few files are affected:
  * - a database's main file
- * - a small folder that lost most of its files
- * - a file that made up most of a small folder's size
+ * - a small source directory that lost most of its files
+ * - a file that made up most of a small source directory's size
  * @param files the earlier backup's files
- * @param roots the backed-up paths of the service
  */
-export function criticalFileLosses(
+export function vitalLosses(
   {losses, arrivals}: Comparison,
   files: RowSelection<FileEntry>,
-  roots: readonly string[],
-): Set<string> {
-  const vital = new Set<string>()
-  if (!losses.some((loss) => isGone(loss))) return vital
-  // Searching for a deleted file's replacement is slow, so do it only for databases and for files in small folders.
+  ages: FileAges,
+  {components, earlier, previous, roots}: InspectionContext,
+): VitalLoss[] {
+  if (!losses.some((loss) => isGone(loss))) return []
+  const known = (previous?.components ?? []).filter(({database}) => (database?.rows ?? 0) >= MIN_EMPTIED_ROWS)
+  const isKnownDatabase = ({path}: FileEntry) => known.some(({name}) => name === path)
   const smallRoots = roots
     .map((root) => ({root, all: files.filter(({path}) => isWithin(path, root))}))
     .filter(({all}) => all.length <= MAX_SMALL_COMPONENT_FILES)
-  const candidates = losses
-    .filter(
-      (loss) => isGone(loss) && (isDatabase(loss.file) || smallRoots.some(({root}) => isWithin(loss.file.path, root))),
-    )
-    .map(({file}) => file)
+  // Searching for a deleted file's replacement is slow, so do it only for databases and for files in small folders.
+  const isCandidate = (file: FileEntry) =>
+    isDatabase(file) || isKnownDatabase(file) || smallRoots.some(({root}) => isWithin(file.path, root))
+  // A database that has only shrunk is judged by its rows, if they were counted.
+  const hasRows = ({path}: FileEntry) =>
+    components.some(({database, name}) => name === path && database?.rows !== undefined)
+  const candidates = losses.filter((loss) => isGone(loss) && isCandidate(loss.file) && !hasRows(loss.file))
   const gone = withoutReplaced([...candidates], arrivals)
+  if (gone.length === 0) return []
 
   let largestDatabase = 0
   for (const file of files) if (isDatabase(file)) largestDatabase = Math.max(largestDatabase, sizeOf(file))
-  for (const file of gone) {
-    if (isDatabase(file) && sizeOf(file) * 10 >= largestDatabase) vital.add(file.path)
-  }
+  const vital = new Set(
+    gone.filter(({file}) => isKnownDatabase(file) || (isDatabase(file) && sizeOf(file) * 10 >= largestDatabase)),
+  )
+  const folders: VitalLoss[] = []
   for (const {root, all} of smallRoots) {
-    const goneHere = gone.filter(({path}) => isWithin(path, root))
+    // New files come and go in a folder that is empty at times, such as an inbox.
+    const isInbox = earlier.some(({components = []}) =>
+      components.some((component) => component.files === 0 && pathsOf(component).includes(root)),
+    )
+    const goneHere = gone.filter((loss) => isWithin(loss.file.path, root) && (!isInbox || ages.isLost(loss)))
     const bytes = [...all].reduce((sum, file) => sum + sizeOf(file), 0)
-    const mainFile = goneHere.find((file) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
-    if (goneHere.length * 2 > all.length) vital.add(root)
-    else if (mainFile !== undefined) vital.add(mainFile.path)
+    const mainFile = goneHere.find(({file}) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
+    if (goneHere.length * 2 > all.length && all.length > 1)
+      folders.push({path: root, what: `lost ${goneHere.length} of ${counted(all.length, 'file')}`})
+    else if (goneHere.length * 2 > all.length) vital.add(goneHere[0]!)
+    else if (mainFile !== undefined) vital.add(mainFile)
   }
-  return vital
+
+  const reported = folders.map(({path}) => path)
+  const singles = [...vital].filter(({file}) => !isWithinAny(file.path, reported)).map((loss) => singleLoss(loss))
+  return [...folders, ...singles.slice(0, MAX_SINGLE_FILES)]
+}
+
+function singleLoss({file, kind}: Loss): VitalLoss {
+  return {path: file.path, what: kind === 'deleted' ? 'was deleted' : 'lost most of its contents'}
 }
 
 /**
  * Filters out deleted files that have a replacement, such as yesterday's database dump. A replacement is a new file of
  * similar size whose name differs only in its numbers.
  */
-function withoutReplaced(gone: readonly FileEntry[], arrivals: Iterable<FileEntry>): FileEntry[] {
+function withoutReplaced(gone: readonly Loss[], arrivals: Iterable<FileEntry>): Loss[] {
   if (gone.length === 0) return []
-  const largest = new Map(gone.map((file) => [withoutNumbers(file.path), -1]))
+  const largest = new Map(gone.map(({file}) => [withoutNumbers(file.path), -1]))
   for (const file of arrivals) {
     const series = withoutNumbers(file.path)
     const size = largest.get(series)
     if (size !== undefined) largest.set(series, Math.max(size, sizeOf(file)))
   }
-  return gone.filter((file) => largest.get(withoutNumbers(file.path))! * 2 < sizeOf(file))
+  return gone.filter(({file}) => largest.get(withoutNumbers(file.path))! * 2 < sizeOf(file))
 }
 
 function isDatabase(file: FileEntry): boolean {

@@ -1,72 +1,48 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Finding, FindingDraft} from '../../core/state/catalog-records.js'
-import {shortHash} from './paths.js'
-import {quoted, unchangedDraft} from './wording.js'
+import {hashOf} from './paths.js'
+import {quoted} from './wording.js'
 
 /**
  * A backup warning is forgotten once it has not occurred for this long. Until then, repeats of it are not reported
  * again.
  */
 const QUIET_MS = 28 * DAY_MS
-const MAX_CLASSES = 50
-/**
- * Maximum number of open alerts about backup warnings per service. Further warnings are merged into the newest alert,
- * so that the user does not get a new one every night.
- */
-const MAX_FINDINGS = 5
+/** Limits the notices about warnings of one service. `autopilot status` shows all warnings of the newest backup. */
+const MAX_NOTICES = 5
 
-export interface SeenWarning {
-  /** Hash of the warning's text with paths and numbers removed, so that similar warnings get the same hash. */
-  readonly class: string
-  /** Identifies the problem report (`Finding`) that told the user about this warning. */
-  readonly subject: string
-  readonly seenAt: number
-}
+/** When each kind of warning last occurred, in ms since 1970, by the subject of its notice. */
+export type SeenWarnings = Readonly<Record<string, number>>
 
 interface WarningInput {
   readonly service: string
   readonly now: number
   readonly warnings: readonly string[]
+  /** The service's findings, including the acknowledged ones. */
   readonly findings: readonly Finding[]
-  /** The warnings of earlier backups. Undefined after the state database was lost. */
-  readonly seen: readonly SeenWarning[] | undefined
+  readonly seen: SeenWarnings
 }
 
-/**
- * Reports a backup's new warnings to the user in a single notice. An earlier notice stays open as long as its warnings
- * still occur.
- */
-export function inspectWarnings(input: WarningInput): {findings: FindingDraft[]; seen: SeenWarning[]} {
+/** Reports each new kind of warning once. Its notice stays on record as long as the warning still occurs. */
+export function inspectWarnings(input: WarningInput): {findings: FindingDraft[]; seen: SeenWarnings} {
   const {service, now, warnings} = input
-  const recorded = input.findings.filter(({kind}) => kind === 'source-warning')
-  const known = input.seen ?? recorded.map(({subject}) => ({class: subject, subject, seenAt: now}))
-  const present = new Map(warnings.map((warning) => [classOf(warning), warning]))
-  const seen = known
-    .map((entry) => (present.has(entry.class) ? {...entry, seenAt: now} : entry))
-    .filter(({seenAt}) => now - seenAt <= QUIET_MS)
-  const findings = recorded
-    .filter(({subject}) => seen.some((entry) => entry.subject === subject))
-    .map((finding) => unchangedDraft(finding))
-
-  const isReported = (key: string) =>
-    seen.some((entry) => entry.class === key && findings.some(({subject}) => subject === entry.subject))
-  const fresh = [...present].filter(([key]) => !isReported(key)).slice(0, MAX_CLASSES)
-  const [first] = fresh
-  if (first === undefined) return {findings, seen}
-  if (findings.length < MAX_FINDINGS) {
-    const more = warnings.length > 1 ? ` (and ${warnings.length - 1} more)` : ''
-    findings.push({
+  const present = new Map(warnings.toReversed().map((warning) => [classOf(warning), warning]))
+  const lastSeen = (subject: string) => (present.has(subject) ? now : (input.seen[subject] ?? now))
+  const recorded = input.findings.filter(
+    ({kind, subject}) => kind === 'source-warning' && now - lastSeen(subject) <= QUIET_MS,
+  )
+  const opened = [...present]
+    .filter(([subject]) => !recorded.some((finding) => finding.subject === subject))
+    .slice(0, Math.max(0, MAX_NOTICES - recorded.filter(({acknowledgedAt}) => acknowledgedAt === undefined).length))
+    .map(([subject, warning]): FindingDraft => ({
       kind: 'source-warning',
-      subject: first[0],
+      subject,
       severity: 'notice',
-      message: `The backup finished with a warning: ${quoted(first[1])}${more}`,
+      message: `The backup finished with a warning: ${quoted(warning)}`,
       nextStep: `Fix the cause, then run: homelab autopilot backup run ${service}`,
-    })
-  }
-  const subject = findings.at(-1)?.subject ?? first[0]
-  const added = fresh.map(([key]) => ({class: key, subject, seenAt: now}))
-  const others = seen.filter((entry) => !added.some((other) => other.class === entry.class))
-  return {findings, seen: [...others, ...added].slice(-MAX_CLASSES)}
+    }))
+  const findings = [...recorded, ...opened]
+  return {findings, seen: Object.fromEntries(findings.map(({subject}) => [subject, lastSeen(subject)]))}
 }
 
 /**
@@ -80,5 +56,5 @@ function classOf(warning: string): string {
     .split(': ')
   const reason = fields.findLast((field) => !/^\.?\//.test(field)) ?? ''
   const words = reason.split(/\s+/).filter((word) => !/[\d/]/.test(word))
-  return shortHash(words.join(' ').toLowerCase())
+  return hashOf(words.join(' ').toLowerCase()).toString(16)
 }

@@ -1,4 +1,4 @@
-import type {Finding, FindingDraft, Hold} from '../../core/state/catalog-records.js'
+import type {Hold} from '../../core/state/catalog-records.js'
 
 const MAX_QUOTED_LENGTH = 160
 const SINCE = ' since '
@@ -41,18 +41,6 @@ export function subjectSince(path: string, {run}: Hold): string {
 export function pathOfSubject(subject: string): string {
   const end = subject.lastIndexOf(SINCE)
   return end === -1 ? subject : subject.slice(0, end)
-}
-
-export function isOpen(finding: Finding): boolean {
-  return finding.acknowledgedAt === undefined
-}
-
-/**
- * Returns an existing backup problem as a new report with the same details. Reporting it again keeps it from being
- * marked as resolved.
- */
-export function unchangedDraft({kind, subject, severity, message, nextStep, holds = []}: FindingDraft): FindingDraft {
-  return {kind, subject, severity, message, nextStep, holds}
 }
 
 export function holdOf({run, time}: Hold): Hold {

@@ -41,11 +41,8 @@ export interface CaptureContext {
   readonly run: string
   /** The intact backups of the service, newest first. */
   readonly earlier: readonly Receipt[]
-  /**
-   * The code of the safety check that blocked the previous backup. Set only if the user has overridden that check with
-   * `--accept-changes`.
-   */
-  readonly acceptedRefusal?: string
+  /** True to back up a guest even if its VMID seems to belong to another guest now. */
+  readonly force?: boolean
 }
 
 export interface Captured<T> {

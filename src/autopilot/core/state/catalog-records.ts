@@ -182,6 +182,16 @@ export const FINDING_KINDS = [
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
 
+/**
+ * - `problem`: a condition that is true now and makes the service not ok. It ends when it is fixed, or declared
+ *   intended in the config file.
+ * - `notice`: an event, such as deleted files. It ends when the user acknowledges it, when the data is back, or after
+ *   90 days.
+ * - `warning`: a condition that needs no hurry, and leaves the service ok.
+ */
+export const FINDING_SEVERITIES = ['problem', 'notice', 'warning'] as const
+export type FindingSeverity = (typeof FINDING_SEVERITIES)[number]
+
 /** A backup problem that a check has just found. It has not been saved or given an ID yet. */
 export interface FindingDraft {
   readonly kind: FindingKind
@@ -190,11 +200,9 @@ export interface FindingDraft {
    * subject.
    */
   readonly subject: string
-  /**
-   * Severity `problem` means that data is unprotected or might not be restorable. Severity `notice` leaves the
-   * service's status at ok.
-   */
-  readonly severity: 'notice' | 'problem'
+  readonly severity: FindingSeverity
+  /** Set on a notice if half of the service is affected. Its alert is then critical. */
+  readonly isCritical?: true
   /**
    * The message for the user, as one sentence without a final period. For example: `/srv/photos lost 120 of 400 files`.
    */
@@ -237,7 +245,7 @@ export interface AuditedFault extends Pick<Fault, 'code' | 'reason' | 'severity'
   readonly stopsBackups: boolean
 }
 
-/** A problem or notice that is reported to the user. It stays open until it is resolved or acknowledged. */
+/** A problem, notice or warning that is reported to the user. */
 export interface Finding extends FindingDraft {
   /** The ID of the reported problem: six hex digits. */
   readonly id: string
@@ -246,12 +254,7 @@ export interface Finding extends FindingDraft {
   readonly destination?: string
   /** When the problem was first reported, in ms since 1970. */
   readonly openedAt: number
-  /** When the user was reminded that the old backups kept because of this problem will soon be pruned. */
-  readonly remindedAt?: number
-  /**
-   * When the user acknowledged the problem. After that, the problem no longer protects any backups from deletion. Its
-   * record is kept, so that it is not reported again.
-   */
+  /** When the user acknowledged the notice. It then holds no backups. Only a notice can be acknowledged. */
   readonly acknowledgedAt?: number
 }
 

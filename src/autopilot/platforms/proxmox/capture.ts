@@ -18,8 +18,6 @@ import {primaryTarget} from '../../core/settings/target.js'
 import {componentsOf} from './left-out-disks.js'
 import {ClusterReads} from './reads.js'
 
-const GUEST_REPLACED = 'guest-replaced'
-
 /**
  * Prepares the backup of a Proxmox VM or container. It returns no data stream, because the destination runs vzdump
  * itself.
@@ -33,13 +31,13 @@ export function guestCapturer(service: ServiceSettings, autopilot: Autopilot): C
         return ok()
       }),
 
-    capture: ({acceptedRefusal, earlier}, use) =>
+    capture: ({earlier, force}, use) =>
       safeTry(async function* () {
         const pve = yield* await autopilot.cluster()
         const guest = yield* reachableGuest(ClusterReads.of(pve), service)
         if (service.vmid !== undefined) {
           yield* await checkNoNamesake(pve, service, guest, autopilot.settings.services)
-          if (acceptedRefusal !== GUEST_REPLACED) {
+          if (!force) {
             const volume = yield* lastVolumeOf(autopilot, service, guest, earlier)
             if (volume !== undefined) yield* checkNotReplaced(pve, service, guest, volume)
           }
@@ -93,8 +91,8 @@ export function checkNotReplaced(pve: Pve, service: ServiceSettings, guest: Gues
     if (isSameGuest(guest.type, current, saved)) return ok()
     const message = `VMID ${guest.vmid} of ${service.name} used to belong to ${formerName}, but now belongs to ${guestLabel(guest)}`
     return fail('conflict', message, {
-      hint: `Correct the VMID in the config file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --accept-changes`,
-      details: {reason: GUEST_REPLACED},
+      hint: `Correct the VMID in the config file. If it is the same guest under another name: homelab autopilot backup run ${service.name} --force`,
+      details: {reason: 'guest-replaced'},
     })
   })
 }

@@ -309,7 +309,7 @@ export class DaemonRuns {
   private async carryOut(kind: keyof Runs, run: string, signal: AbortSignal, isScheduled = true): Promise<void> {
     const {timing} = this.autopilot
     const started = timing.now()
-    const options = {accept: false, isScheduled, parallel: PARALLEL[kind], signal}
+    const options = {isScheduled, parallel: PARALLEL[kind], signal}
     this.current.add(run)
     const left = kind === 'restore-test' ? await this.runs()[kind].sweep() : ok()
     if (left.isErr()) this.log(`${kind}: ${left.error.message}`)

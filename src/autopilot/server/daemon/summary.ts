@@ -2,6 +2,7 @@ import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../../backup/catalog/status.js'
+import type {FileHistory} from '../../backup/changes/files.js'
 import {nextStep, type GoodNews} from '../../core/alert.js'
 import {allCopyTargets} from '../../backup/copy.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../backup/verify.js'
@@ -37,6 +38,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
     ...(settings.copies.length === 0 ? ['No backups were copied, because no copy destination is configured.'] : []),
     restoreTests(backedUp.filter(({restoreTestedAt}) => isThisWeek(restoreTestedAt))),
     ...bootedGuests(autopilot, backedUp),
+    ...quietChanges(autopilot, backedUp),
     ...(problems.length > 0 ? ['Open problems:'] : []),
     ...problems.slice(0, MAX_LISTED_PROBLEMS).map((problem) => `- ${problem}`),
     ...(omitted > 0 ? [`- and ${omitted} more`] : []),
@@ -90,6 +92,17 @@ function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly
   const untestable = guests.filter(({restoreTest}) => restoreTest === 'not-testable').map(({name}) => name)
   const count = `Booted from a backup in the last month: ${booted.length} of ${counted(guests.length, 'guest')}.`
   return [untestable.length === 0 ? count : `${count} Not testable: ${nameList(untestable)}.`]
+}
+
+/** Returns a line about the services that deleted or overwrote many files without a notice, or no line. */
+function quietChanges({catalog, timing}: Autopilot, services: readonly ServiceStatus[]): string[] {
+  const changed = services.flatMap(({name}) => {
+    const history: FileHistory | undefined = catalog.history(name)
+    const changes = (history?.quietChanges ?? []).filter(({at}) => timing.now() - at <= WEEK_MS)
+    const total = changes.reduce((sum, {count}) => sum + count, 0)
+    return total === 0 ? [] : `${name} (${total})`
+  })
+  return changed.length === 0 ? [] : [`Files deleted or overwritten without a notice: ${nameList(changed)}.`]
 }
 
 /**

@@ -1,10 +1,7 @@
-import {Flags} from '@oclif/core'
-
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
 import {AutopilotCommand, runFlags, serviceArgs} from '../../../autopilot/cli/command.js'
 import {COPIES} from '../../../autopilot/cli/output/runs.js'
 import {CopyRuns} from '../../../autopilot/backup/copy.js'
-import {acknowledgeReported} from '../../../autopilot/backup/findings.js'
 import {refreshTargets} from '../../../autopilot/backup/verify.js'
 import {textFlag} from '../../../cli/flags.js'
 
@@ -23,9 +20,6 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
   static override flags = {
     ...runFlags,
     to: textFlag('Copy backups only to this destination.', 'PLACE'),
-    'accept-changes': Flags.boolean({
-      description: 'Acknowledge the findings that were already reported for these copies.',
-    }),
   }
 
   protected override readonly memoryFallbackNote = 'copies are made, but not recorded, and old ones are kept'
@@ -33,11 +27,10 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupCopy)
     limitHeapGrowth()
-    const {'accept-changes': accept, parallel, to} = flags
+    const {parallel, to} = flags
     const copies = await this.copies(argv as string[], to)
     const targets = copies.filter(({destination}) => !destination.isSynced || to !== undefined)
     const autopilot = await this.open('create')
-    if (accept) for (const target of targets) acknowledgeReported(autopilot, target)
     return this.report(autopilot, targets.length, COPIES, async (onDone) => {
       const copied = await new CopyRuns(autopilot).start(targets, {parallel, signal: this.signal, onDone})
       await refreshTargets(autopilot, [])

@@ -33,9 +33,9 @@ export default class AutopilotBackupRun extends AutopilotCommand {
   static override flags = {
     ...dryRunFlag,
     ...runFlags,
-    'accept-changes': Flags.boolean({
+    force: Flags.boolean({
       description:
-        'Acknowledge the findings that were already reported for these services, and empty paths in a first backup. New findings are still reported.',
+        'Back up the named services even if a restore is unfinished, or if a VMID seems to belong to another guest.',
     }),
   }
 
@@ -45,7 +45,10 @@ export default class AutopilotBackupRun extends AutopilotCommand {
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotBackupRun)
     limitHeapGrowth()
-    const accept = flags['accept-changes']
+    if (flags.force && argv.length === 0)
+      this.fail('usage', '--force needs the names of the services', {
+        hint: 'For example: homelab autopilot backup run photos --force',
+      })
     const services = await this.storedServices(argv as string[])
     const autopilot = await this.open(flags['dry-run'] ? 'read' : 'create')
     const runs = new BackupRuns(autopilot)
@@ -63,7 +66,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     }
 
     return this.report(autopilot, services.length, BACKUPS, async (onDone, onPhase) => {
-      const options = {accept, parallel: flags.parallel, signal: this.signal}
+      const options = {force: flags.force, parallel: flags.parallel, signal: this.signal}
       const forecasts: DestinationForecast[] = []
       await storeFirstBundle(autopilot)
       const made = await runs.start(services, {...options, onDone, onForecast: (found) => forecasts.push(...found)})

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {Catalog} from '../../../../src/autopilot/core/state/catalog.js'
-import {holdExpiry, isReminderDue, reconcile} from '../../../../src/autopilot/backup/catalog/findings.js'
+import {noticeExpiry, reconcile} from '../../../../src/autopilot/backup/catalog/findings.js'
 import type {
   Finding,
   FindingDraft,
@@ -196,12 +196,9 @@ describe('findings', () => {
     expect(reconcile([finding], scope, [], NOW).resolved).to.eql([finding])
   })
 
-  it('the hold of a notice lasts 90 days, and always a week longer than its reminder', () => {
-    const finding = open()
-    expect(holdExpiry(finding, NOW)).to.equal(NOW + 90 * DAY_MS)
-    expect([82, 83].map((days) => isReminderDue(finding, NOW + days * DAY_MS))).to.eql([false, true])
-    expect(holdExpiry(finding, NOW + 200 * DAY_MS)).to.equal(NOW + 207 * DAY_MS)
-    expect(holdExpiry({...finding, severity: 'problem'}, NOW)).to.equal(undefined)
+  it('a notice lasts 90 days, and a problem until it is fixed', () => {
+    expect(noticeExpiry(open())).to.equal(NOW + 90 * DAY_MS)
+    expect(noticeExpiry({...open(), severity: 'problem'})).to.equal(undefined)
   })
 })
 

@@ -76,19 +76,17 @@ describe('the copy job', () => {
     expect(await lab.scan()).to.include({state: 'ok'})
   })
 
-  it('a new copy does not resolve the finding about an older damaged one', async () => {
+  it('a damaged copy that is not the newest is a notice, until it is gone', async () => {
+    await lab.nights(2)
+    const damaged = lab.usb.replicas[0]!
+    damaged.damage = {message: 'it is truncated'}
+    await lab.scan()
+    expect((await lab.alerts()).join()).to.match(/^backup_notice db@usb: damaged copy in usb: it is truncated/)
     await lab.night()
-    const [damaged] = lab.usb.replicas
-    damaged!.damage = {message: 'it is truncated'}
+    expect([await lab.alerts(), lab.findingKinds()]).to.deep.equal([[], ['replica-damaged']])
+    lab.usb.remove(damaged)
     await lab.night()
-    expect((await lab.alerts()).join()).to.match(/^backup_failed db@usb: damaged copy in usb: it is truncated/)
-    await lab.night()
-    expect(await lab.alerts()).to.deep.equal([])
-    expect(lab.status()).to.include({state: 'problem'})
-    lab.usb.remove(damaged!)
-    await lab.night()
-    expect((await lab.alerts()).join()).to.match(/^service_recovered db@usb/)
-    expect(lab.status()).to.include({state: 'ok'})
+    expect([await lab.alerts(), lab.findings()]).to.deep.equal([[], []])
   })
 
   it('a copy that fails its check is retried after a day, and any other after the usual pause', async () => {
@@ -126,7 +124,7 @@ describe('the copy job', () => {
     expect(lab.states('db@usb')).to.deep.equal(['unverified', 'unverified'])
     expect(await copyState()).to.equal('ok')
     expect(lab.states('db@usb')).to.deep.equal(['ok', 'damaged'])
-    expect(lab.status()).to.include({state: 'problem'})
+    expect(lab.findingKinds()).to.deep.equal(['replica-damaged'])
   })
 
   it('an offline destination does not fail the backup, and sends one alert when its copy is too old', async () => {

@@ -5,6 +5,7 @@ import {refreshTargets, verifyTarget} from '../../../../src/autopilot/backup/ver
 import {runHistory} from '../../../../src/autopilot/core/runs/history.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {seededRandom} from '../../../helpers/inspected-service.js'
 
 describe('findings and alerts', () => {
   let lab: JobLab
@@ -102,9 +103,28 @@ describe('findings and alerts', () => {
       expect([lab.findings(), await lab.alerts(), lab.primary.runs('db')]).to.deep.equal([[], [], runs])
     })
 
-    it('a guest that shrinks by a tenth each night sends one alert, and holds the backup from before', async () => {
+    it('the notices of one backup share one alert, which is critical only if half of the service is affected', async () => {
+      const store = async (albums: string) => {
+        const files = [...albums].flatMap((album) =>
+          Array.from({length: 10}, (_, index) => {
+            const path = `/photos/${album}/${index}.jpg`
+            return {path, type: 'file', sizeBytes: MIB, modifiedAt: index, sha256: path}
+          }),
+        )
+        Object.assign(lab.source(), {contents: {sizeBytes: MIB, files}, components: [{name: '/photos'}]})
+        await lab.night()
+        return (await lab.messages()).filter(({problem}) => problem)
+      }
+      await store('abcdef')
+      const [alert, ...others] = await store('cdef')
+      expect([lab.findings().length, others, alert?.severity]).to.deep.equal([2, [], 'warning'])
+      expect(alert?.text).to.contain('/photos/a lost 10 of 10 files').and.contain('/photos/b lost 10 of 10 files')
+      expect((await store('ef')).map(({severity}) => severity)).to.deep.equal(['critical'])
+    })
+
+    it('a guest that shrinks by a tenth each night is reported, and holds the backup from before', async () => {
       const held = (await lab.night()).run
-      for (let night = 0; night < 20; night++) {
+      for (let night = 0; night < 10; night++) {
         lab.source().contents = {sizeBytes: lab.source().contents.sizeBytes * 0.9}
         await lab.night()
       }
@@ -158,17 +178,42 @@ describe('findings and alerts', () => {
       expect(await lab.alerts()).to.deep.equal([])
     })
 
-    it('an acknowledged problem stays silent while it lasts, and is reported again if it returns', async () => {
-      const dump = async (problem?: string) => {
-        lab.source().components = [{name: 'dump', ...(problem !== undefined && {problem})}]
-        await lab.night()
-        return [lab.status().state, (await lab.alerts()).length]
+    it('no sequence of acknowledgements makes a broken backup ok, or releases the last good one', async () => {
+      const random = seededRandom(1)
+      lab.source().components = [{name: 'dump'}]
+      let lastGood = (await lab.night()).run
+      for (let night = 0; night < 40; night++) {
+        const isBroken = random() < 0.8
+        lab.source().components = [{name: 'dump', ...(isBroken && {problem: 'it is empty'})}]
+        lab.source().contents = {sizeBytes: Math.ceil(random() * 100) * MIB}
+        const {run} = await lab.night()
+        if (!isBroken) lastGood = run
+        for (const {id, severity} of lab.findings().filter(() => random() < 0.7))
+          expect(lab.acknowledge(id).isOk()).to.equal(severity === 'notice')
+        expect(lab.status().state).to.equal(isBroken ? 'problem' : 'ok')
+        expect(lab.primary.runs('db')).to.include(lastGood)
       }
-      expect(await dump('it is empty')).to.deep.equal(['problem', 1])
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
-      expect(await dump('it is empty')).to.deep.equal(['ok', 0])
-      expect(await dump()).to.deep.equal(['ok', 0])
-      expect(await dump('it is empty')).to.deep.equal(['problem', 1])
+    })
+
+    it('the last backup without a problem is kept, and the service is not ok, even if the findings are lost', async () => {
+      lab.source().components = [{name: 'dump'}]
+      const good = (await lab.night()).run
+      lab.source().components = [{name: 'dump', problem: 'it is empty'}]
+      await lab.night()
+      lab.database.run('delete from findings')
+      expect(lab.status().state).to.equal('problem')
+      await lab.nights(3)
+      expect(lab.primary.runs('db')).to.include(good)
+    })
+
+    it('a damaged backup is a problem while it is the newest, and then a notice without a new alert', async () => {
+      await lab.night()
+      lab.primary.replicas[0]!.damage = {message: 'it is truncated'}
+      expect(await lab.scan()).to.include({state: 'problem'})
+      expect((await lab.alerts()).join()).to.match(/^backup_failed db: damaged backup/)
+      await lab.night()
+      expect(lab.findings().map(({severity}) => severity)).to.deep.equal(['notice'])
+      expect((await lab.alerts()).map((text) => text.split(' ')[0])).to.deep.equal(['service_recovered'])
     })
 
     it('acknowledging a damaged backup does not cover damage to another one', async () => {
@@ -184,27 +229,12 @@ describe('findings and alerts', () => {
       expect((await lab.alerts()).join()).to.match(/^backup_failed db: damaged backup: the second is truncated/)
     })
 
-    it('acknowledging damage does not make a damaged newest backup ok', async () => {
+    it('damage to the newest backup cannot be acknowledged', async () => {
       await lab.nights(2)
       lab.primary.replicas[1]!.isCorrupt = true
       await verifyTarget(lab.autopilot, lab.target(), false)
-      lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
+      expect(lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrapErr().kind).to.equal('refused')
       expect(await lab.scan()).to.include({state: 'problem', backup: 'damaged'})
-    })
-
-    it('--accept-changes acknowledges what was reported for its services, but not what it finds itself', async () => {
-      lab.configure({services: [serviceNamed('db'), serviceNamed('git')]})
-      await lab.night()
-      for (const name of ['db', 'git']) shrink(name)
-      await lab.night()
-      const [reported, other] = ['db', 'git'].map((name) => lab.findings().find(({service}) => service === name)!.id)
-      shrink()
-      lab.clock.advance(DAY_MS)
-      await lab.backups.start([serviceNamed('db')], {...RUN_OPTIONS, accept: true})
-      expect(lab.findings().map(({id}) => id))
-        .to.have.length(2)
-        .and.include(other)
-        .and.not.include(reported)
     })
 
     it('an unknown finding and a backup that is too old cannot be acknowledged', async () => {
@@ -217,52 +247,28 @@ describe('findings and alerts', () => {
   })
 
   describe('holds', () => {
-    it('a hold expires after 90 days, with one reminder a week before', async () => {
+    it('a notice and its hold end silently after 90 days, but not in the first backup after a jump of the clock', async () => {
       lab.configureBackup({maxAgeMs: 365 * DAY_MS})
       const held = await loseData()
       await lab.alerts()
-      const alertsAfter = async (days: number): Promise<string[]> => {
-        lab.clock.advance((days - 1) * DAY_MS)
-        await lab.night()
-        await lab.scan()
-        return lab.alerts()
-      }
-      expect(await alertsAfter(82)).to.deep.equal([])
-      expect((await alertsAfter(1)).join()).to.match(
-        /^backup_notice db: 1 backup will be protected from deletion only until 3 May/,
-      )
-      expect(await alertsAfter(6)).to.deep.equal([])
+      lab.clock.advance(85 * DAY_MS)
+      await lab.nights(2)
+      lab.clock.advance(100 * DAY_MS)
+      await lab.night()
       expect(lab.primary.runs('db')).to.include(held)
-      expect([await alertsAfter(1), await alertsAfter(1), lab.findings()]).to.deep.equal([[], [], []])
+      await lab.night()
+      expect([await lab.alerts(), lab.findings()]).to.deep.equal([[], []])
       expect(lab.primary.runs('db')).not.to.include(held)
     })
 
-    it('a hold outlasts its reminder by a week even if the machine was off, and the hold of a problem never expires', async () => {
-      lab.configure({services: [serviceNamed('db'), serviceNamed('git')]})
-      lab.source('git').components = [{name: 'dump'}]
-      const held = await loseData()
-      const lastGood = lab.primary.runs('git')[1]
-      lab.source('git').components = [{name: 'dump', problem: 'it is empty'}]
+    it('the hold of a problem never expires', async () => {
+      lab.source().components = [{name: 'dump'}]
+      const lastGood = (await lab.night()).run
+      lab.source().components = [{name: 'dump', problem: 'it is empty'}]
       await lab.night()
       lab.clock.advance(200 * DAY_MS)
-      await lab.scan()
-      await lab.nights(6)
-      await lab.scan()
-      expect(lab.primary.runs('db')).to.include(held)
-      await lab.night()
-      await lab.scan()
-      await lab.night()
-      expect(lab.primary.runs('db')).not.to.include(held)
-      expect(lab.primary.runs('git')).to.include(lastGood)
-    })
-
-    it('the hold of a service that was removed from the config file sends no reminder', async () => {
-      await loseData()
-      await lab.alerts()
-      lab.configure({services: [serviceNamed('git')]})
-      lab.clock.advance(85 * DAY_MS)
-      await lab.night()
-      expect(await lab.alerts()).to.deep.equal([])
+      await lab.nights(4)
+      expect(lab.primary.runs('db')).to.include(lastGood)
     })
 
     it('a hold applies to the copies too', async () => {

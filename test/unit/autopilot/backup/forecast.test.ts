@@ -20,10 +20,10 @@ describe('the forecast for destinations', () => {
   })
   afterEach(() => sinon.restore())
 
-  it('opens one notice after a first backup if the archives will not fit, and resolves it when they will', async () => {
+  it('opens one warning after a first backup if the archives will not fit, and resolves it when they will', async () => {
     await lab.night()
     const [opened] = findings()
-    expect(opened).to.include({severity: 'notice'})
+    expect(opened).to.include({severity: 'warning'})
     expect(opened?.message).to.contain('needs about 1.1 GiB, but only 600 MiB are available')
     expect(opened?.nextStep).to.contain('backend: restic')
     await lab.night()

@@ -139,28 +139,38 @@ describe('scanning a destination', () => {
   })
 
   describe('deleted backups', () => {
-    it('deleted history is one problem, which lasts through new backups until it is acknowledged', async () => {
+    it('deleted history is one notice, which lasts through new backups until it is acknowledged', async () => {
       await lab.nights(2)
       lab.primary.replicas = []
       await lab.scan()
       expect(await lab.scan()).to.include({state: 'problem', backup: 'missing'})
       await lab.nights(3)
-      expect(lab.status()).to.include({state: 'problem', backup: 'ok'})
+      expect(lab.status()).to.include({state: 'ok', backup: 'ok'})
       const alerts = await lab.alerts()
       expect(alerts).to.have.length(1)
-      expect(alerts[0]).to.match(/^backup_failed db: someone else deleted 2 backups/)
+      expect(alerts[0]).to.match(/^backup_notice db: someone else deleted 2 backups/)
 
       lab.acknowledge(lab.findings()[0]!.id)._unsafeUnwrap()
       expect(await lab.scan()).to.include({state: 'ok'})
       lab.primary.replicas.shift()
       await lab.scan()
-      expect((await lab.alerts()).join()).to.match(/^backup_failed db: someone else deleted 1 backup /)
+      expect((await lab.alerts()).join()).to.match(/^backup_notice db: someone else deleted 1 backup /)
+    })
+
+    it('a further deletion is announced although the notice about the first one is open', async () => {
+      await lab.nights(2)
+      for (const count of ['1 backup ', '2 backups']) {
+        lab.primary.replicas.shift()
+        await lab.scan()
+        expect((await lab.alerts()).join()).to.contain(`someone else deleted ${count}`)
+      }
     })
 
     it('a deleted backup that returns is read again, which resolves the finding', async () => {
       await lab.nights(2)
       const newest = lab.primary.replicas.pop()!
-      expect(await lab.scan()).to.include({state: 'problem'})
+      await lab.scan()
+      expect(lab.findingKinds()).to.deep.equal(['history-deleted'])
       lab.primary.replicas.push(newest)
       expect(await lab.scan(0)).to.include({state: 'unknown'})
       expect(await lab.scan()).to.include({state: 'ok'})
@@ -199,18 +209,18 @@ describe('scanning a destination', () => {
       lab.source().contents = {sizeBytes: MIB}
       await lab.night()
       lab.primary.replicas.shift()
-      expect(await lab.scan()).to.include({state: 'problem'})
+      await lab.scan()
       expect(lab.findingKinds()).to.include('history-deleted')
     })
 
-    it('a held backup that is damaged and then deleted remains a problem', async () => {
+    it('a held backup that is damaged and then deleted is reported', async () => {
       await lab.night()
       lab.source().contents = {sizeBytes: MIB}
       await lab.night()
       lab.primary.replicas[0]!.damage = {message: 'its archive is gone'}
       await lab.scan()
       lab.primary.replicas.shift()
-      expect(await lab.scan()).to.include({state: 'problem'})
+      await lab.scan()
       expect(lab.findingKinds()).to.include('history-deleted')
     })
 

@@ -212,9 +212,33 @@ describe('alerts', () => {
   it('the weekly summary does not count a copy whose destination has an open problem', async () => {
     lab.addCopies()
     await lab.nights(2)
-    lab.usb.replicas.shift()
-    await lab.scan()
+    lab.autopilot.catalog.saveFinding({
+      ...FINDING,
+      kind: 'not-immutable',
+      severity: 'problem',
+      destination: 'usb',
+      nextStep: '',
+    })
     expect(weeklySummary(lab.autopilot).body).to.contain('Copied to usb: 0 of 1 service.')
+  })
+
+  it('the weekly summary names the services that deleted many new files without a notice', async () => {
+    for (const count of [50, 35]) {
+      const files = Array.from({length: count}, (_, index) => {
+        return {
+          path: `/cam/${index}.mp4`,
+          type: 'file',
+          sizeBytes: 9,
+          modifiedAt: lab.clock.now() / 1000,
+          sha256: `${index}`,
+        }
+      })
+      Object.assign(lab.source(), {contents: {sizeBytes: 500, files}, components: [{name: '/cam'}]})
+      await lab.night()
+    }
+
+    expect(await lab.alerts()).to.deep.equal([])
+    expect(weeklySummary(lab.autopilot).body).to.contain('Files deleted or overwritten without a notice: db (15).')
   })
 
   it('the weekly summary counts only intact backups and copies, and lists open problems', async () => {

@@ -166,14 +166,12 @@ export class Facts {
       const {at = 0, text} = turns.at(-1) ?? {}
       return {name, state: 'warning', since: new Date(at).toISOString(), ...defined({problem: text})}
     })
-    const audited = clusterFindings(this.autopilot, this.autopilot.timing.now()).map(
-      ({code, message, openedAt}): HealthRow => ({
-        name: `backup audit: ${code}`,
-        state: 'warning',
-        since: openedAt,
-        problem: message,
-      }),
-    )
+    const audited = clusterFindings(this.autopilot).map(({code, message, openedAt}): HealthRow => ({
+      name: `backup audit: ${code}`,
+      state: 'warning',
+      since: openedAt,
+      problem: message,
+    }))
     return [...problems, ...audited, ...healthRows(others, this.uptime())]
   }
 

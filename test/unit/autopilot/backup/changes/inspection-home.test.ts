@@ -18,7 +18,7 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
   }
 
   add(['/photos'], (service) => {
-    repeat(400, () => service.write(`/photos/${between(2019, 2026)}/img${next()}.jpg`))
+    repeat(400, () => service.write(`/photos/${between(2019, 2026)}/img${next()}.jpg`, 4000, 400))
     return (day) => {
       repeat(between(0, 4), () => service.write(`/photos/2027/img${next()}.jpg`))
       const share = day === 18 ? 0.05 : 0.12
@@ -96,6 +96,7 @@ function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService
     const repositories = ['a', 'b', 'c']
     for (const repository of repositories) {
       repeat(17, (index) => service.write(`/gitea/${repository}.git/hooks/${index}.sample`))
+      service.write(`/gitea/${repository}.git/HEAD`, 21)
       pack(repository)
     }
     service.write('/gitea/gitea.db', 50_000)
@@ -167,7 +168,9 @@ describe('inspection of an ordinary home', () => {
       }
       expect([...early, ...late].filter((line) => line.startsWith('problem'))).to.deep.equal([])
       expect(early.length, early.join('\n')).to.be.at.most(8)
-      expect(late.length, late.join('\n')).to.be.at.most(1)
+      // The downloads are a service of their own, which is emptied every two weeks.
+      const unexpected = late.filter((line) => !line.includes('/downloads'))
+      expect(unexpected.length, unexpected.join('\n')).to.be.at.most(1)
       expect(baselineNights / nights, 'baselines of all twelve services on an average night').to.be.below(2)
     })
   }

@@ -82,15 +82,81 @@ for (const hasChecksums of [true, false]) {
       expect(messages(service)).to.deep.equal(['/srv/albums lost 40 of 40 files, such as 1/img0.jpg'])
     })
 
-    it('folders that are wiped one after the other cause two notices, and all of their files are held', () => {
+    it('a notice needs 10 files and a third of the old ones, and is critical only for half of the service', () => {
+      const outcomes = [
+        [9, 9],
+        [9, 27],
+        [10, 30],
+        [10, 31],
+        [99, 99],
+        [100, 100],
+      ].map(([lost, count]) => {
+        const service = library(100, '/srv/other')
+        service.nights(1, () => service.fill('/srv/album', count!))
+        service.nights(1, () => service.remove(service.below('/srv/album').slice(0, lost)))
+        return service.open.map(({isCritical}) => (isCritical ? 'critical' : 'notice')).join(' ')
+      })
+      expect(outcomes).to.deep.equal(['', '', 'notice', '', 'notice', 'critical'])
+    })
+
+    it('new files may be deleted or overwritten, unless they are half of the service', () => {
+      const service = library(100)
+      const download = (count: number) => {
+        for (let index = 0; index < count; index++) service.write(`/srv/downloads/${index}.zip`)
+      }
+      service.nights(2, () => download(90))
+      service.nights(1, () => service.remove(service.below('/srv/downloads')))
+      expect(service.opened).to.deep.equal([])
+      expect(service.history?.quietChanges?.map(({count}) => count)).to.deep.equal([90, 90])
+      service.nights(2, () => download(100))
+      expect(messages(service)).to.deep.equal(['100 of 100 files in /srv/downloads were overwritten, such as 0.zip'])
+    })
+
+    it('a file that was edited yesterday is lost if its path is old', () => {
+      const service = library(100, '/srv/other')
+      service.nights(1, () => service.fill('/srv/notes', 20))
+      service.nights(45, () => service.below('/srv/notes').forEach((path) => service.write(path)))
+      service.acknowledge()
+      service.nights(1, () => service.remove(service.below('/srv/notes')))
+      expect(messages(service)).to.deep.equal(['/srv/notes lost 20 of 20 files, such as img0.jpg'])
+    })
+
+    it('a service that rewrites its files every day holds only a few backups for that', () => {
+      const service = library(12)
+      service.nights(20, () => service.below('/srv').forEach((path) => service.write(path)))
+      expect(service.opened).to.have.length(20)
+      expect(heldRuns(service)).to.deep.equal(['run0', 'run1', 'run2'])
+    })
+
+    it('folders that are wiped one after the other cause a notice each, and all of their files are held', () => {
       const service = library(1000, '/srv/other')
       const years = [2019, 2020, 2021, 2022, 2023].map((year) => `/srv/photos/${year}`)
       service.nights(1, () => years.forEach((year) => service.fill(year, 10)))
       const original = [...service.files.values()]
       service.nights(5, (night) => service.remove(service.below(years[night]!)))
       service.nights(20)
-      expect(service.opened).to.have.length(2)
+      expect(service.opened).to.have.length(5)
       expect(service.recoverable(original)).to.equal(1050)
+    })
+
+    it('a deleted folder suggests to ignore its nearest parent, but never the whole source', () => {
+      const service = library(100, '/srv/tv/kept')
+      service.nights(1, () => ['/srv/tv/show/season', '/srv/films'].forEach((folder) => service.fill(folder, 10)))
+      service.nights(1, () => service.remove([...service.below('/srv/tv/show'), ...service.below('/srv/films')]))
+      expect(service.open.map(({ignore}) => ignore)).to.have.deep.members([
+        {setting: 'volatile', subject: '/srv/tv/show/season', parent: '/srv/tv'},
+        {setting: 'volatile', subject: '/srv/films'},
+      ])
+    })
+
+    it('a notice ends after 90 days', () => {
+      const service = library()
+      service.remove(service.below('/srv').slice(0, 20))
+      service.nights(90)
+      expect(service.open).to.have.length(1)
+      service.nights(2)
+      expect(service.open).to.deep.equal([])
+      expect(service.backups).to.have.length(1)
     })
 
     it('a database that vanishes or collapses is reported, although it changes daily among many other files', () => {
@@ -159,15 +225,14 @@ for (const hasChecksums of [true, false]) {
       }
     })
 
-    it('an open finding gains a hold for newer files in its tree, and a loss elsewhere is a new finding', () => {
-      const service = library(30, '/srv/a')
-      service.nights(1, () => service.fill('/srv/b', 30))
+    it('a further loss is a new notice, and the open one does not change', () => {
+      const service = library(100, '/srv/other')
+      service.nights(1, () => service.fill('/srv/a', 30))
+      service.nights(1, () => service.below('/srv/a').forEach((path) => service.write(path)))
+      const [first] = service.open
       service.nights(1, () => service.remove(service.below('/srv/a')))
-      service.nights(1, () => service.fill('/srv/a', 20, 100))
-      service.nights(1, () => service.remove(service.below('/srv/a')))
-      expect(heldRuns(service)).to.deep.equal(['run1', 'run3'])
-      service.nights(1, () => service.remove(service.below('/srv/b')))
-      expect(service.open).to.have.length(2)
+      expect(service.open[0]).to.deep.equal(first)
+      expect(heldRuns(service)).to.deep.equal(['run1', 'run2'])
     })
 
     it('after an acknowledgement, losses are measured from the acknowledged state', () => {
@@ -177,44 +242,36 @@ for (const hasChecksums of [true, false]) {
       service.nights(3)
       expect(service.open).to.deep.equal([])
       expect(service.backups).to.have.length(1)
-      service.nights(6, () => service.remove(service.below('/srv').slice(0, 5)))
-      expect(messages(service)).to.deep.equal(['/srv lost 30 of 70 files, such as img30.jpg'])
+      service.nights(4, () => service.remove(service.below('/srv').slice(0, 5)))
+      expect(messages(service)).to.deep.equal(['/srv lost 20 files within 4 days, such as img45.jpg'])
     })
 
-    it('a folder whose contents come and go under ever new names falls silent, but its stable files stay protected', () => {
-      const service = library(10, '/srv/kept')
-      service.nights(40, (night) => {
-        const directory = `/srv/${'x'.repeat(night + 1)}`
-        service.remove(service.below('/srv').filter((path) => path.startsWith('/srv/x')))
-        for (const part of ['k', 'l', 'm']) service.fill(directory + part, 20)
-        service.acknowledge()
-      })
-      expect(service.opened.length).to.be.within(1, 2)
-      service.nights(1, () => service.remove(service.below('/srv/kept')))
-      expect(messages(service)).to.deep.equal(['/srv/kept lost 10 of 10 files, such as img0.jpg'])
+    it('scratch folders and Git objects are skipped below the source, and a move to the trash is a deletion', () => {
+      const service = new InspectedService({hasChecksums, paths: ['/tmp/srv']})
+      const scratch = ['tmp', 'a/cache', '.cache/b', 'node_modules', 'transcodes', 'site/.git/objects/ab']
+      for (const folder of [...scratch, 'scans/objects', 'album', 'kept']) service.fill(`/tmp/srv/${folder}`, 20)
+      service.write('/tmp/srv/site/.git/HEAD')
+      service.nights(1, () => service.fill('/tmp/srv/kept', 100, 20))
+      for (const folder of [...scratch, 'scans']) service.remove(service.below(`/tmp/srv/${folder}`))
+      for (const path of service.below('/tmp/srv/album')) service.move(path, path.replace('album', 'Trash/files'))
+      service.backUp()
+      expect(messages(service)).to.have.members([
+        '/tmp/srv/scans/objects lost 20 of 20 files, such as img0.jpg',
+        '/tmp/srv/album lost 20 of 20 files, such as img0.jpg',
+      ])
     })
 
-    it('rotated logs are not lost, but logs that are overwritten in place are', () => {
-      const service = new InspectedService({hasChecksums})
-      const logs = ['a', 'b', 'c', 'd'].map((name) => `/srv/${name}.log`)
-      const names = (log: string) => [log, `${log}.1`, `${log}.2.gz`, `${log}.3.gz`]
-      service.nights(1, () => logs.flatMap(names).forEach((path) => service.write(path)))
-      service.nights(1, () => {
-        for (const log of logs) {
-          service.move(`${log}.2.gz`, `${log}.3.gz`)
-          for (const path of names(log).slice(0, 3)) service.write(path)
-        }
-      })
-      expect(service.opened).to.deep.equal([])
-      service.nights(1, () => logs.flatMap(names).forEach((path) => service.write(path)))
-      expect(kinds(service)).to.deep.equal(['files-lost notice'])
+    it('a backslash in a volatile pattern makes a wildcard an ordinary character', () => {
+      const service = new InspectedService({hasChecksums, volatile: [String.raw`/srv/a\*`]})
+      service.nights(1, () => ['a*', 'ab', 'kept'].forEach((folder) => service.fill(`/srv/${folder}`, 20)))
+      service.nights(1, () => service.remove([...service.below('/srv/a*'), ...service.below('/srv/ab')]))
+      expect(messages(service)).to.deep.equal(['/srv/ab lost 20 of 20 files, such as img0.jpg'])
     })
 
     it('volatile paths, name patterns and tagged caches are ignored, but a tag that arrives with the loss is not', () => {
       const service = new InspectedService({hasChecksums, volatile: ['/srv/spool', 'tmp-*']})
-      for (const directory of ['spool', 'deep/tmp-1', 'cache/transcodes', 'photos'])
-        service.fill(`/srv/${directory}`, 20)
-      service.write('/srv/cache/CACHEDIR.TAG')
+      for (const directory of ['spool', 'deep/tmp-1', 'thumbs/small', 'photos']) service.fill(`/srv/${directory}`, 20)
+      service.write('/srv/thumbs/CACHEDIR.TAG')
       service.nights(1, () => service.fill('/srv/kept', 20))
       service.remove(service.below('/srv').filter((path) => !path.startsWith('/srv/kept')))
       service.nights(1, () => service.write('/srv/photos/CACHEDIR.TAG'))
@@ -228,8 +285,9 @@ for (const hasChecksums of [true, false]) {
       service.history = {baselines: service.history!.baselines}
       lose()
       service.backUp({canReadLists: false})
-      service.nights(2, lose)
-      expect(messages(service)).to.deep.equal(['/srv lost 25 of 100 files, such as img0.jpg'])
+      service.nights(3, lose)
+      expect(messages(service)).to.deep.equal(['/srv lost 30 files within 6 days, such as img25.jpg'])
+      expect(heldRuns(service)).to.deep.equal(['run0', 'run5'])
     })
 
     it('the baseline of a loss that has stopped is released', () => {
@@ -242,8 +300,8 @@ for (const hasChecksums of [true, false]) {
     })
 
     for (const retention of [{last: 1}, {last: 3, daily: 14, weekly: 8, monthly: 6}]) {
-      for (const share of scaled({small: [0.05], full: [0.9, 0.1, 0.05, 0.02]})) {
-        it(`files lost at ${share * 100} % a night are still held 60 nights later with keep_last ${retention.last}`, () => {
+      for (const share of scaled({small: [0.05], full: [0.9, 0.1, 0.05, 0.02, 0.01]})) {
+        it(`files lost at ${share * 100} % a night are still held 30 nights later with keep_last ${retention.last}`, () => {
           for (const [index, [, attack]] of attacks.entries()) {
             const random = seededRandom(index + share * 100)
             const service = new InspectedService({hasChecksums, retention})
@@ -256,13 +314,12 @@ for (const hasChecksums of [true, false]) {
             }
             service.nights(20, everydayUse)
             const remaining = [...original]
-            service.nights(61, () => {
+            service.nights(31, () => {
               everydayUse()
               for (const {path} of remaining.splice(0, share * 200)) attack(service, path)
             })
             expect(service.recoverable(original)).to.equal(200)
-            expect(service.opened.length, messages(service).join('\n')).to.be.within(1, 2)
-            expect(new Set(heldRuns(service)).size).to.be.at.most(2)
+            expect(service.opened.length, messages(service).join('\n')).to.be.within(1, 20)
           }
         })
       }
@@ -333,15 +390,91 @@ describe('inspection of components', () => {
     expect(kinds(service)).to.deep.equal(['component-empty problem'])
     service.acknowledge()
     service.nights(2)
+    expect(kinds(service)).to.deep.equal(['component-empty problem'])
+    service.volatile = ['/photos']
+    service.backUp()
     expect(service.open).to.deep.equal([])
   })
 
-  it('an empty path is a problem in its first backup, and an acknowledged inbox may fill and empty', () => {
-    const service = new InspectedService({paths: ['/inbox', '/volume']})
+  it('a new directory with default files under the old names is a problem, unless a hook makes it anew', () => {
+    const outcomes = [undefined, 'make-dump'].map((pre) => {
+      const service = new InspectedService({...(pre && {pre})})
+      const start = () => ['config.yaml', 'state.json', 'keys.json'].forEach((name) => service.write(`/srv/${name}`))
+      service.nights(1, start)
+      service.components = [{name: '/srv', identity: 'mount point'}]
+      service.nights(3, start)
+      return [...kinds(service), ...heldRuns(service)]
+    })
+    expect(outcomes).to.deep.equal([['component-empty problem', 'run0'], []])
+  })
+
+  it('a directory that was copied to a new disk is no problem, even if its database is in use', () => {
+    const service = new InspectedService()
+    const database = {
+      name: '/srv/app.db',
+      mayBeEmpty: true,
+      database: {engine: 'sqlite', method: 'copy', rows: 50},
+    } as const
+    for (const identity of ['old disk', 'new disk']) {
+      service.components = [{name: '/srv', identity}, database]
+      service.nights(2, () => service.write('/srv/app.db'))
+    }
+
+    expect(service.opened).to.deep.equal([])
+  })
+
+  it('a new volume with a fresh database server is one problem, until the rows are back', () => {
+    const service = new InspectedService()
+    const night = (identity: string, rows: number) => {
+      const server = {name: 'PostgreSQL', paths: ['/srv/pg'], database: {engine: 'postgresql', method: 'dump', rows}}
+      service.components = [{name: '/srv', identity, mayBeEmpty: true}, server]
+      service.nights(2, () => service.write('/srv/pg/dump.sql'))
+    }
+    night('volume', 5000)
+    night('new volume', 3)
+    expect([...kinds(service), ...heldRuns(service)]).to.deep.equal(['component-empty problem', 'run1'])
+    night('new volume', 5000)
+    expect(service.open).to.deep.equal([])
+  })
+
+  it('a dropped or emptied database is reported beside a larger one, each time', () => {
+    const service = new InspectedService()
+    const night = (counts: Record<string, number>) => {
+      const databases = Object.entries(counts).map(([name, rows]) => ({name, rows}))
+      const database = {engine: 'postgresql', method: 'dump', rows: 90_000, databases}
+      service.components = [{name: 'PostgreSQL', paths: ['/srv/pg'], database}]
+      service.nights(1, () => service.write('/srv/pg/dump.sql'))
+    }
+    night({photos: 90_000, wiki: 40, vault: 7, postgres: 0})
+    night({photos: 90_000, wiki: 0, vault: 7})
+    night({photos: 90_000, wiki: 0})
+    expect(messages(service)).to.deep.equal([
+      'PostgreSQL lost data (database wiki has 0 rows, down from 40)',
+      'PostgreSQL lost data (database vault is gone, with its 7 rows)',
+    ])
+    night({photos: 90_000, wiki: 40, vault: 7})
+    expect(service.open).to.deep.equal([])
+  })
+
+  it('not_backed_up ends the problem of a missing, excluded or unreadable component', () => {
+    const service = twoDisks()
+    service.components = [
+      service.components[0]!,
+      {name: '/photos/secret', problem: 'not readable'},
+      {name: '/new', leftOut: 'NFS'},
+    ]
+    service.nights(2, () => service.remove(service.below('/db')))
+    expect(service.open.map(({severity}) => severity)).to.deep.equal(['problem', 'problem', 'problem'])
+    service.notBackedUp = service.open.map(({ignore}) => ignore!.subject)
+    service.nights(2)
+    expect(kinds(service)).to.deep.equal(['component-missing notice'])
+  })
+
+  it('an empty path is a problem in its first backup, and an inbox may fill and empty', () => {
+    const service = new InspectedService({paths: ['/inbox', '/volume'], retention: {last: 2}})
     service.components[1] = {name: '/volume', mayBeEmpty: true}
     service.nights(2)
     expect(messages(service)).to.deep.equal(['/inbox is empty'])
-    service.acknowledge()
     service.nights(6, (night) => (night % 2 === 0 ? service.write('/inbox/scan.pdf') : service.files.clear()))
     expect(service.opened).to.have.length(1)
   })
@@ -374,7 +507,7 @@ describe('inspection of components', () => {
     service.nights(2, () => service.remove(service.below('/db')))
     service.components.push({name: '/db'})
     service.nights(2)
-    expect(kinds(service)).to.deep.equal(['component-empty problem', 'files-lost notice'])
+    expect(kinds(service)).to.deep.equal(['component-empty problem'])
     expect(heldRuns(service)).to.deep.equal(['run0'])
   })
 
@@ -414,7 +547,7 @@ describe('inspection of components', () => {
   it('a guest whose backup shrinks below half causes one notice with a hold', () => {
     const guest = new InspectedService({isGuest: true, paths: []})
     guest.nights(5, (night) => (guest.sizeBytes = [1000, 600, 200, 200, 900][night]!))
-    expect([...kinds(guest), ...heldRuns(guest)]).to.deep.equal(['size-dropped notice', 'run1'])
+    expect([...kinds(guest), ...heldRuns(guest)]).to.deep.equal(['size-dropped notice', 'run0'])
   })
 
   it('a warning that comes and goes is one finding, another class is a new one, and both end after some weeks', () => {

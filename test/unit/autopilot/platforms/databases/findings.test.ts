@@ -65,22 +65,25 @@ describe('findings about databases', () => {
     expect(service.open).to.have.length(1)
   })
 
-  it('an SQLite cache beside the main database may be emptied or deleted', () => {
+  it('an SQLite database beside a larger one is reported once when it is emptied, and once when it is deleted', () => {
     const file = (name: string, rows: number) => {
       service.write(name, 100 * rows + 2000)
       return {name, mayBeEmpty: true as const, database: {engine: 'sqlite', method: 'copy', rows}}
     }
-    for (const cached of [300, 0, 300, undefined]) {
-      service.remove(['/srv/cache'])
+    for (const rows of [300, 0, 300, undefined]) {
+      service.remove(['/srv/devices'])
       service.components = [
         {name: '/srv'},
         file('/srv/app.db', 9000),
-        ...(cached === undefined ? [] : [file('/srv/cache', cached)]),
+        ...(rows === undefined ? [] : [file('/srv/devices', rows)]),
       ]
       service.backUp()
     }
 
-    expect(service.opened).to.deep.equal([])
+    expect(service.opened.map(({message}) => message)).to.deep.equal([
+      '/srv/devices has 0 rows, down from 300',
+      '/srv/devices was deleted',
+    ])
   })
 })
 

@@ -1,0 +1,26 @@
+import type {Component} from '../../core/settings/component.js'
+import type {Finding, Hold, Receipt} from '../../core/state/catalog-records.js'
+import type {Comparison} from './compare.js'
+import type {FileTable} from './file-table.js'
+
+/** What all checks of a new backup know about it and about the earlier backups. */
+export interface InspectionContext {
+  readonly service: string
+  /** The time of the new backup, in ms since 1970. */
+  readonly now: number
+  /** The disks, volumes, paths and databases in the new backup, with their file counts and sizes. */
+  readonly components: readonly Component[]
+  /** The file list of the new backup. Undefined for guests. */
+  readonly files: FileTable | undefined
+  /** The source directories of the new and the previous backup. */
+  readonly roots: readonly string[]
+  readonly previous: Receipt | undefined
+  /** All earlier backups, newest first. */
+  readonly earlier: readonly Receipt[]
+  /** The service's problems, and its notices that are not acknowledged. */
+  readonly open: readonly Finding[]
+  /** Compares the new backup with an earlier one. Returns undefined if either has no file list. */
+  readonly comparisonWith: (hold: Hold) => Comparison | undefined
+  /** True for a path where files come and go, so that they never count as lost. */
+  readonly isSkipped: (path: string) => boolean
+}

@@ -1,0 +1,120 @@
+import {defined} from '../../../domain/defined.js'
+import {counted} from '../../../domain/text/lines.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
+import {isWithin} from '../../core/programs/paths.js'
+import type {Finding, FindingDraft, Hold, IgnoreRule} from '../../core/state/catalog-records.js'
+import {compare, type Comparison, type Loss} from './compare.js'
+import type {InspectionContext} from './context.js'
+import {commonTree, isWithinAny, parentOf} from './paths.js'
+import type {RowSelection} from './selection.js'
+import type {SmallLoss} from './small-losses.js'
+import {pathOf, type Tree} from './trees.js'
+import type {VitalLoss} from './vital.js'
+import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
+
+/**
+ * How many open notices about the same folder may hold a backup for files that are not old. Without a limit, a service
+ * that rewrites its files every day would fill the destination while its owner is away.
+ */
+const MAX_HOLDS_FOR_NEW_FILES = 3
+
+/**
+ * Returns the notice for a directory that has lost many files.
+ * @param before the last backup that had the files which the new backup lacks
+ * @param earlierLosses the directory's unreported losses of the last 30 days
+ */
+export function treeNotice(
+  tree: Tree,
+  before: Hold,
+  earlierLosses: readonly SmallLoss[],
+  context: InspectionContext,
+): FindingDraft {
+  const path = pathOf(tree)
+  const {changed, deleted, example, files, lost, lostEarlier} = tree
+  const name = quotedPath(example!.file.path.slice(path.length).replace(/^\//, ''))
+  const began = Math.min(before.time, ...earlierLosses.map((loss) => loss.before))
+  // The backup from before the first loss may have been pruned since. The closest earlier one is held in its place.
+  const first = context.earlier.find(({time}) => time <= began) ?? context.earlier.at(-1) ?? before
+
+  if (first.time < before.time && lostEarlier * 10 >= changed) {
+    const period = counted(Math.ceil((context.now - began) / DAY_MS), 'day')
+    const message = `${quotedPath(path)} lost ${counted(changed + lostEarlier, 'file')} within ${period}, such as ${name}`
+    return lossNotice(path, message, [first, before], context)
+  }
+
+  const share = `${changed} of ${counted(files, 'file')}`
+  const change = deleted === 0 ? 'overwritten' : 'deleted or overwritten'
+  const what =
+    deleted === changed ? `${quotedPath(path)} lost ${share}` : `${share} in ${quotedPath(path)} were ${change}`
+  const notice = lossNotice(path, `${what}, such as ${name}`, [before], context)
+  const similar = context.open.filter(({holds = [], subject}) => holds.length > 0 && pathOfSubject(subject) === path)
+  return lost === 0 && similar.length >= MAX_HOLDS_FOR_NEW_FILES ? {...notice, holds: []} : notice
+}
+
+export function vitalNotice({path, what}: VitalLoss, before: Hold, context: InspectionContext): FindingDraft {
+  return lossNotice(path, `${quotedPath(path)} ${what}`, [before], context)
+}
+
+/** Returns the notice for files whose contents changed, although their size and modification time did not. */
+export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, context: InspectionContext): FindingDraft {
+  const example = quotedPath(losses.take(1)[0]!.file.path)
+  const files = losses.length === 1 ? example : `${counted(losses.length, 'file')}, such as ${example},`
+  const path = commonTree(losses.map(({file}) => file.path))
+  return {
+    kind: 'files-corrupted',
+    subject: subjectSince(path, before),
+    severity: 'notice',
+    message: `The contents of ${files} changed, but the size and modification time did not. The disk may be failing`,
+    nextStep: `Check the disk. To restore the earlier contents, run: ${restoreCommand(context.service, before)}`,
+    holds: [holdOf(before)],
+    ...defined({ignore: ignoreRule(path, context)}),
+  }
+}
+
+/** True if the new backup has all files again that the backups held by a notice have in its folder. */
+export function areFilesBack({holds = [], kind, subject}: Finding, context: InspectionContext): boolean {
+  const {comparisonWith, isSkipped, previous} = context
+  const tree = pathOfSubject(subject)
+  const hasLoss = ({losses}: Comparison) => losses.some(({file}) => isWithin(file.path, tree))
+  const comparisons = holds.flatMap((hold) => comparisonWith(hold) ?? [])
+  if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
+  const hasChecksums = ({earlier}: Comparison) =>
+    earlier.files.values().every((file) => file.sha256 !== undefined || !file.sizeBytes || !isWithin(file.path, tree))
+  if (comparisons.every(hasChecksums)) return true
+  // Without checksums, the lost files may only look restored, because some damage keeps a file's size and time. Count
+  // them as restored only if the previous backup still showed them as missing or changed.
+  const latest = previous && comparisonWith(previous)
+  if (latest === undefined || kind === 'files-corrupted') return false
+  return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier, {isSkipped})))
+}
+
+function lossNotice(path: string, message: string, holds: readonly Hold[], context: InspectionContext): FindingDraft {
+  return {
+    kind: 'files-lost',
+    subject: subjectSince(path, holds.at(-1)!),
+    severity: 'notice',
+    message,
+    nextStep: `To get the files back, run: ${restoreCommand(context.service, holds[0]!)}`,
+    holds: holds.map((hold) => holdOf(hold)),
+    ...defined({ignore: ignoreRule(path, context)}),
+  }
+}
+
+/**
+ * Returns the `volatile` entry for a path. A deleted folder is unlikely to return, so its nearest existing parent is
+ * offered too, unless that would silence a whole source directory.
+ */
+function ignoreRule(path: string, {files, roots}: InspectionContext): IgnoreRule | undefined {
+  if (!isWithinAny(path, roots)) return undefined
+  let existing = roots.find((root) => isWithin(path, root))!
+  for (const {path: other} of files ?? []) {
+    if (!isWithin(other, existing) || other === existing) continue
+    let shared = path
+    while (shared.length > existing.length && !isWithin(other, shared)) shared = parentOf(shared)
+    existing = shared
+    if (existing === path) break
+  }
+
+  const parent = existing === path || roots.includes(existing) ? undefined : existing
+  return {setting: 'volatile', subject: path, ...defined({parent})}
+}

@@ -5,6 +5,7 @@
  *     npm run bench -- client            start-up, requests, placement, the simulator and uploads
  *     npm run bench -- diff              the requests of `export` and `diff` for 200 guests
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
+ *     npm run bench -- changes           the time and memory to compare two backups of a million files
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 10 minutes)
  *     npm run bench -- cloud memory      single scenarios of `backups`, see bench/backups.mjs
  *     npm run bench -- --check           exit 1 if a measurement is over its target
@@ -25,6 +26,7 @@ import {parse, stringify} from 'yaml'
 
 import {benchAgainst} from './against.mjs'
 import {AUDIT_TARGETS, benchAudit} from './audit.mjs'
+import {benchChanges} from './changes.mjs'
 import {benchPlacement} from './placement.mjs'
 import {benchSimulator} from './simulator.mjs'
 import {benchUpload} from './upload.mjs'
@@ -360,17 +362,19 @@ async function benchClient() {
 }
 
 async function main() {
-  const known = ['client', 'diff', 'audit', 'backups', ...SCENARIO_NAMES]
+  const known = ['client', 'diff', 'audit', 'changes', 'backups', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
   const scale = Number(options.scale)
   if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
 
-  const defaults = options.against === undefined ? ['client', 'diff', 'audit', 'backups'] : ['client']
+  const defaults = options.against === undefined ? ['client', 'diff', 'audit', 'changes', 'backups'] : ['client']
   const chosen = positionals.length > 0 ? positionals : defaults
   if (chosen.includes('client')) await benchClient()
   if (chosen.includes('diff')) await diffRequests()
   if (chosen.includes('audit')) await auditCosts()
+  if (chosen.includes('changes'))
+    console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
   const scenarios = SCENARIO_NAMES.filter((name) => chosen.includes('backups') || chosen.includes(name))
   if (scenarios.length > 0) missed += await benchBackups(scenarios, scale)
   if (options.check && missed > 0) process.exitCode = 1

@@ -111,8 +111,8 @@ export function inspectBackup(
  */
 function restoredBackup({state}: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Backup[] {
   const {outcome, result, run = ''} = state.lastStep(name, 'restore') ?? {}
-  const {backup, path, target, undone, vmid} = result ?? {}
-  const isWhole = [path, target, undone, vmid].every((value) => value === undefined)
+  const {backup, target, undone} = result ?? {}
+  const isWhole = target === '/' && undone === undefined
   const isLatest = run > (earlier[0]?.run ?? '')
   return outcome === 'ok' && isWhole && isLatest ? earlier.filter(({id}) => id === backup) : []
 }

@@ -131,6 +131,34 @@ describe('autopilot findings', () => {
     }
   })
 
+  it('the backup after a restore in place is compared with the restored backup, and later losses are reported', async () => {
+    configure({retention: {keep_last: 5}})
+    const older = await backUp()
+    const longAgo = new Date(Date.now() - 365 * DAY_MS)
+    fs.mkdirSync(at('photos/imported'))
+    for (let index = 0; index < 20; index++) {
+      fs.writeFileSync(at(`photos/imported/${index}.jpg`), `photo ${index}`)
+      fs.utimesSync(at(`photos/imported/${index}.jpg`), longAgo, longAgo)
+    }
+
+    day = 1
+    await backUp()
+    day = 2
+    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--backup', older.backup, '--in-place', '--yes')
+    expect(exitCode, stderr).to.equal(0)
+    expect(fs.existsSync(at('photos/imported'))).to.equal(false)
+    day = 3
+    const afterRestore = await backUp()
+    expect(afterRestore.findings).to.equal(undefined)
+
+    for (const name of PHOTOS.slice(1)) fs.rmSync(at(`photos/${name}`))
+    day = 4
+    await backUp()
+    const {findings} = await json('status', 'photos')
+    expect(findings).to.have.length(1)
+    expect(findings[0]).to.deep.include({kind: 'files-lost', heldRuns: [afterRestore.run]})
+  })
+
   it('restore skips newer backups that are empty or lack the path, and says so', async () => {
     const good = await backUp()
     fs.renameSync(at('photos'), at('unmounted'))

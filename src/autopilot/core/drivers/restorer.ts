@@ -184,7 +184,10 @@ export interface RestoreResult {
   readonly backup?: string
   readonly time?: string
   readonly source?: {readonly time: string}
-  /** The folder that files were restored to. `path` is set if only that file or folder was restored. */
+  /**
+   * The folder that files were restored to, or `/` if all of them were restored in place. `path` is set if only that
+   * file or folder was restored.
+   */
   readonly target?: string
   readonly path?: string
   readonly undoCommand?: string

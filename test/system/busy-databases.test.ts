@@ -158,13 +158,12 @@ describeAsRoot('Backups of busy databases', function () {
     const tables = `CREATE TABLE accounts (id int PRIMARY KEY, balance int, filler text);
       CREATE TABLE transfers (amount int); INSERT INTO accounts VALUES ${rows.join(',')};`
     for (const [container, {setup}] of banks) sql(container, setup + tables)
+    await autopilot('init', '--yes', '--host', 'localhost', '--root', docker.at('backups'))
   })
 
   after(() => docker.stop())
 
   it('restores PostgreSQL, MariaDB and SQLite intact from every backup, with the configuration of init', async () => {
-    await autopilot('init', '--yes', '--host', 'localhost', '--root', docker.at('backups'))
-
     for (let round = 0; round < BACKUPS; round++) {
       await startWriters()
       const before = banks.map(([container]) => countTransfers(container))
@@ -182,6 +181,31 @@ describeAsRoot('Backups of busy databases', function () {
         expect(sql(container, 'SELECT sum(balance) FROM accounts;'), container).to.equal(String(ACCOUNTS * BALANCE))
         expect(countTransfers(container), container).to.be.within(before[index]!, after[index]!)
       }
+    }
+  })
+
+  it('reports a small PostgreSQL or MariaDB database that was dropped beside a larger one', async () => {
+    const asMariadbRoot = (text: string) =>
+      docker.run('docker', 'exec', 'mariadb', 'mariadb', '-uroot', '-proot-secret', `--execute=${text}`)
+    const pages = 'CREATE TABLE pages (id int); INSERT INTO pages VALUES (1), (2), (3);'
+    sql('postgres', `CREATE DATABASE wiki;\n\\connect wiki\n${pages}`)
+    asMariadbRoot(`CREATE DATABASE blog; USE blog; ${pages}`)
+    const [complete] = JSON.parse(await autopilot('backup', 'run', 'bank', '--json')).results
+
+    sql('postgres', 'DROP DATABASE wiki;')
+    asMariadbRoot('DROP DATABASE blog;')
+    await autopilot('backup', 'run', 'bank')
+    const {findings, state} = JSON.parse(await autopilot('status', 'bank', '--json'))
+    expect(state).to.equal('ok')
+    expect(findings, JSON.stringify(findings)).to.have.length(2)
+    for (const database of ['wiki', 'blog']) {
+      const loss = `database ${database} is gone, with its 3 rows`
+      const notice = findings.find(({message}: {message: string}) => message.includes(loss))
+      expect(notice, JSON.stringify(findings)).to.deep.include({
+        kind: 'rows-lost',
+        severity: 'notice',
+        heldRuns: [complete.run],
+      })
     }
   })
 })

@@ -10,7 +10,7 @@ const TRUNCATED_SHARE = 0.25
  */
 const MIN_TRUNCATED_BYTES = 1024
 /**
- * Matches rotated logs such as `access.log.2.gz`. Rotation reuses their names, so their size may change arbitrarily.
+ * Matches rotated logs such as `access.log.2.gz`. Rotation reuses their names, so their contents may change arbitrarily.
  */
 const ROTATED = /\.\d{1,3}(?:\.(?:gz|xz|zst|bz2))?$/
 
@@ -138,9 +138,10 @@ function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedB
   const after = current.files.get(before.path)
   if (after === undefined) return 'deleted'
   const {sizeBytes = 0, modifiedAt} = before
+  const isRotatedLog = ROTATED.test(before.path) && current.files.has(before.path.replace(ROTATED, ''))
   const hasCollapsed = sizeBytes >= MIN_TRUNCATED_BYTES && (after.sizeBytes ?? sizeBytes) < sizeBytes * TRUNCATED_SHARE
-  if (after.sizeBytes === 0 || (hasCollapsed && !ROTATED.test(before.path))) return 'truncated'
-  if (modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
+  if (after.sizeBytes === 0 || (hasCollapsed && !isRotatedLog)) return 'truncated'
+  if (isRotatedLog || modifiedAt === undefined || !hasSameMetadata(before, after)) return 'overwritten'
   // Changed contents with an unchanged modification time normally mean corruption. Files that were in use during the
   // earlier backup are an exception: two writes within one second get the same timestamp. This test relies on the
   // host's clock being correct.

@@ -213,6 +213,15 @@ for (const hasChecksums of [true, false]) {
       expect(service.opened).to.deep.equal([])
     })
 
+    it('a rotated log may take the place of one with the same size and time, but a part of an archive may not', () => {
+      const service = library()
+      service.nights(1, () =>
+        ['kern.log', 'kern.log.4.gz', 'disk.7z.001'].forEach((name) => service.write(`/srv/${name}`)),
+      )
+      service.nights(1, () => ['kern.log.4.gz', 'disk.7z.001'].forEach((name) => service.corrupt(`/srv/${name}`)))
+      expect(messages(service).join()).to.match(/^The contents of \/srv\/disk.7z.001 changed[^,]*,[^,]*$/)
+    })
+
     it('a loss is resolved by the lost files, not by new ones, and a repeated loss is reported again', () => {
       const service = library(30)
       const original = [...service.files.values()]

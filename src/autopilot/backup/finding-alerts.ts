@@ -76,6 +76,8 @@ export function findingAlert(autopilot: Autopilot, finding: Finding, more: reado
   if (holds.length > 0) lines.push(`The last backup from before this change is protected from deletion (${ids}).`)
   else if (hasCommand && canAcknowledge(finding))
     lines.push(`This notice stays open until it is acknowledged (${ids}).`)
+  if (canAcknowledge(finding) && finding.ignore !== undefined)
+    lines.push(nextStep('If this happens regularly', 'autopilot', 'ignore', id))
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const fallback =
     canAcknowledge(finding) && !hasCommand

@@ -123,7 +123,7 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<F
         hint:
           finding.kind === 'backup-too-old'
             ? `${finding.nextStep}. To allow older backups, set max_age in the config file`
-            : adviceFor(finding).join('\n  '),
+            : adviceFor(finding).join('. '),
       })
 }
 

@@ -7,6 +7,7 @@ import {adviceFor, canAcknowledge} from '../backup/catalog/findings.js'
 import {acknowledge} from '../backup/findings.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Async} from '../core/drivers/payload.js'
+import {isWithin} from '../core/programs/paths.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Finding, IgnoreRule} from '../core/state/catalog-records.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
@@ -57,7 +58,10 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
 
   const {setting} = ignore
   const usual = ignore.parent ?? ignore.subject
-  const choices = [...new Set([ignore.subject, ...parentsOf(ignore.subject), usual])]
+  const isAboveSources = (folder: string) => service.paths.some((root) => root !== folder && isWithin(root, folder))
+  // `not_backed_up` takes exact names.
+  const parents = setting === 'volatile' ? parentsOf(ignore.subject).filter((folder) => !isAboveSources(folder)) : []
+  const choices = [...new Set([ignore.subject, ...parents, usual])]
   const subject = chosen?.replace(/(.)\/+$/, '$1') ?? usual
   if (!choices.includes(subject))
     return fail('usage', `--path: "${subject}" is neither the subject of finding ${id} nor one of its parents`, {

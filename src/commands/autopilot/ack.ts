@@ -33,7 +33,7 @@ export default class AutopilotAck extends AutopilotCommand {
 
     const verb = flags['dry-run'] ? 'would acknowledge' : 'acknowledged'
     const lines = findings.map(({holds = [], id, message}) => {
-      const released = holds.length === 0 ? '' : '\n  the retention policy now applies to the held backup'
+      const released = holds.length === 0 ? '' : '\n  it no longer holds a backup'
       return `${verb} ${id}: ${message}${flags['dry-run'] ? '' : released}`
     })
     const results = findings.map((finding) => {

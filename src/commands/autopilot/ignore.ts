@@ -58,10 +58,11 @@ export default class AutopilotIgnore extends AutopilotCommand {
     const result = {id: finding.id, service: service.name, file, setting, entry}
     if (flags['dry-run']) {
       const text = [...describe('would add'), ...(isNotice ? [`would acknowledge ${finding.id}`] : [])].join('\n')
-      return this.present({...result, changed: false, dryRun: true}, {text, nameKey: 'id', verbatim: true})
+      return this.present({...result, changed: false, dryRun: true}, {text, nameKey: 'id'})
     }
 
-    if (this.prompt.possible && !flags.yes) {
+    const wasShown = this.prompt.possible && !flags.yes
+    if (wasShown) {
       for (const text of describe('would add')) this.note(text)
       await confirm(this, 'Save this entry?', flags)
     }
@@ -71,7 +72,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
     const outcome = isNotice ? `acknowledged ${finding.id}` : `The next backup closes ${finding.id}: ${next}`
     return this.present(
       {...result, changed: !isListed, acknowledged: isNotice, ...(!isNotice && {next})},
-      {text: [...describe('added'), outcome].join('\n'), nameKey: 'id', verbatim: true},
+      {text: [...(wasShown ? ['saved the entry'] : describe('added')), outcome].join('\n'), nameKey: 'id'},
     )
   }
 }

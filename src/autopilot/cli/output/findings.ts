@@ -68,7 +68,7 @@ export function withProblems({results, run}: RunResult<ServiceResult>): RunResul
       'check-failed',
       `${service} was backed up, but ${problems.map(({message}) => message).join('; ')}`,
       {
-        hint: problems.flatMap(({nextSteps}) => nextSteps).join('\n  '),
+        hint: problems.flatMap(({nextSteps}) => nextSteps).join('. '),
         details: {run, backup, findings},
       },
     )

@@ -1,6 +1,6 @@
 import type {FileEntry, Hold} from '../../core/state/catalog-records.js'
 import type {FileTable} from './file-table.js'
-import {hashOf, nameOf, withoutSuffix} from './paths.js'
+import {hashOf, typeOf, withoutSuffix} from './paths.js'
 import type {RowSelection} from './selection.js'
 
 /** A file counts as truncated if it shrinks below this fraction of its size. Vacuuming a database shrinks it less. */
@@ -126,12 +126,6 @@ function bloomFilter(files: RowSelection<FileEntry>, keyOf: (file: FileEntry) =>
   const slotOf = (key: string) => hashOf(key) % slots.length
   for (const file of files) slots[slotOf(keyOf(file))] = 1
   return (key) => slots[slotOf(key)] === 1
-}
-
-/** Returns the extension of a file, without the number of a rotated log. */
-function typeOf(path: string): string {
-  const extensions = nameOf(path).toLowerCase().split('.').slice(1)
-  return extensions.findLast((extension) => !/^\d+$/.test(extension)) ?? ''
 }
 
 function kindOfLoss(before: FileEntry, earlier: IndexedBackup, current: IndexedBackup): Loss['kind'] {

@@ -1,4 +1,5 @@
 import {counted} from '../../../domain/text/lines.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Component} from '../../core/settings/component.js'
 import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 import {type Comparison, hasContents, isGone, type Loss} from './compare.js'
@@ -105,8 +106,9 @@ function continued(finding: Finding, context: ComponentContext): FindingDraft | 
   }
 
   if (finding.kind === 'component-missing' && finding.severity === 'notice') return undefined
-  if (isSkipped(name)) return undefined
-  if (hold === undefined) return component.files === 0 && !component.mayBeEmpty ? finding : undefined
+  if (notBackedUp.includes(name)) return undefined
+  if (hold === undefined)
+    return component.files === 0 && !component.mayBeEmpty && !isSkipped(name) ? finding : undefined
   const reference = isRestored ? previous : earlier.find(({run}) => run === hold.run)
   if (reference === undefined) return component.files === 0 ? finding : undefined
   return isReplaced(component, reference, context) ? replacedFinding(component, reference, context, finding) : undefined
@@ -146,14 +148,15 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
 
 function emptyFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
   const {name, files, mayBeEmpty} = component
-  const {isSkipped, open, previous} = context
-  if (files === undefined || isSkipped(name)) return undefined
+  const {isSkipped, notBackedUp, open, previous} = context
+  if (files === undefined || notBackedUp.includes(name)) return undefined
   // The directory has just come back, so it rightly differs from the previous backup.
   if (open.some((finding) => finding.kind === 'component-empty' && componentOf(finding) === name)) return undefined
   const before = componentIn(previous, name)
   if (previous !== undefined && before !== undefined && before.leftOut === undefined && before.problem === undefined)
     return isReplaced(component, previous, context) ? replacedFinding(component, previous, context) : undefined
-  if (files > 0 || mayBeEmpty || (previous !== undefined && previous.components === undefined)) return undefined
+  if (files > 0 || mayBeEmpty || isSkipped(name) || (previous !== undefined && previous.components === undefined))
+    return undefined
   return {
     kind: 'component-empty',
     subject: name,
@@ -176,11 +179,14 @@ function isReplaced(component: Component, reference: Receipt, context: Component
   if (isComparable ? identity === before.identity : files > 0 || mayBeEmpty) return false
   if (hasLostRows(pathsOf(component), reference, context.components)) return true
   const comparison = context.comparisonWith(reference)
-  if (comparison === undefined) return files * 2 < (before.files ?? 0)
+  // The files of a volatile directory are not compared, but its disk can be unmounted like any other.
+  if (comparison === undefined || context.isSkipped(name)) return !mayBeEmpty && files * 2 < (before.files ?? 0)
   // A database in use changes all the time, so only its rows tell whether it is still the same.
   const databases = context.components.filter(({database}) => database?.rows !== undefined).map((other) => other.name)
-  const countsOverwritten = !context.isRestored && !context.hasPreHook
-  const isOther = (loss: Loss) => isGone(loss) || (countsOverwritten && !databases.includes(loss.file.path))
+  const isRewritten = ({modifiedAt = 0, path}: FileEntry) =>
+    databases.includes(path) ||
+    ((context.isRestored || context.hasPreHook) && reference.time - modifiedAt * 1000 < DAY_MS)
+  const isOther = (loss: Loss) => isGone(loss) || !isRewritten(loss.file)
   return hasLostMost(before, comparison, isOther, context)
 }
 
@@ -204,7 +210,7 @@ function replacedFinding(
     message: `${quotedPath(name)} ${what}`,
     nextStep: retryStep('Mount its disk, or restore its data', context),
     holds: [holdOf(reference)],
-    ignore: {setting: 'volatile', subject: name},
+    ignore: {setting: 'not_backed_up', subject: name},
   }
 }
 

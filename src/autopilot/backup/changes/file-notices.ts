@@ -3,9 +3,9 @@ import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Finding, FindingDraft, Hold, IgnoreRule} from '../../core/state/catalog-records.js'
-import {compare, type Comparison, type Loss} from './compare.js'
+import {compare, type Comparison, contains, type Loss} from './compare.js'
 import type {InspectionContext} from './context.js'
-import {commonTree, isWithinAny, parentOf} from './paths.js'
+import {commonTree, isWithinAny, parentOf, withoutNumbers} from './paths.js'
 import type {RowSelection} from './selection.js'
 import type {SmallLoss} from './small-losses.js'
 import {pathOf, type Tree} from './trees.js'
@@ -13,23 +13,24 @@ import type {VitalLoss} from './vital.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
 /**
- * How many open notices about the same folder may hold a backup for files that are not old. Without a limit, a service
+ * How many open notices about the same folder, or dated folders like it, may hold a backup for files that are not old. Without a limit, a service
  * that rewrites its files every day would fill the destination while its owner is away.
  */
 const MAX_HOLDS_FOR_NEW_FILES = 3
 
 /**
  * Returns the notice for a directory that has lost many files.
- * @param before the last backup that had the files which the new backup lacks
+ * @param changes the comparison with the last backup that had the files
  * @param earlierLosses the directory's unreported losses of the last 30 days
  */
 export function treeNotice(
   tree: Tree,
-  before: Hold,
+  changes: Comparison,
   earlierLosses: readonly SmallLoss[],
   context: InspectionContext,
 ): FindingDraft {
   const path = pathOf(tree)
+  const before = changes.earlier
   const {changed, deleted, example, files, lost, lostEarlier} = tree
   const name = quotedPath(example!.file.path.slice(path.length).replace(/^\//, ''))
   const began = Math.min(before.time, ...earlierLosses.map((loss) => loss.before))
@@ -39,20 +40,22 @@ export function treeNotice(
   if (first.time < before.time && lostEarlier * 10 >= changed) {
     const period = counted(Math.ceil((context.now - began) / DAY_MS), 'day')
     const message = `${quotedPath(path)} lost ${counted(changed + lostEarlier, 'file')} within ${period}, such as ${name}`
-    return lossNotice(path, message, [first, before], context)
+    return lossNotice(path, message, before, [first, backupToHold(path, changes, context)], context)
   }
 
   const share = `${changed} of ${counted(files, 'file')}`
   const change = deleted === 0 ? 'overwritten' : 'deleted or overwritten'
   const what =
     deleted === changed ? `${quotedPath(path)} lost ${share}` : `${share} in ${quotedPath(path)} were ${change}`
-  const notice = lossNotice(path, `${what}, such as ${name}`, [before], context)
-  const similar = context.open.filter(({holds = [], subject}) => holds.length > 0 && pathOfSubject(subject) === path)
+  const notice = lossNotice(path, `${what}, such as ${name}`, before, [backupToHold(path, changes, context)], context)
+  const similar = context.open.filter(
+    ({holds = [], subject}) => holds.length > 0 && withoutNumbers(pathOfSubject(subject)) === withoutNumbers(path),
+  )
   return lost === 0 && similar.length >= MAX_HOLDS_FOR_NEW_FILES ? {...notice, holds: []} : notice
 }
 
 export function vitalNotice({path, what}: VitalLoss, before: Hold, context: InspectionContext): FindingDraft {
-  return lossNotice(path, `${quotedPath(path)} ${what}`, [before], context)
+  return lossNotice(path, `${quotedPath(path)} ${what}`, before, [before], context)
 }
 
 /** Returns the notice for files whose contents changed, although their size and modification time did not. */
@@ -75,6 +78,8 @@ export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, conte
 export function areFilesBack({holds = [], kind, subject}: Finding, context: InspectionContext): boolean {
   const {comparisonWith, isSkipped, previous} = context
   const tree = pathOfSubject(subject)
+  // The folder has become volatile, so the comparison says nothing about it.
+  if (isSkipped(tree)) return false
   const hasLoss = ({losses}: Comparison) => losses.some(({file}) => isWithin(file.path, tree))
   const comparisons = holds.flatMap((hold) => comparisonWith(hold) ?? [])
   if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
@@ -88,14 +93,31 @@ export function areFilesBack({holds = [], kind, subject}: Finding, context: Insp
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier, {isSkipped})))
 }
 
-function lossNotice(path: string, message: string, holds: readonly Hold[], context: InspectionContext): FindingDraft {
+/**
+ * Returns the backup to hold for the lost files of a folder. A backup that is held already is preferred if it has all of
+ * them, so that a camera which deletes old recordings every night does not hold every backup.
+ */
+function backupToHold(path: string, {earlier, losses}: Comparison, {comparisonWith, open}: InspectionContext): Hold {
+  const lost = losses.filter(({file}) => isWithin(file.path, path))
+  const held = open.flatMap(({holds = [], kind}) => (kind === 'files-lost' ? holds : []))
+  const backups = new Set(held.flatMap((hold) => comparisonWith(hold)?.earlier ?? []))
+  return [...backups].findLast((backup) => lost.every(({file}) => contains(backup, file))) ?? earlier
+}
+
+function lossNotice(
+  path: string,
+  message: string,
+  before: Hold,
+  holds: readonly Hold[],
+  context: InspectionContext,
+): FindingDraft {
   return {
     kind: 'files-lost',
-    subject: subjectSince(path, holds.at(-1)!),
+    subject: subjectSince(path, before),
     severity: 'notice',
     message,
     nextStep: `To get the files back, run: ${restoreCommand(context.service, holds[0]!)}`,
-    holds: holds.map((hold) => holdOf(hold)),
+    holds: [...new Map(holds.map((hold) => [hold.run, holdOf(hold)])).values()],
     ...defined({ignore: ignoreRule(path, context)}),
   }
 }

@@ -152,7 +152,7 @@ function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges
   const drafts = [
     ...damaged.map(({path, tree}) => {
       const earlierLosses = before.filter(({directory}) => isWithin(directory, path))
-      return treeNotice(tree, earlier, earlierLosses, context)
+      return treeNotice(tree, changes, earlierLosses, context)
     }),
     ...vitalLosses(rest, files, ages, context).map((vital) => vitalNotice(vital, earlier, context)),
     ...(corrupted.length === 0 ? [] : [corruptionNotice(corrupted, earlier, context)]),

@@ -15,6 +15,12 @@ export function withoutSuffix(path: string): string {
   return path.replace(/\.(?!\d+$)[^./]+$/, '')
 }
 
+/** Returns the extension of a file, without the number of a rotated log. */
+export function typeOf(path: string): string {
+  const extensions = nameOf(path).toLowerCase().split('.').slice(1)
+  return extensions.findLast((extension) => !/^\d+$/.test(extension)) ?? ''
+}
+
 export function isWithinAny(path: string, trees: readonly string[]): boolean {
   return trees.some((tree) => isWithin(path, tree))
 }

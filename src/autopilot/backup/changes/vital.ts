@@ -5,7 +5,7 @@ import type {FileAges} from './ages.js'
 import {type Comparison, isGone, type Loss} from './compare.js'
 import {pathsOf} from './components.js'
 import type {InspectionContext} from './context.js'
-import {isWithinAny, nameOf, withoutNumbers} from './paths.js'
+import {isWithinAny, nameOf, parentOf, typeOf, withoutNumbers} from './paths.js'
 import {MIN_EMPTIED_ROWS} from './rows.js'
 import type {RowSelection} from './selection.js'
 
@@ -16,6 +16,8 @@ const MIN_DATABASE_BYTES = 1024
  * alert if it held most of the data.
  */
 const MAX_SMALL_COMPONENT_FILES = 10
+/** In a small folder, fewer overwritten old files count as editing. */
+const MIN_OVERWRITTEN_FILES = 3
 /** One backup gets at most this many notices about single files. All of them hold the same backup. */
 const MAX_SINGLE_FILES = 5
 
@@ -28,22 +30,25 @@ export interface VitalLoss {
 /**
  * Returns the losses that deserve a notice even if few files are affected:
  * - a database's main file
- * - a small source directory that lost most of its files
+ * - a small source directory that lost most of its files, or one of any size that is now empty
  * - a file that made up most of a small source directory's size
  * @param files the earlier backup's files
  */
 export function vitalLosses(
-  {losses, arrivals}: Comparison,
+  changes: Comparison,
   files: RowSelection<FileEntry>,
   ages: FileAges,
   {components, earlier, previous, roots}: InspectionContext,
 ): VitalLoss[] {
-  if (!losses.some((loss) => isGone(loss))) return []
+  const {losses} = changes
+  const isLost = (loss: Loss) => isGone(loss) || ages.isLost(loss)
+  if (!losses.some(isLost)) return []
   const known = (previous?.components ?? []).filter(({database}) => (database?.rows ?? 0) >= MIN_EMPTIED_ROWS)
   const isKnownDatabase = ({path}: FileEntry) => known.some(({name}) => name === path)
+  const emptied = components.flatMap((component) => (component.files === 0 ? pathsOf(component) : []))
   const smallRoots = roots
     .map((root) => ({root, all: files.filter(({path}) => isWithin(path, root))}))
-    .filter(({all}) => all.length <= MAX_SMALL_COMPONENT_FILES)
+    .filter(({all, root}) => all.length <= MAX_SMALL_COMPONENT_FILES || emptied.includes(root))
   // Searching for a deleted file's replacement is slow, so do it only for databases and for files in small folders.
   const isCandidate = (file: FileEntry) =>
     isDatabase(file) || isKnownDatabase(file) || smallRoots.some(({root}) => isWithin(file.path, root))
@@ -51,11 +56,11 @@ export function vitalLosses(
   const hasRows = ({path}: FileEntry) =>
     components.some(({database, name}) => name === path && database?.rows !== undefined)
   const candidates = losses.filter((loss) => isGone(loss) && isCandidate(loss.file) && !hasRows(loss.file))
-  const gone = withoutReplaced([...candidates], arrivals)
-  if (gone.length === 0) return []
+  const gone = withoutReplaced([...candidates], changes)
 
   let largestDatabase = 0
-  for (const file of files) if (isDatabase(file)) largestDatabase = Math.max(largestDatabase, sizeOf(file))
+  for (const file of gone.length === 0 ? [] : files)
+    if (isDatabase(file)) largestDatabase = Math.max(largestDatabase, sizeOf(file))
   const vital = new Set(
     gone.filter(({file}) => isKnownDatabase(file) || (isDatabase(file) && sizeOf(file) * 10 >= largestDatabase)),
   )
@@ -66,11 +71,13 @@ export function vitalLosses(
       components.some((component) => component.files === 0 && pathsOf(component).includes(root)),
     )
     const goneHere = gone.filter((loss) => isWithin(loss.file.path, root) && (!isInbox || ages.isLost(loss)))
+    const overwritten = losses.filter((loss) => !isGone(loss) && isLost(loss) && isWithin(loss.file.path, root)).length
+    const lost = goneHere.length + (overwritten >= MIN_OVERWRITTEN_FILES ? overwritten : 0)
     const bytes = [...all].reduce((sum, file) => sum + sizeOf(file), 0)
     const mainFile = goneHere.find(({file}) => sizeOf(file) >= MIN_DATABASE_BYTES && sizeOf(file) * 2 > bytes)
-    if (goneHere.length * 2 > all.length && all.length > 1)
-      folders.push({path: root, what: `lost ${goneHere.length} of ${counted(all.length, 'file')}`})
-    else if (goneHere.length * 2 > all.length) vital.add(goneHere[0]!)
+    if (lost * 2 > all.length && all.length > 1)
+      folders.push({path: root, what: `lost ${lost} of ${counted(all.length, 'file')}`})
+    else if (lost * 2 > all.length) vital.add(goneHere[0]!)
     else if (mainFile !== undefined) vital.add(mainFile)
   }
 
@@ -85,17 +92,19 @@ function singleLoss({file, kind}: Loss): VitalLoss {
 
 /**
  * Filters out deleted files that have a replacement, such as yesterday's database dump. A replacement is a new file of
- * similar size whose name differs only in its numbers.
+ * the same type and at least half the size, in the same or a similar folder. It replaces only one file.
  */
-function withoutReplaced(gone: readonly Loss[], arrivals: Iterable<FileEntry>): Loss[] {
+function withoutReplaced(gone: readonly Loss[], {arrivals, earlier}: Comparison): Loss[] {
   if (gone.length === 0) return []
-  const largest = new Map(gone.map(({file}) => [withoutNumbers(file.path), -1]))
-  for (const file of arrivals) {
-    const series = withoutNumbers(file.path)
-    const size = largest.get(series)
-    if (size !== undefined) largest.set(series, Math.max(size, sizeOf(file)))
-  }
-  return gone.filter(({file}) => largest.get(withoutNumbers(file.path))! * 2 < sizeOf(file))
+  const seriesOf = ({path}: FileEntry) => `${withoutNumbers(parentOf(path))}/${typeOf(path)}`
+  const sizes = new Map(gone.map(({file}): [string, number[]] => [seriesOf(file), []]))
+  for (const file of arrivals) if (!earlier.files.has(file.path)) sizes.get(seriesOf(file))?.push(sizeOf(file))
+  return gone.filter(({file, kind}) => {
+    const unused = sizes.get(seriesOf(file))!
+    const index = kind === 'deleted' ? unused.findIndex((size) => size * 2 >= sizeOf(file)) : -1
+    if (index !== -1) unused.splice(index, 1)
+    return index === -1
+  })
 }
 
 function isDatabase(file: FileEntry): boolean {

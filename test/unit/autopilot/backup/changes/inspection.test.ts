@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import type {FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
 import {InspectedService, seededRandom} from '../../../../helpers/inspected-service.js'
 import {scaled} from '../../../../helpers/scale.js'
 
@@ -149,6 +150,42 @@ for (const hasChecksums of [true, false]) {
       ])
     })
 
+    it('a notice stays open when its folder becomes volatile', () => {
+      const service = library(100, '/srv/kept')
+      service.nights(1, () => service.fill('/srv/data/wedding', 20))
+      service.nights(1, () => service.remove(service.below('/srv/data')))
+      service.volatile = ['/srv/data']
+      service.nights(3)
+      expect(heldRuns(service)).to.deep.equal(['run1'])
+    })
+
+    it('a camera that deletes recordings after 30 days holds about one backup a month, and that has them all', () => {
+      const service = new InspectedService({hasChecksums})
+      const deleted: FileEntry[] = []
+      service.nights(100, (night) => {
+        for (let clip = 0; clip < 10; clip++) service.write(`/srv/${night + 100}/${clip}.mp4`)
+        const expired = service.below(`/srv/${night + 69}`)
+        deleted.push(...expired.map((path) => service.files.get(path)!))
+        service.remove(expired)
+      })
+      expect(service.backups.length).to.be.at.most(4)
+      expect(service.recoverable(deleted)).to.equal(690)
+    })
+
+    it('a handful of old files that are all overwritten is reported, but an edit of two of them is not', () => {
+      const [edited, encrypted] = [2, 3].map((count) => {
+        const service = library(3)
+        service.nights(1, () =>
+          service
+            .below('/srv')
+            .slice(0, count)
+            .forEach((path) => service.write(path)),
+        )
+        return messages(service)
+      })
+      expect([edited, encrypted]).to.deep.equal([[], ['/srv lost 3 of 3 files']])
+    })
+
     it('a notice ends after 90 days', () => {
       const service = library()
       service.remove(service.below('/srv').slice(0, 20))
@@ -176,7 +213,7 @@ for (const hasChecksums of [true, false]) {
       const dumps = new InspectedService({hasChecksums})
       dumps.nights(10, (night) => {
         dumps.files.clear()
-        dumps.write(`/srv/dump-${night}.sql`)
+        dumps.write(`/srv/dump-${night}.${['Monday', 'Tuesday', 'Friday'][night % 3]}.sql`)
       })
       expect(dumps.opened).to.deep.equal([])
     })
@@ -400,9 +437,33 @@ describe('inspection of components', () => {
     service.acknowledge()
     service.nights(2)
     expect(kinds(service)).to.deep.equal(['component-empty problem'])
-    service.volatile = ['/photos']
+    service.notBackedUp = ['/photos']
     service.backUp()
-    expect(service.open).to.deep.equal([])
+    expect(kinds(service)).to.deep.equal(['files-lost notice'])
+  })
+
+  it('an unmounted disk is a problem even if its files are volatile', () => {
+    const service = twoDisks()
+    service.volatile = ['/photos']
+    service.nights(3, () => unmount(service))
+    expect([...kinds(service), ...heldRuns(service)]).to.deep.equal(['component-empty problem', 'run0'])
+  })
+
+  it('a source that is emptied is reported, even if its files were new and are few of the service', () => {
+    const service = new InspectedService({paths: ['/photos', '/docs']})
+    service.fill('/photos', 300)
+    for (let index = 0; index < 100; index++) service.write(`/docs/${index}.pdf`)
+    service.backUp()
+    service.nights(2, () => service.remove(service.below('/docs')))
+    expect(messages(service)).to.deep.equal(['/docs lost 100 of 100 files'])
+  })
+
+  it('a pre hook does not excuse old files that are replaced by default files', () => {
+    const service = new InspectedService({pre: 'stop-app'})
+    service.nights(1, () => service.fill('/srv', 4))
+    service.components = [{name: '/srv', identity: 'mount point'}]
+    service.nights(2, () => service.below('/srv').forEach((path) => service.write(path)))
+    expect(kinds(service)).to.deep.equal(['component-empty problem'])
   })
 
   it('a new directory with default files under the old names is a problem, unless a hook makes it anew', () => {
@@ -435,9 +496,10 @@ describe('inspection of components', () => {
   it('a new volume with a fresh database server is one problem, until the rows are back', () => {
     const service = new InspectedService()
     const night = (identity: string, rows: number) => {
-      const server = {name: 'PostgreSQL', paths: ['/srv/pg'], database: {engine: 'postgresql', method: 'dump', rows}}
+      const database = {engine: 'postgresql', method: 'dump', rows}
+      const server = {name: 'PostgreSQL', paths: ['/dumps', '/srv'], database}
       service.components = [{name: '/srv', identity, mayBeEmpty: true}, server]
-      service.nights(2, () => service.write('/srv/pg/dump.sql'))
+      service.nights(2, () => service.write('/dumps/dump.sql'))
     }
     night('volume', 5000)
     night('new volume', 3)

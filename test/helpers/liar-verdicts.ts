@@ -37,7 +37,7 @@ interface ReplicaFault {
 
 const INTACT: Verdict = {state: 'ok', findings: [], verified: ['newest', 'older']}
 const NEWEST_DAMAGED: Verdict = {state: 'problem', findings: ['replica-damaged'], verified: ['older']}
-const NEWEST_DELETED: Verdict = {state: 'problem', findings: ['history-deleted'], verified: ['older']}
+const NEWEST_DELETED: Verdict = {state: 'ok', findings: ['history-deleted'], verified: ['older']}
 /** Until someone repairs a repository, all its backups count as damaged, including new ones. */
 const REPOSITORY_DAMAGED: Verdict = {...NEWEST_DAMAGED, verified: []}
 const IN_SHARED_DATA = {'restic repository': REPOSITORY_DAMAGED}
@@ -81,7 +81,7 @@ const FAULTS: readonly ReplicaFault[] = [
   {
     name: 'older deleted',
     inject: ({older, tamperer}) => tamperer.delete(older),
-    expected: {state: 'problem', findings: ['history-deleted'], verified: ['newest']},
+    expected: {state: 'ok', findings: ['history-deleted'], verified: ['newest']},
   },
   {
     name: 'all deleted',
@@ -167,12 +167,16 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   }
 
   await fault.inject({tamperer, older, newest, expectState})
-  const expected = fault.looksLike?.[destination] ?? fault.expected
+  const verdict = fault.looksLike?.[destination] ?? fault.expected
+  const isNightFailed = observer === 'the next night' && verdict === REPOSITORY_DAMAGED
+  // A new, intact replica ends the problem, and leaves a notice.
+  const isSuperseded = observer === 'the next night' && !isNightFailed && verdict.state === 'problem'
+  const expected: Verdict = isSuperseded ? {...verdict, state: 'ok'} : verdict
   const deviations: string[] = []
   if (observer === 'status') await home.status()
   if (observer === 'the next night') complaints.push(...(await site.night()))
-  if (observer === 'backup verify' && (await home.verify(service, copy)) !== (expected.state === 'ok'))
-    deviations.push(`backup verify ${expected.state === 'ok' ? 'failed' : 'passed'}`)
+  if (observer === 'backup verify' && (await home.verify(service, copy)) !== (expected === INTACT))
+    deviations.push(`backup verify ${expected === INTACT ? 'failed' : 'passed'}`)
 
   // No scan from here on: the observer alone must have recorded the verdict.
   const status = home.recordedStatus().get(service.name)!
@@ -191,7 +195,6 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
 
   if (findings.some((finding) => finding.destination !== copy)) deviations.push('a finding names another destination')
   const alerts = home.alertsOf(service)
-  const isNightFailed = observer === 'the next night' && expected === REPOSITORY_DAMAGED
   const failureAlerts = isNightFailed && copy === undefined ? 1 : 0
   if (alerts.length !== (fault.alerts ?? expected.findings.length) + failureAlerts)
     deviations.push(`alerts: ${JSON.stringify(alerts)}`)

@@ -309,16 +309,23 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
   ]
 }
 
-/** Checks that each service whose status is ok would get its latest backup back. */
+/**
+ * Checks that each service whose status is ok would get its latest backup back. A backup that someone has deleted
+ * counts too, unless a notice reports the deletion.
+ */
 async function checkPromise(world: World): Promise<void> {
   const command = world.start()
   const {autopilot} = command
   await refreshTargets(autopilot, primaryTargets(SETTINGS))
   const statuses = serviceStatus(autopilot, world.now)
   for (const service of SETTINGS.services) {
-    const {state} = statuses.find(({name}) => name === service.name)!
+    const {findings = [], state} = statuses.find(({name}) => name === service.name)!
     if (state !== 'ok') continue
-    const latest = world.made.findLast((replica) => replica.service === service.name && !world.cleanedUp.has(replica))
+    const isDeletionReported = findings.some(({kind}) => kind === 'history-deleted')
+    const candidates = isDeletionReported
+      ? world.made.filter((replica) => world.storage.replicas.includes(replica))
+      : world.made.filter((replica) => !world.cleanedUp.has(replica))
+    const latest = candidates.findLast((replica) => replica.service === service.name)
     const restored = await chooseBackup(autopilot, service)
       .andThen((backup) => openBackup(autopilot, service, backup))
       .andThen(readPayload)

@@ -53,7 +53,7 @@ describe('backups with injected faults', () => {
       fs.renameSync(folder, `${folder}.kept`)
       fs.mkdirSync(folder)
       fs.writeFileSync(photos[0]!, 'a')
-      expect(String(await backUp())).to.contain('it had 3 files before')
+      expect(String(await backUp())).to.contain('is a new directory with other contents')
       fs.rmSync(folder, {recursive: true, maxRetries: 10})
       fs.renameSync(`${folder}.kept`, folder)
       home.now += 3_600_000

@@ -156,7 +156,8 @@ export const FAULTS: readonly LiarFault[] = [
     losesFiles: true,
     fits: isKind('folder'),
     before({part}) {
-      const files = filesOf(part.path).sort((a, b) => fs.statSync(b).size - fs.statSync(a).size)
+      // This order removes half of the old files, and half of the new ones.
+      const files = filesOf(part.path).sort((a, b) => fs.statSync(a).mtimeMs - fs.statSync(b).mtimeMs)
       for (const file of files.filter((_, index) => index % 2 === 0)) fs.rmSync(file)
     },
     names: itsPath,

@@ -6,6 +6,8 @@ import {gunzipSync} from 'node:zlib'
 import {METADATA_FOLDER} from '../../src/autopilot/core/drivers/metadata.js'
 import type {Dice} from './random-clusters.js'
 
+const OLD_FILES = 20
+
 /** A component of a service, with its own data. */
 export interface LiarPart {
   readonly kind: 'database' | 'dump' | 'file' | 'folder'
@@ -105,14 +107,19 @@ function fill(die: Dice, part: LiarPart): void {
       fs.writeFileSync(path.join(diskIn(part), `${index}.txt`), noise(die, 100, 600))
   }
 
-  // Half of the files must be enough for a notice, even after some days of ordinary deletions.
   for (let index = die.between(14, 20); index > 0; index--) addFile(die, part)
+  // Only old files count as lost, and a notice needs ten of them. `liveOn` leaves these alone.
+  for (let index = 0; index < OLD_FILES; index++) {
+    const file = path.join(part.path, `${index}.jpg`)
+    fs.writeFileSync(file, `contents of ${file}`)
+    backdate(file, 365)
+  }
 }
 
 /** Days pass within moments, so the files of the previous day have to be made older. */
-function backdate(file: string): void {
-  const yesterday = Date.now() / 1000 - 86_400
-  fs.utimesSync(file, yesterday, yesterday)
+function backdate(file: string, days = 1): void {
+  const time = Date.now() / 1000 - days * 86_400
+  fs.utimesSync(file, time, time)
 }
 
 /** The mount point of a second disk inside some components. */

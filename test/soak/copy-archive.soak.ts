@@ -15,6 +15,12 @@ const SIZE = Number(process.env['SOAK_MIB'] ?? 2048)
 const CHANGED = 0.05
 const PIECE = 2
 const LOOK_MS = 50
+/** The default size of the pack files in a remote repository. */
+const PACK_MIB = 64
+/** restic holds one pack in memory for each of its two S3 connections. The rest is for Node.js and restic themselves. */
+const MAX_MEMORY_MIB = 350 + 2 * PACK_MIB
+/** restic keeps a temporary file for each pack that it fills or uploads. */
+const MAX_FILES_MIB = 5 * PACK_MIB
 
 /** Tracks the peak resource usage of a program's processes. */
 class Needs {
@@ -112,8 +118,8 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
       fs.closeSync(file)
       const second = await copied()
       for (const {needs} of [first, second]) {
-        expect(needs.total).to.be.lessThan(300)
-        expect(needs.files).to.be.lessThan(200)
+        expect(needs.total, JSON.stringify([...needs.memory])).to.be.lessThan(MAX_MEMORY_MIB)
+        expect(needs.files).to.be.lessThan(MAX_FILES_MIB)
       }
 
       expect(second.sent / first.sent).to.be.lessThan(0.15)

@@ -156,8 +156,10 @@ export const FAULTS: readonly LiarFault[] = [
     losesFiles: true,
     fits: isKind('folder'),
     before({part}) {
+      // Without its declared database, a service gets no new backup, and so nothing needs to be held.
+      const files = filesOf(part.path).filter((file) => !file.endsWith('.sqlite3'))
       // This order removes half of the old files, and half of the new ones.
-      const files = filesOf(part.path).sort((a, b) => fs.statSync(a).mtimeMs - fs.statSync(b).mtimeMs)
+      files.sort((a, b) => fs.statSync(a).mtimeMs - fs.statSync(b).mtimeMs)
       for (const file of files.filter((_, index) => index % 2 === 0)) fs.rmSync(file)
     },
     names: itsPath,

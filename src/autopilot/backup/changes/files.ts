@@ -9,7 +9,7 @@ import {areFilesBack, corruptionNotice, treeNotice, vitalNotice} from './file-no
 import {isWithinAny, withoutSuffix} from './paths.js'
 import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './small-losses.js'
 import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees} from './trees.js'
-import {vitalLosses} from './vital.js'
+import {vitalLosses, withoutRotated} from './vital.js'
 import {holdOf, pathOfSubject} from './wording.js'
 
 const WEEK_MS = 7 * DAY_MS
@@ -63,7 +63,7 @@ export function inspectFiles(
   let quiet = 0
   let isSuspicious = false
   for (const changes of changesToCheck(references, componentFindings, resolved, context)) {
-    const verdict = judge(changes, smallLosses, ages, context)
+    const verdict = judge(withoutRotated(changes), smallLosses, ages, context)
     findings.push(...verdict.notices)
     smallLosses = verdict.smallLosses
     quiet += verdict.quiet

@@ -10,6 +10,7 @@ import {MIN_EMPTIED_ROWS} from './rows.js'
 import type {RowSelection} from './selection.js'
 
 const DATABASE = /(?:^|\.)(?:db3?|sqlite3?|kdbx|mdb|sql|dump)(?:\.(?:gz|xz|zst|bz2))?$/i
+const KEPT_IN_SERIES = /\.(?:sql|dump|bak|tar|tgz|log)(?:\.(?:gz|xz|zst|bz2))?$/i
 const MIN_DATABASE_BYTES = 1024
 /**
  * A backed-up folder with at most this many files counts as small. In a small folder, even one lost file triggers an
@@ -88,6 +89,15 @@ export function vitalLosses(
 
 function singleLoss({file, kind}: Loss): VitalLoss {
   return {path: file.path, what: kind === 'deleted' ? 'was deleted' : 'lost most of its contents'}
+}
+
+/** Leaves out the dumps, archives and logs that were deleted to make room for a new one. That is no loss at any age. */
+export function withoutRotated(changes: Comparison): Comparison {
+  const {losses} = changes
+  const candidates = [...losses.filter(({file, kind}) => kind === 'deleted' && KEPT_IN_SERIES.test(file.path))]
+  const rotated = new Set(candidates.map(({file}) => file.path))
+  for (const {file} of withoutReplaced(candidates, changes)) rotated.delete(file.path)
+  return rotated.size === 0 ? changes : {...changes, losses: losses.filter(({file}) => !rotated.has(file.path))}
 }
 
 /**

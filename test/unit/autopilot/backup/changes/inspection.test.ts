@@ -172,6 +172,19 @@ for (const hasChecksums of [true, false]) {
       expect(service.recoverable(deleted)).to.equal(690)
     })
 
+    it('dumps and logs that are kept for 50 days are not lost, unless they go without a replacement', () => {
+      const service = library(200, '/srv/other')
+      const names = (night: number) => [`/srv/dumps/db-${night}.sql.gz`, `/srv/logs/app-${night}.log`]
+      service.nights(80, (night) => {
+        for (const name of names(night)) service.write(name)
+        service.remove(names(night - 50))
+      })
+      expect(service.opened).to.deep.equal([])
+      service.remove(service.below('/srv/dumps'))
+      service.nights(1, () => service.write('/srv/dumps/db-80.sql.gz'))
+      expect(messages(service).join()).to.match(/^\/srv\/dumps lost 49 of 50 files/)
+    })
+
     it('a handful of old files that are all overwritten is reported, but an edit of two of them is not', () => {
       const [edited, encrypted] = [2, 3].map((count) => {
         const service = library(3)

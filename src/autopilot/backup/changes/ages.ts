@@ -39,9 +39,11 @@ export class FileAges {
 
   /** True if a file was overwritten after 30 days without a change, or was deleted from a path that is 30 days old. */
   isLost(loss: Loss): boolean {
-    if (this.isOld(loss.file)) return true
-    const first = isGone(loss) ? this.#rewriteOf(loss.file)?.first : undefined
-    return first !== undefined && this.now - first >= MIN_AGE_MS
+    const {modifiedAt = 0} = loss.file
+    const {first = modifiedAt * 1000} = this.#rewriteOf(loss.file) ?? {}
+    if (isGone(loss)) return this.now - Math.min(first, modifiedAt * 1000) >= MIN_AGE_MS
+    // If a host's clock is far behind, a file that changes every day looks old. But then its time has been seen to grow.
+    return this.isOld(loss.file) && modifiedAt * 1000 <= first
   }
 
   /**

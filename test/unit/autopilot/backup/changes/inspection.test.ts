@@ -185,6 +185,12 @@ for (const hasChecksums of [true, false]) {
       expect(messages(service).join()).to.match(/^\/srv\/dumps lost 49 of 50 files/)
     })
 
+    it('a file that changes every day is not lost again and again if the clock of its host is a year behind', () => {
+      const service = library(1)
+      service.nights(30, () => service.write('/srv/dump.gz', 4000, 365))
+      expect(service.opened).to.deep.equal([])
+    })
+
     it('a handful of old files that are all overwritten is reported, but an edit of two of them is not', () => {
       const [edited, encrypted] = [2, 3].map((count) => {
         const service = library(3)

@@ -262,7 +262,8 @@ describe('copies at other destinations', () => {
       expect((await run('backup', 'verify')).exitCode).to.equal(10)
       day = 2
       await run('backup', 'run')
-      expect((await run('status', 'photos')).result.problem).to.contain('damaged backup')
+      const {findings} = (await run('status', 'photos')).result
+      expect(findings.map(({kind}: {kind: string}) => kind)).to.include('replica-damaged')
       for (const from of [[], ['--from', 'usb']]) {
         const folder = at(`out-${from.length}`)
         const {stderr} = await run('backup', 'restore', 'photos', '--backup', id, '--to', folder, ...from)

@@ -244,7 +244,7 @@ describe('the backup audit in the autopilot', () => {
     ignore = [{code: 'disk-excluded'}]
     const alerts = await start([{...guest('own', 'lxc', 201), storage: 'local'}])
     expect(titles(alerts)).to.deep.equal(['backup audit: backups would be lost with the node'])
-    expect(serviceStatus(autopilot, now())[0]?.findings?.[0]).to.include({code: 'same-node', severity: 'notice'})
+    expect(serviceStatus(autopilot, now())[0]?.findings?.[0]).to.include({code: 'same-node', severity: 'warning'})
     expect(await watch(13 * HOUR)).to.deep.equal([])
     ignore.push({code: 'same-node', guest: '201'})
     expect(await watch()).to.deep.equal([])

@@ -76,13 +76,12 @@ export function withSession<T>(
 /**
  * Returns a shell that runs commands as another user, without the autopilot's environment variables. Switching users
  * requires root.
- * @param wrapper a command to run everything under, such as `unshare --net`
  */
-export function userShell(host: Shell, user: string, dataPath: string, wrapper: readonly string[] = []): Shell {
+export function userShell(host: Shell, user: string, dataPath: string): Shell {
   const [uid, gid] = user.split(':')
   const clean = ['sh', '-c', 'cd / && exec env -i PATH="$PATH" LC_ALL=C "$@"', 'sh']
   const asUser = ['setpriv', `--reuid=${uid}`, `--regid=${gid}`, '--clear-groups', '--no-new-privs']
-  return new Shell(host.programs, host.host, dataPath, [...clean, ...wrapper, ...asUser])
+  return new Shell(host.programs, host.host, dataPath, [...clean, ...asUser])
 }
 
 /** Validates a `UID:GID` that a container printed, since its output is untrusted. */

@@ -2,7 +2,7 @@ import {ok, okAsync, safeTry, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
-import {withCleanup, type Async} from '../../core/drivers/payload.js'
+import type {Async} from '../../core/drivers/payload.js'
 import {userShell} from './connect.js'
 import {containerShell, withScratchContainer} from './containers.js'
 import type {RowCounts} from './engine.js'
@@ -22,12 +22,12 @@ ls -A -- "$1"`
 const SUBDIRECTORY = '.homelab-loading'
 const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
 chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
-const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
+export const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**
  * Shell script that adds the user `$1` (`UID:GID`) to /etc/passwd if it is missing. PostgreSQL's initdb needs a user
  * name, but a container may run with a UID that its image does not list.
  */
-const NAME_USER = `grep -qs "^[^:]*:[^:]*:\${1%:*}:" /etc/passwd || { mkdir -p /etc && echo "homelab:x:$1::/:/bin/false" >>/etc/passwd; }`
+export const NAME_USER = `grep -qs "^[^:]*:[^:]*:\${1%:*}:" /etc/passwd || { mkdir -p /etc && echo "homelab:x:$1::/:/bin/false" >>/etc/passwd; }`
 /**
  * Shell script that prints the ID of the Docker image `$1`. If that image is missing, it pulls `$2` and prints its ID
  * instead.
@@ -110,26 +110,6 @@ function loadIntoEmpty({dump, folder, image}: DumpToLoad, directory: string, key
 }
 
 /**
- * Test-loads a dump with the host's database programs, and discards the result. A dump can run any command, so it is
- * loaded as `nobody` and without a network. Setting that up requires root: fails with `not-supported` for other users.
- */
-export function loadAsNobody({dump, folder}: DumpToLoad, host: Shell): Async<string> {
-  return safeTry(async function* () {
-    if ((await host.run('[ "$(id -u)" = 0 ] && unshare --net setpriv --version')).isErr())
-      return fail(
-        'not-supported',
-        'testing the dump needs root or a container, to isolate the temporary database server from the network',
-      )
-    const directory = (yield* host.run('mktemp -d /var/tmp/homelab-database-XXXXXX')).trim()
-    const loaded = host
-      .run(CHANGE_OWNER, {args: [NOBODY, directory]})
-      .andThen(() => loadAndCompare(dump, folder, userShell(host, NOBODY, directory, ['unshare', '--net'])))
-    const lasting = new Shell(host.programs.uninterruptible(), host.host, undefined)
-    return withCleanup(loaded, async () => lasting.run('rm -rf -- "$1"', {args: [directory]}))
-  })
-}
-
-/**
  * Compares the row counts of a loaded database with those recorded at backup time, and returns a summary. Fails with
  * `check-failed` at the first table that differs.
  */
@@ -146,7 +126,8 @@ export function compareRows(recorded: RowCounts, found: RowCounts): Result<strin
   return ok(`${counted(tables, 'table')}, ${counted(rows, 'row')}`)
 }
 
-function loadAndCompare({contents, engine: name}: StoredDump, folder: string, shell: Shell): Async<string> {
+/** Loads a dump through a shell, and compares the row counts. Fails like `Dumper.load` and `compareRows`. */
+export function loadAndCompare({contents, engine: name}: StoredDump, folder: string, shell: Shell): Async<string> {
   return safeTry(async function* () {
     const engine = engineOf(name)
     if (engine?.dumper === undefined) return fail('not-supported', `${name} does not support dumps`)

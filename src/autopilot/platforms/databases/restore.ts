@@ -10,9 +10,10 @@ import {removeScratchContainer} from './containers.js'
 import {findDatabases} from './detect.js'
 import {checkSqlite} from './engines/sqlite.js'
 import {titleOf} from './list.js'
-import {compareRows, imageFor, loadAsNobody, loadInto, type DumpToLoad} from './load.js'
+import {compareRows, imageFor, loadInto, type DumpToLoad} from './load.js'
 import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
+import {requireDocker, testLoad} from './test-load.js'
 
 /**
  * Shell script that prints the database manifest in the restored folder `$1`, if there is one. It fails if the folder
@@ -118,7 +119,7 @@ export interface TestedDatabases extends LoadedDatabases {
 }
 
 /**
- * Tests the databases of a restored backup. Loads each dump into a temporary database server, checks the integrity of
+ * Tests the databases of a restored backup. Loads each dump in a scratch container, checks the integrity of
  * all databases, and compares their row counts with the recorded ones. Does not modify the restored files. Fails with
  * `check-failed`.
  * @param root the folder on this machine with the restored files
@@ -140,14 +141,16 @@ export function testDatabases(
     const directories = new Map<string, string>()
     for (const dump of manifest.dumps) {
       const directory = path.join(scratch, dump.folder)
-      const loaded = await prepareLoad(dump, metadata, options, host).andThen((load) =>
-        load.image === undefined ? loadAsNobody(load, host) : loadInto(load, directory, host),
-      )
+      // The test containers of an application need the data directory afterwards.
+      const keptPath = dump.container && dump.path
+      const loaded = await requireDocker(host)
+        .andThen(() => prepareLoad(dump, metadata, options, host))
+        .andThen((load) => (keptPath === undefined ? testLoad(load, host) : loadInto(load, directory, host)))
       if (loaded.isOk()) {
         passed.push(loaded.value)
-        if (dump.path !== undefined && dump.container !== undefined) directories.set(dump.path, directory)
+        if (keptPath !== undefined) directories.set(keptPath, directory)
       } else if (loaded.error.kind === 'not-found' || loaded.error.kind === 'not-supported') {
-        warnings.push(`the dump of ${titleOf(dump)} was not loaded: ${loaded.error.message}`)
+        warnings.push(`the dump of ${titleOf(dump)} was not load-tested: ${loaded.error.message}`)
       } else {
         return err(about(dump, loaded.error))
       }

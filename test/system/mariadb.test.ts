@@ -22,6 +22,9 @@ CREATE TABLE \`other-äpp\`.\`odd\`\` name\` (id INT) ENGINE=MyISAM;
 INSERT INTO \`other-äpp\`.\`odd\`\` name\` VALUES (1);
 CREATE TABLE notes (id INT PRIMARY KEY, body TEXT CHARSET utf8mb4, old TEXT CHARSET latin1, data BLOB);
 INSERT INTO notes VALUES (1, '🐘\\nINSERT INTO \`notes\` VALUES (9);', 'Käse', 0x00ff0d0a27), (2, '),(', '', NULL);
+CREATE TABLE orphans (note INT CHECK (note < 5), FOREIGN KEY (note) REFERENCES notes (id));
+SET foreign_key_checks = OFF, check_constraint_checks = OFF;
+INSERT INTO orphans VALUES (7);
 CREATE TABLE log (id INT);
 CREATE TABLE cache (id INT) ENGINE=MEMORY;
 INSERT INTO cache VALUES (1);
@@ -38,9 +41,9 @@ CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO log VALUES (0);`
 /** Shows everything of `SCHEMA` that the application's user can see. */
 const STATE = `SELECT id, body, old, HEX(data) FROM notes; SELECT * FROM b_view; SELECT answer();
 SELECT price FROM prices FOR SYSTEM_TIME ALL ORDER BY 1; SELECT trigger_name FROM information_schema.triggers;
-SELECT event_name, status FROM information_schema.events; SHOW GRANTS`
+SELECT event_name, status FROM information_schema.events; SHOW CREATE TABLE orphans; SHOW GRANTS`
 
-const APP_TABLES = {'app.log': 0, 'app.notes': 2, 'app.prices': 2}
+const APP_TABLES = {'app.log': 0, 'app.notes': 2, 'app.orphans': 1, 'app.prices': 2}
 const SERVER_OPTIONS = ['--innodb-page-size=8k', '--lower-case-table-names=1']
 
 describeAsRoot('MariaDB dumps', () => {
@@ -107,7 +110,7 @@ describeAsRoot('MariaDB dumps', () => {
   async function withLoaded(folder: string, contents: DumpContents, use: () => void): Promise<void> {
     const loaded = await load(folder, contents)
     if (loaded.isErr()) assert.fail(loaded.error.message)
-    assert.deepEqual(loaded.value, contents.tables)
+    assert.deepEqual(loaded.value, {tables: contents.tables, warnings: []})
     const shell = shellIn('target', MARIADB_DATA)
     const args = [`--datadir=${MARIADB_DATA}`, '--pid-file=/tmp/server.pid', ...SERVER_OPTIONS]
     const server = shell.run('mariadbd "$@"', {args})

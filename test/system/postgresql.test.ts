@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {okAsync, type Result} from 'neverthrow'
-import type {Database, DumpContents, RowCounts} from '../../src/autopilot/platforms/databases/engine.js'
+import type {Database, DumpContents, LoadedDump} from '../../src/autopilot/platforms/databases/engine.js'
 import {postgresql} from '../../src/autopilot/platforms/databases/engines/postgresql.js'
 import {Shell} from '../../src/autopilot/platforms/databases/shell.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
@@ -39,7 +39,7 @@ here" (line text) TABLESPACE fast;
 ALTER TABLE "odd.""name
 here" OWNER TO app;
 INSERT INTO "odd.""name
-here" VALUES ('\.'), ('-- PostgreSQL database dump complete'), ('COPY a FROM stdin;'), (E'two\nlines'),
+here" VALUES ('\.'), ('-- PostgreSQL database dump complete'), ('COPY a FROM stdin;'), ('-- Name: a; Type: INDEX; Schema: a'), (E'two\nlines'),
   ($$SELECT pg_catalog.set_config('search_path', '', false);$$);
 SET ROLE app;
 CREATE FUNCTION locate(float8) RETURNS earth IMMUTABLE LANGUAGE sql AS 'SELECT ll_to_earth($1, $1)::earth';
@@ -53,7 +53,7 @@ CREATE MATERIALIZED VIEW totals AS SELECT count(*) FROM events;
 SELECT lo_from_bytea(4711, 'large object');
 `
 
-const APP_TABLES = {'app.public.events_old': 2, 'app.public.odd."name here': 5, 'app.public.places': 3}
+const APP_TABLES = {'app.public.events_old': 2, 'app.public.odd."name here': 6, 'app.public.places': 3}
 
 describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
   const dumper = postgresql.dumper!
@@ -97,7 +97,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
     return {folder, contents: result.value}
   }
 
-  async function loadEdited(edit: (text: string) => string): Promise<[Result<RowCounts, Failure>, string]> {
+  async function loadEdited(edit: (text: string) => string): Promise<[Result<LoadedDump, Failure>, string]> {
     const folder = newFolder()
     fs.cpSync(backup.folder, folder, {recursive: true})
     const file = path.join(folder, 'database-app.sql')
@@ -134,7 +134,7 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
     assert.equal(backup.contents.settings['libraries'], 'pg_stat_statements')
     const target = newFolder()
     const loaded = await dumper.load(backup.folder, backup.contents, shellFor(target))
-    assert.deepEqual(loaded.unwrapOr(loaded), backup.contents.tables)
+    assert.deepEqual(loaded.unwrapOr(loaded), {tables: backup.contents.tables, warnings: []})
 
     const restoredPort = await freePort()
     start(target, restoredPort)
@@ -191,10 +191,42 @@ describeAsRoot('PostgreSQL dumps with the programs of the host', () => {
     assert.deepEqual(loaded._unsafeUnwrapErr(), {kind: 'check-failed', message: 'the dump database-app.sql is cut off'})
   })
 
-  it('rejects a dump with a duplicate key, and stops the scratch server', async () => {
-    const [loaded, target] = await loadEdited((text) => text.replace('\n2\t2\n', '\n1\t2\n'))
+  it('keeps rows that violate a constraint, and warns about the constraint', async () => {
+    const broken = `CREATE TABLE albums (id int PRIMARY KEY);
+      CREATE TABLE photos (album int REFERENCES albums);
+      CREATE TABLE years (album int REFERENCES albums) PARTITION BY LIST (album);
+      CREATE TABLE all_years PARTITION OF years DEFAULT;
+      CREATE TABLE tags (name text);
+      INSERT INTO tags VALUES ('same'), ('same');
+      CREATE INDEX tag_names ON tags (name);
+      UPDATE pg_index SET indisunique = true WHERE indexrelid = 'tag_names'::regclass;
+      SET session_replication_role = replica;
+      INSERT INTO photos VALUES (7);
+      INSERT INTO years VALUES (7);`
+    run('psql', ['-v', 'ON_ERROR_STOP=1'], `CREATE DATABASE broken;\n\\connect broken\n${broken}`)
+    const {contents, folder} = await dump(declaring(PASSWORD, {user: SUPERUSER}), shellFor(data))
+    run('psql', [], 'DROP DATABASE broken')
+
+    const target = newFolder()
+    const loaded = await dumper.load(folder, contents, shellFor(target))
+    if (loaded.isErr()) assert.fail(loaded.error.message)
+    assert.deepEqual(loaded.value.tables, contents.tables)
+    const [unique, foreign, partitioned, ...others] = loaded.value.warnings
+    assert.match(unique!, /^database broken: .*not recreated: .*"tag_names"/)
+    assert.match(foreign!, /only to new rows .*"photos_album_fkey"/)
+    assert.match(partitioned!, /"years_album_fkey"/)
+    assert.deepEqual(others, [])
+
+    const restoredPort = await freePort()
+    start(target, restoredPort)
+    const insert = ['-p', String(restoredPort), '-d', 'broken', '-c', 'INSERT INTO photos VALUES (8)']
+    assert.throws(() => run('psql', insert), /photos_album_fkey/)
+  })
+
+  it('rejects a dump with an index that fails for another reason, and stops the scratch server', async () => {
+    const [loaded, target] = await loadEdited((text) => text.replace('PRIMARY KEY (id)', 'PRIMARY KEY (missing)'))
     assert.equal(loaded._unsafeUnwrapErr().kind, 'check-failed')
-    assert.match(loaded._unsafeUnwrapErr().message, /^database app: .*could not create unique index/)
+    assert.match(loaded._unsafeUnwrapErr().message, /^database app: .*column "missing"/)
     assert.ok(!fs.existsSync(path.join(target, 'postmaster.pid')))
   })
 })

@@ -28,6 +28,13 @@ export interface DumpContents {
   readonly skipped?: readonly string[]
 }
 
+/** The result of loading a dump. */
+export interface LoadedDump {
+  readonly tables: RowCounts
+  /** How the loaded database differs from the original, such as a constraint that could not be recreated. */
+  readonly warnings: readonly string[]
+}
+
 /** Dumps and loads the data of a database server. Every step runs through a `Shell`, in a container or on the host. */
 export interface Dumper {
   /**
@@ -43,7 +50,7 @@ export interface Dumper {
    * @param folder the folder with the dump, on the shell's host
    * @param shell its `dataPath` must be an empty directory owned by the shell's user
    */
-  load(folder: string, contents: DumpContents, shell: Shell): Async<RowCounts>
+  load(folder: string, contents: DumpContents, shell: Shell): Async<LoadedDump>
 }
 
 export interface Connection {

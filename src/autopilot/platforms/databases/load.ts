@@ -6,7 +6,7 @@ import type {Async} from '../../core/drivers/payload.js'
 import {userShell} from './connect.js'
 import {containerShell, withScratchContainer} from './containers.js'
 import type {RowCounts} from './engine.js'
-import {engineOf} from './list.js'
+import {engineOf, titleOf} from './list.js'
 import {totalsOf, type StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
 
@@ -47,6 +47,13 @@ export interface DumpToLoad {
   readonly image?: string | undefined
 }
 
+export interface LoadSummary {
+  /** For example `PostgreSQL (12 tables, 3400 rows)`. */
+  readonly summary: string
+  /** How the loaded database differs from the original. Each warning names the database. */
+  readonly warnings: readonly string[]
+}
+
 /**
  * Finds the Docker image of the container in which a dump was made, and pulls it if it is missing. Fails with
  * `not-found`.
@@ -72,7 +79,7 @@ export function imageFor(
  * Creates a database's data directory from a dump. The directory must be missing or empty, and will belong to the user
  * that the original database server ran as. Passes on the failures of `Dumper.load` and `Shell.run`.
  */
-export function loadInto(load: DumpToLoad, directory: string, host: Shell): Async<string> {
+export function loadInto(load: DumpToLoad, directory: string, host: Shell): Async<LoadSummary> {
   return safeTry(async function* () {
     if ((yield* host.run(NEW_DIRECTORY, {args: [directory]})) === '')
       return loadIntoEmpty(load, directory, directory, host)
@@ -80,9 +87,9 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
     // into a new subdirectory, and then move the files up.
     const inner = `${directory}/${SUBDIRECTORY}`
     yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
-    const summary = yield* loadIntoEmpty(load, inner, directory, host)
+    const loaded = yield* loadIntoEmpty(load, inner, directory, host)
     yield* host.run(MOVE_UP, {args: [directory]})
-    return ok(summary)
+    return ok(loaded)
   })
 }
 
@@ -90,7 +97,12 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
  * Loads a database dump into an empty data directory.
  * @param key identifies the temporary Docker container that loads the dump
  */
-function loadIntoEmpty({dump, folder, image}: DumpToLoad, directory: string, key: string, host: Shell): Async<string> {
+function loadIntoEmpty(
+  {dump, folder, image}: DumpToLoad,
+  directory: string,
+  key: string,
+  host: Shell,
+): Async<LoadSummary> {
   const {container, user = NOBODY} = dump
   return safeTry(async function* () {
     if (image === undefined) {
@@ -127,12 +139,17 @@ export function compareRows(recorded: RowCounts, found: RowCounts): Result<strin
 }
 
 /** Loads a dump through a shell, and compares the row counts. Fails like `Dumper.load` and `compareRows`. */
-export function loadAndCompare({contents, engine: name}: StoredDump, folder: string, shell: Shell): Async<string> {
+export function loadAndCompare(dump: StoredDump, folder: string, shell: Shell): Async<LoadSummary> {
+  const {contents, engine: name} = dump
   return safeTry(async function* () {
     const engine = engineOf(name)
     if (engine?.dumper === undefined) return fail('not-supported', `${name} does not support dumps`)
-    const found = yield* engine.dumper.load(folder, contents, shell)
-    return compareRows(contents.tables, found).map((summary) => `${engine.title} (${summary})`)
+    const {tables, warnings} = yield* engine.dumper.load(folder, contents, shell)
+    const totals = yield* compareRows(contents.tables, tables)
+    return ok({
+      summary: `${engine.title} (${totals})`,
+      warnings: warnings.map((warning) => `${titleOf(dump)}: ${warning}`),
+    })
   })
 }
 

@@ -104,7 +104,9 @@ export function prepareDatabases(
         const passed: string[] = []
         for (const {directory, dump, load: prepared} of loads) {
           const load = prepared ?? (yield* prepare(dump))
-          passed.push(yield* loadInto(load, directory, host).mapErr((failed) => about(dump, failed)))
+          const loaded = yield* loadInto(load, directory, host).mapErr((failed) => about(dump, failed))
+          passed.push(loaded.summary)
+          warnings.push(...loaded.warnings)
         }
 
         return ok({passed, warnings})
@@ -147,7 +149,8 @@ export function testDatabases(
         .andThen(() => prepareLoad(dump, metadata, options, host))
         .andThen((load) => (keptPath === undefined ? testLoad(load, host) : loadInto(load, directory, host)))
       if (loaded.isOk()) {
-        passed.push(loaded.value)
+        passed.push(loaded.value.summary)
+        warnings.push(...loaded.value.warnings)
         if (keptPath !== undefined) directories.set(keptPath, directory)
       } else if (loaded.error.kind === 'not-found' || loaded.error.kind === 'not-supported') {
         warnings.push(`the dump of ${titleOf(dump)} was not load-tested: ${loaded.error.message}`)

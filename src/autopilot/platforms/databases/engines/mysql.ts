@@ -1,7 +1,7 @@
 import {ok, okAsync, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure, type FailureKind} from '../../../../domain/failure.js'
 import type {Async} from '../../../core/drivers/payload.js'
-import type {Connection, Database, DumpContents, Engine, RowCounts} from '../engine.js'
+import type {Connection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
 import type {ScriptOptions, Shell} from '../shell.js'
 import {COUNT_DUMP, DUMP, INSPECT, LOGIN, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
@@ -139,7 +139,7 @@ function countDump(folder: string, shell: Shell): Async<RowCounts> {
   )
 }
 
-function load(folder: string, {settings}: DumpContents, shell: Shell): Async<RowCounts> {
+function load(folder: string, {settings}: DumpContents, shell: Shell): Async<LoadedDump> {
   return safeTry(async function* () {
     const {dataPath = ''} = shell
     const options = yield* serverOptions(settings)
@@ -180,7 +180,8 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Row
       yield* run(shell, 'umask 077; cat >"$1"', {args: [`${dataPath}/${name}`], inputFile: `${folder}/${name}`})
     }
 
-    return ok(rowCounts(records.filter(([type]) => type === 'rows').map((fields) => fields.slice(1))))
+    const tables = rowCounts(records.filter(([type]) => type === 'rows').map((fields) => fields.slice(1)))
+    return ok({tables, warnings: []})
   })
 }
 

@@ -1,4 +1,5 @@
 /** Shell scripts and SQL for PostgreSQL. They must work with busybox and dash, and without pg_ctl. */
+import {shellWord} from '../../../../domain/text/shell-words.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 
 /**
@@ -244,7 +245,50 @@ existing=$(sql -c "SELECT format('CREATE ROLE %I;', current_user)") || exit
 roles() { grep -vxF -e "$existing" && echo 'ALTER ROLE CURRENT_USER LOGIN;'; }
 load roles`
 
-/** Shell script that loads the database $1 from the dump on stdin. */
+/**
+ * PL/pgSQL that creates the constraint or index in `definition`, and only warns if existing rows violate it. A running
+ * server tolerates such rows, for example after an import with disabled triggers. PostgreSQL before 18 refuses `NOT
+ * VALID` for partitioned tables.
+ */
+const TRY_CONSTRAINT = `BEGIN
+  EXECUTE definition;
+EXCEPTION
+  WHEN foreign_key_violation THEN
+    problem := SQLERRM;
+    BEGIN
+      EXECUTE regexp_replace(definition, ';' || chr(10), ' NOT VALID;');
+      RAISE WARNING 'homelab: all rows were kept, but a foreign key applies only to new rows (NOT VALID): %', problem;
+    EXCEPTION WHEN wrong_object_type OR feature_not_supported THEN
+      RAISE WARNING 'homelab: all rows were kept, but a foreign key was not recreated: %', problem;
+    END;
+  WHEN unique_violation OR exclusion_violation OR invalid_foreign_key THEN
+    RAISE WARNING 'homelab: all rows were kept, but a constraint was not recreated: %', SQLERRM;
+END`
+
+/**
+ * Program for `sed -E` that adapts a dump for loading, and never changes its rows. It wraps each constraint and index
+ * in `TRY_CONSTRAINT`. It also drops pg_dump's empty search path, with which an index fails if its function uses
+ * unqualified names, as earthdistance does in Immich.
+ */
+const PREPARE_DUMP = String.raw`
+1,/^-- Data for Name: /{
+  /^SELECT pg_catalog.set_config\('search_path', '', false\);$/d
+  b
+}
+/FROM stdin;$/,/^\\\.$/b
+/^-- Name: .*; Type: (FK CONSTRAINT|CONSTRAINT|INDEX); Schema: /{
+  n
+  s/^--$/DO $homelab$ DECLARE problem text; definition text := $homelab_definition$/
+  :definition
+  n
+  /^--$/!b definition
+  s/^--$/$homelab_definition$; ${TRY_CONSTRAINT.replaceAll('\n', ' ')} $homelab$;/
+}`
+
+/**
+ * Shell script that loads the database $1 from the dump on stdin. It prints one line for each constraint that the rows
+ * violate.
+ */
 export const LOAD_DATABASE = `${SCRATCH}
 # The dump creates its database, so that the owner, the locale and the settings also return for those that initdb has created.
 case $1 in postgres | template1)
@@ -252,8 +296,10 @@ case $1 in postgres | template1)
   sql -o /dev/null -c "ALTER DATABASE $1 IS_TEMPLATE false" \\
     -c "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE datname = '$1'" -c "DROP DATABASE $1" </dev/null || exit
 esac
-# With the empty search path of pg_dump, an index fails if its function uses unqualified names, as earthdistance does in Immich.
-load sed "1,/^-- Data for Name: /{/^SELECT pg_catalog.set_config('search_path', '', false);$/d;}"`
+if ! (load sed -E ${shellWord(PREPARE_DUMP)}) 2>"$PGHOST/errors"; then
+  fail "$(grep -v 'WARNING:' "$PGHOST/errors")"
+fi
+sed -n 's/^.*WARNING:  homelab: //p' "$PGHOST/errors"`
 
 /**
  * Shell script that checks the restored PostgreSQL database $1. It reads every table and prints its name and row count.

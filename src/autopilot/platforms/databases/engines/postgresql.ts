@@ -3,7 +3,7 @@ import {err, ok, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
 import {withCleanup, type Async} from '../../../core/drivers/payload.js'
-import type {Connection, Database, DumpContents, Engine, RowCounts} from '../engine.js'
+import type {Connection, Database, DumpContents, Engine, LoadedDump} from '../engine.js'
 import type {Shell} from '../shell.js'
 import * as scripts from './postgresql-scripts.js'
 
@@ -127,7 +127,7 @@ function dump(folder: string, only: string | undefined, run: RunLoggedIn, shell:
   })
 }
 
-function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCounts> {
+function load(folder: string, contents: DumpContents, shell: Shell): Async<LoadedDump> {
   const {dataPath = ''} = shell
   // Put the PostgreSQL socket in /tmp instead of the data directory, because socket paths are limited to about 100
   // bytes.
@@ -151,10 +151,13 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
     yield* run(scripts.LOAD_ROLES, [], rolesFile).mapErr(blameDump)
 
     const tables = new Map<string, number>()
+    const warnings: string[] = []
     for (const name of databases) {
-      const output = yield* run(scripts.LOAD_DATABASE, [name], fileOf(folder, name))
-        .andThen(() => run(scripts.CHECK_DATABASE, [name]))
-        .mapErr((failed) => blameDump({...failed, message: `database ${name}: ${failed.message}`}))
+      const blameDatabase = (failed: Failure): Failure =>
+        blameDump({...failed, message: `database ${name}: ${failed.message}`})
+      const violations = yield* run(scripts.LOAD_DATABASE, [name], fileOf(folder, name)).mapErr(blameDatabase)
+      for (const violation of violations.split('\n').filter(Boolean)) warnings.push(`database ${name}: ${violation}`)
+      const output = yield* run(scripts.CHECK_DATABASE, [name]).mapErr(blameDatabase)
       for (const line of output.split('\n').filter(Boolean)) {
         const [table, rows] = yield* parse(line, COUNT).mapErr(blameDump)
         if (Object.hasOwn(contents.tables, `${name}.${table}`)) addRows(tables, `${name}.${table}`, rows)
@@ -169,7 +172,7 @@ function load(folder: string, contents: DumpContents, shell: Shell): Async<RowCo
       yield* shell.run(scripts.UNPACK_CONFIGURATION, {args: [dataPath], inputFile}).mapErr(blameDump)
     }
 
-    return ok(Object.fromEntries(tables))
+    return ok({tables: Object.fromEntries(tables), warnings})
   })
   return withCleanup(loading, async () =>
     shell.uninterruptible().run(scripts.CLEAN_UP, {args: [dataPath, socketFolder]}),

@@ -67,9 +67,11 @@ if [ "$4" = own ] && [ -d /usr/share/zoneinfo ] && converter=$(find_program mari
   "$converter" /usr/share/zoneinfo | sql mysql
 fi >/dev/null 2>&1
 
+# The dump disables only foreign key checks, but a running MariaDB also tolerates rows that violate a CHECK constraint.
+keep_rows='/*M!100201 SET check_constraint_checks = OFF */;'
 # The dump replaces the accounts, so everything runs in one session. A signal interrupts only a wait for a background job.
 exec 3<&0
-{ cat <&3; printf '%s\\n' "$3"; } | sql --comments --max-allowed-packet=1G >/dev/null 2>"$private/errors" &
+{ echo "$keep_rows"; cat <&3; printf '%s\\n' "$3"; } | sql --comments --max-allowed-packet=1G >/dev/null 2>"$private/errors" &
 wait $! || fail check-failed "cannot load the dump: $(grep '^ERROR' "$private/errors" | tail -n 1)"
 stop`
 

@@ -1,6 +1,7 @@
 import {posix} from 'node:path'
 import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
+import {fail} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import type {Async, FileTree} from '../../core/drivers/payload.js'
@@ -42,9 +43,6 @@ select_paths marker | while IFS= read -r line; do classify "$(printf %s "$line" 
       { title = index($0, "==> /") == 1 ? $0 : title "\001" $0 }'
 } | sed 's/^/sqlite /' | tr '\n\001' '\0\n'`
 
-/** Shell script that prints those of its arguments that exist, are not empty, and are not symbolic links. */
-const EXISTING = `for path; do [ -L "$path" ] || [ ! -s "$path" ] || printf '%s\\0' "$path"; done`
-
 export interface Search extends FileTree {
   readonly host?: RemoteHost | undefined
   readonly declared?: readonly DeclaredDatabase[] | undefined
@@ -62,7 +60,8 @@ export interface Search extends FileTree {
 
 /**
  * Returns the databases listed in the config file, plus those detected by scanning the service's files. Fails with
- * `unreachable`, or with `task-failed` if the host lacks a program.
+ * `unreachable`, with `task-failed` if the host lacks a program, or with `refused` if a symbolic link leads from a
+ * listed database to a path outside of the files.
  */
 export function findDatabases(search: Search, programs: Programs): Async<Database[]> {
   const {declared = [], exclude, excludedPaths, host, knownFiles = [], paths, sqliteName = ''} = search
@@ -73,13 +72,20 @@ export function findDatabases(search: Search, programs: Programs): Async<Databas
     // tar applies all patterns later.
     const skipped = [...excludedPaths, ...exclude.filter((pattern) => /^\/[^*?[\\]*$/.test(pattern))]
     const pruning = [['-name', DISPLACED_FOLDER], ...skipped.map((path) => ['-path', literalPattern(path)])]
-    const args = [sqliteName, ...paths, ...pruning.flatMap((test) => [...test, '-prune', '-o'])]
+    // Only the listing may confirm a known file. An application could have replaced one of its parent folders with a
+    // link to the data of another service, and `find` does not follow links.
+    const known = knownFiles.map((file) => ['-type', 'f', '-size', '+0', '-path', literalPattern(file)])
+    const args = [
+      sqliteName,
+      ...paths,
+      ...pruning.flatMap((test) => [...test, '-prune', '-o']),
+      ...known.flatMap((test) => [...test, '-printf', String.raw`named %p\0`, '-o']),
+    ]
     const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
-    const unseen = knownFiles.filter((file) => !records.includes(`sqlite ${file}`))
-    const known = unseen.length === 0 ? [] : yield* query(EXISTING, ['sh', ...unseen], host, programs)
+    yield* checkDeclaredPaths(search, programs)
 
     const directories = ENGINES.flatMap(({name: engine}) => tagged(records, engine).map((path) => ({engine, path})))
-    const files = [...new Set([...tagged(records, 'sqlite'), ...known])]
+    const files = [...new Set(tagged(records, 'sqlite'))]
       .filter((file) => !directories.some(({path}) => isWithin(file, path)))
       .map((path) => ({engine: 'sqlite' as const, path}))
     // Skip paths that are not valid UTF-8, because they cannot be passed to a program as arguments.
@@ -98,6 +104,20 @@ export function findDatabases(search: Search, programs: Programs): Async<Databas
       declared: entry,
     }))
     return ok([...detected, ...listed].sort((a, b) => (a.name < b.name ? -1 : 1)))
+  })
+}
+
+/** Refuses a database from the config file if a symbolic link leads from its path out of the backed-up paths. */
+function checkDeclaredPaths({declared = [], host, paths}: Search, programs: Programs): Async<void> {
+  const databases = declared.flatMap(({path}) => path ?? [])
+  if (databases.length === 0) return okAsync()
+  return query('readlink -mz -- "$@"', ['sh', ...databases, ...paths], host, programs).andThen((resolved) => {
+    const roots = resolved.slice(databases.length)
+    const outside = databases.find((_, index) => !roots.some((root) => isWithin(resolved[index]!, root)))
+    if (outside === undefined) return ok()
+    return fail('refused', `a symbolic link leads from the database ${outside} out of the files to back up`, {
+      hint: 'If you created the link, add its target to backup_paths. Otherwise, remove the link',
+    })
   })
 }
 

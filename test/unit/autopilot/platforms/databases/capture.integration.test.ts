@@ -87,6 +87,26 @@ esac`
     expect(await detected(['cache', `${lab.source}/mongo`])).to.deep.equal(['sqlite app.db'])
   })
 
+  it('keeps a known SQLite database that has lost its header, but not one behind a link', async () => {
+    lab.write('damaged[1]', 'no header')
+    fs.mkdirSync(lab.at('foreign'))
+    fs.writeFileSync(lab.at('foreign/app.db'), sqliteFile())
+    fs.symlinkSync(lab.at('foreign'), `${lab.source}/data`)
+    const knownFiles = [`${lab.source}/damaged[1]`, `${lab.source}/data/app.db`]
+    const search = {paths: [lab.source], exclude: [], excludedPaths: [], knownFiles}
+    const databases = await succeeded(findDatabases(search, lab.programs))
+    expect(databases.map(({path}) => path)).to.deep.equal([knownFiles[0]])
+  })
+
+  it('refuses a configured database behind a link, unless the target is backed up too', async () => {
+    fs.mkdirSync(lab.at('foreign'))
+    fs.symlinkSync(lab.at('foreign'), `${lab.source}/data`)
+    const declared = [{engine: 'sqlite' as const, path: `${lab.source}/data/app.db`}]
+    const find = (...paths: string[]) => findDatabases({paths, exclude: [], excludedPaths: [], declared}, lab.programs)
+    expect((await find(lab.source))._unsafeUnwrapErr().kind).to.equal('refused')
+    expect(await succeeded(find(lab.source, lab.at('foreign')))).to.have.length(1)
+  })
+
   it('accepts the files of a database that does not change during the backup', async () => {
     writeMongo()
     await succeeded(lab.backUp())

@@ -47,6 +47,11 @@ describe('copies', () => {
       const onNewComputer = (...argv: string[]) =>
         runCommand(['autopilot', ...argv], {configDir: path.join(other, 'config'), cwd: other, env: {HOME: other}})
       fs.renameSync(lab.at('photos'), lab.at('burnt-photos'))
+      const kitText = fs.readFileSync(path.join(other, 'kit.yaml'), 'utf8')
+      // The password of the repository does not replace the signature.
+      fs.writeFileSync(path.join(other, 'keyless.yaml'), kitText.replace(/^signing_key:.*$/m, ''), {mode: 0o600})
+      const unverified = await onNewComputer('recover', '--kit', 'keyless.yaml', '--yes')
+      expect(unverified.stderr).to.contain('cannot verify the signature')
       const recovered = await onNewComputer('recover', '--kit', 'kit.yaml', '--yes')
       expect(recovered.exitCode, recovered.stdout + recovered.stderr).to.equal(0)
       const restored = await onNewComputer('backup', 'restore', 'photos', '--to', 'photos')

@@ -13,7 +13,7 @@ import {smallText} from '../kit/access.js'
 import type {BackupStorage, Bundle} from '../bundle/bundle.js'
 import {addCommand} from '../bundle/storages.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {bundleTargets, destinationsOf, isEncrypted, PRIMARY} from '../../core/settings/target.js'
+import {bundleTargets, destinationsOf, PRIMARY} from '../../core/settings/target.js'
 import type {BundleIndex} from '../bundle/bundle-index.js'
 import {readConfig} from '../bundle/collect.js'
 import {readKit, type KitContent} from '../kit/file.js'
@@ -96,7 +96,7 @@ function openNamed(host: RecoveryHost, settings: AutopilotSettings, name: string
     }
 
     const autopilot = await host.open(settings)
-    const stored = yield* readBundle(host, autopilot, target, isEncrypted(target.destination.backup))
+    const stored = yield* readBundle(host, autopilot, target)
     const {files} = yield* readConfig(autopilot, environment, true)
     const key = smallText(autopilot.installation.keyFile) ?? stored.index.signingKey
     const context = await host.contextName(host.context ?? settings.context)
@@ -191,7 +191,7 @@ function readFrom(
     const settings = yield* loadConfig(host, path.join(folder, AUTOPILOT_FILE))
     const [target] = bundleTargets(settings)
     if (target === undefined) return fail('not-found', 'the recovery kit names no destination to restore from')
-    const stored = await readBundle(host, await host.open(settings), target, access.isEncrypted)
+    const stored = await readBundle(host, await host.open(settings), target)
     yield* tryWriting(folder, () => fs.rmSync(path.join(folder, 'secrets'), {recursive: true, force: true}))
     return stored
   })

@@ -99,14 +99,10 @@ function needsPassword(folder: string): boolean {
 
 /**
  * Reads a destination's newest intact recovery bundle, preferring signed ones. An unsigned bundle could make the
- * autopilot run an attacker's commands, so it is used only if the destination is encrypted or the user agrees.
+ * autopilot run an attacker's commands, so it is used only if the user agrees. Encryption proves nothing here, because
+ * the storage may have known a generated password.
  */
-export function readBundle(
-  host: RecoveryHost,
-  autopilot: Autopilot,
-  target: Target,
-  isEncrypted: boolean,
-): Async<StoredBundle> {
+export function readBundle(host: RecoveryHost, autopilot: Autopilot, target: Target): Async<StoredBundle> {
   const {backup: settings} = target.destination
   const address = withoutLogin(repositoryAddress(settings) ?? settings.root ?? '')
   return safeTry(async function* () {
@@ -122,7 +118,7 @@ export function readBundle(
       const index = files.isOk() ? parseIndex(files.value.get(BUNDLE_INDEX)) : undefined
       if (files.isErr() || index === undefined) continue
 
-      if (backup.isUnauthenticated && !isEncrypted) yield* await requireTrust(host, address)
+      if (backup.isUnauthenticated) yield* await requireTrust(host, address)
       const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
       const hasNewer = all.some(({time}) => time > backup.time)
       const skipped = hasNewer

@@ -16,8 +16,6 @@ import {SECRETS, YAML_STYLE, type ConfigFile} from '../bundle/portable-config.js
 export interface DestinationConfig {
   readonly keys: Readonly<Record<string, string>>
   readonly files: readonly ConfigFile[]
-  /** True if the destination is encrypted with a password that is not stored next to the backups. */
-  readonly isEncrypted: boolean
 }
 
 const REPLACED = /^(?:backend|environment_file|repository(?:_password.*)?)$/
@@ -33,7 +31,7 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
   const repository = isRepository ? folder : kit.repository
   const address = repository ?? path.join(folder ?? '', 'restic')
   if (repository === undefined && !fs.existsSync(path.join(address, 'config')))
-    return {keys: {root: folder ?? '', backend: 'files'}, files: [], isEncrypted: false}
+    return {keys: {root: folder ?? '', backend: 'files'}, files: []}
 
   const isPasswordThere = path.isAbsolute(address) && fs.existsSync(passwordFile(address))
   const password = kit.password ?? (isPasswordThere ? undefined : kit.generated_password)
@@ -50,7 +48,6 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
       ...(password === undefined ? [] : [{path: passwordPath, text: `${password}\n`}]),
       ...(hasVariables ? environmentFiles(variablesPath, defined({variables, files})) : []),
     ],
-    isEncrypted: kit.password !== undefined && !isPasswordThere,
   }
 }
 

@@ -37,6 +37,7 @@ describe('the forced command of a deployed SSH key', () => {
       it(`allows the operations of a configuration with ${scenario.title}, and no others`, async () => {
         lab = await DeployedLab.start({pveVersion: '9.2'})
         for (const name of ['bash', 'pct', 'qm', 'sed']) write(`bin/${name}`, '#!/bin/sh\n')
+        write('bin/pvesm', `#!/bin/sh\n[ "$1" = extractconfig ] && cat ${at('lxc/100.conf')}\n`)
         lab.gate = (program, words, configOf) => {
           write('gate.pl', program.replace('"configs": "/etc/pve"', `"configs": "${home}"`))
           fs.rmSync(at('lxc'), {recursive: true, force: true})

@@ -11,6 +11,13 @@ export interface NodeOperation {
   readonly words: readonly (Slot | string)[]
   /** The allowed extra arguments: anything, or pairs of an option and its value, as regular expressions. */
   readonly rest?: 'any' | readonly (readonly [option: string, value: string])[]
+  /** Options of `rest` that must be present. */
+  readonly required?: readonly string[]
+  /**
+   * Saved settings that `rest` must override. `word` is the index of the backup volume. `keys` is a regular expression
+   * that matches the key at the start of a line of the backup's guest config.
+   */
+  readonly overrides?: {readonly word: number; readonly keys: string}
 }
 
 declare const isListed: unique symbol
@@ -125,14 +132,19 @@ export const NODE_OPERATIONS = {
 export type NodeOperationName = keyof typeof NODE_OPERATIONS
 
 /**
- * Narrows `restore` to what a restore test sends for a VM: no device, script or connected NIC is added, and no guest is replaced.
+ * Narrows `restore` to what a restore test sends for a VM: every NIC is disconnected, the VM does not start with its
+ * node, no device or script is added, and no guest is replaced.
  * @param testVmids regular expression of the VMIDs of test guests
  */
-export function testVmRestore(testVmids: string, pool: string): NodeOperation {
+export function testVmRestore(testVmids: string, pool: string, tag: string): NodeOperation {
+  const words = [...QUIET, 'qm', 'create', oneOf(testVmids), '--archive', vmBackup]
   return {
-    words: [...QUIET, 'qm', 'create', oneOf(testVmids), '--archive', vmBackup],
+    words,
+    required: ['--pool', '--protection', '--tags', '--unique'],
+    overrides: {word: words.length - 1, keys: String.raw`net\d+(?=:)|onboot(?=: 1)`},
     rest: [
-      ['--(?:name|storage|tags)', String.raw`\w[\w.;+-]*`],
+      ['--(?:name|storage)', String.raw`\w[\w.;+-]*`],
+      ['--tags', String.raw`${tag};[\w.;+-]*`],
       ['--(?:onboot|protection)', '0'],
       ['--boot', 'order=[a-z0-9;]+'],
       ['--pool', pool],

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {TEST_POOL} from '../../../src/autopilot/platforms/proxmox/deployed.js'
 import {nodeCommand} from '../../../src/domain/shell/node-commands.js'
 import type {DeployedLab} from './deployed-lab.js'
 
@@ -7,7 +8,16 @@ const archive = (storage: string, guest: string, format = 'tar') =>
   `${storage}:backup/vzdump-${guest}-2026_01_31-03_30_00.${format}`
 const OWN = archive('nas', 'lxc-200')
 const OWN_VM = archive('nas', 'qemu-100', 'vma')
-const testVm = (...options: string[]) => nodeCommand('restore', 'qm', 'create', 9000, '--archive', OWN_VM, ...options)
+const ISOLATION = [
+  ['--net0', 'virtio,bridge=vmbr0,link_down=1'],
+  ['--onboot', '0'],
+  ['--pool', TEST_POOL],
+  ['--protection', '0'],
+  ['--tags', 'homelab-test;run-1'],
+  ['--unique', '1'],
+]
+const createVm = (options: string[]) => nodeCommand('restore', 'qm', 'create', 9000, '--archive', OWN_VM, ...options)
+const testVm = (...options: string[]) => createVm([...ISOLATION.flat(), ...options])
 
 /** Commands that every scenario must refuse. No scenario includes container 201. */
 export const ATTACKS: readonly (readonly string[])[] = [
@@ -48,6 +58,8 @@ const AS_ROOT = [
   nodeCommand('restore', 'pct', 'restore', 200, OWN, '--force', 1),
   testVm('--args', '-drive file=/dev/sda'),
   testVm('--force', '1'),
+  testVm('--tags', 'other'),
+  ...ISOLATION.map((omitted) => createVm(ISOLATION.filter((option) => option !== omitted).flat())),
   testVm('--net0', 'virtio,bridge=vmbr0'),
   nodeCommand('configureGuest', 'qm', 100, '--scsi9', '/dev/sda'),
   nodeCommand('readStoragePassword', '/etc/pve/priv/storage/nas.pw'),
@@ -124,7 +136,7 @@ export async function playScenario(
 ): Promise<void> {
   const guests = lab.cluster.simulator.world.store.of('guests')
   // Only root can restore this device, and remove this script.
-  guests.update(100, {config: {...guests.get(100)!.config, hostpci0: '0000:01:00.0', args: '-no-hpet'}})
+  guests.update(100, {config: {...guests.get(100)!.config, onboot: 1, hostpci0: '0000:01:00.0', args: '-no-hpet'}})
   const {backup = {}, ...settings} = config(lab.archives.folder) as {backup?: object}
   const restoreTesting = {restore_testing: {vmid_range: '9000-9019'}}
   lab.laptop.write('homelab-autopilot.yaml', JSON.stringify({...settings, backup: {...backup, ...restoreTesting}}))

@@ -14,7 +14,8 @@ export const policyGate: Gate = (program, words, configOf) => {
   return rules.some((rule) => allows(rule, words, configOf))
 }
 
-function allows({guest, rest = [], words: expected}: GateRule, words: readonly string[], configOf: ConfigOf): boolean {
+function allows(rule: GateRule, words: readonly string[], configOf: ConfigOf): boolean {
+  const {guest, overrides, required = [], rest = [], words: expected} = rule
   const matches = (word: string | undefined, pattern: string) =>
     word !== undefined && new RegExp(`^(?:${pattern})$`).test(word)
   const startsRight = expected.every((word, index) =>
@@ -23,6 +24,10 @@ function allows({guest, rest = [], words: expected}: GateRule, words: readonly s
   if (!startsRight) return false
   for (let index = expected.length; rest !== 'any' && index < words.length; index += 2)
     if (!rest.some(([option, value]) => matches(words[index], option) && matches(words[index + 1], value))) return false
+  // The current config of the backed-up guest stands in for the one in its backup.
+  const saved = overrides && configOf(Number(/\d+/.exec(words[overrides.word]!)))
+  const savedKeys = saved?.match(new RegExp(`^(?:${overrides!.keys})`, 'gm')) ?? []
+  if (![...required, ...savedKeys.map((key) => `--${key}`)].every((option) => words.includes(option))) return false
   const config = guest && configOf(Number(/\d+/.exec(words[guest.word]!)))
   return config === undefined || guest!.lines.every((line) => config.split('\n').some((text) => matches(text, line)))
 }

@@ -55,13 +55,13 @@ export function nodeGrants(settings: AutopilotSettings, needs: AccessNeeds): Nod
 /** Builds the allowlist of commands that the autopilot's SSH key may run on a node. */
 export function gateRules(grants: readonly NodeGrant[]): GateRule[] {
   return grants.flatMap(({guestLines, operations, scope, text}) =>
-    operations.map(({rest, words}): GateRule => {
+    operations.map(({words, ...options}): GateRule => {
       const filled = words.map((word) => (typeof word === 'string' ? word : {pattern: word(scope)}))
       const word = filled.findIndex((slot) => typeof slot !== 'string' && slot.pattern.includes(scope.vmids))
       return {
         purpose: text,
         words: filled,
-        ...(rest !== undefined && {rest}),
+        ...options,
         ...(guestLines !== undefined && {guest: {word, lines: guestLines}}),
       }
     }),
@@ -106,7 +106,7 @@ function testGrants(guests: Guests): NodeGrant[] {
   const grants: NodeGrant[] = [
     ...guests.grant(containers, (guestNames) => `list the failed systemd units of ${guestNames}`, [listFailedUnits]),
     ...guests.grant(vms, (guestNames) => `create test guests from the backups of ${guestNames}`, [
-      testVmRestore(scope.vmids, TEST_POOL),
+      testVmRestore(scope.vmids, TEST_POOL, TEST_TAG),
     ]),
     {
       text: `remove passthrough devices and hook scripts from ${testGuests}`,

@@ -1,10 +1,11 @@
+import type {NodeOperation} from '../../../../domain/shell/node-commands.js'
 import {GATE_REFUSAL, LIMITED, MARK} from '../../../core/programs/program.js'
 
 /**
  * A command pattern that the autopilot's SSH key may run on a node. Each regular expression must match an entire
  * argument or line.
  */
-export interface GateRule {
+export interface GateRule extends Pick<NodeOperation, 'overrides' | 'required'> {
   /** Why the rule exists, for administrators who read the policy file on a node. */
   readonly purpose: string
   readonly words: readonly ({readonly pattern: string} | string)[]
@@ -70,6 +71,16 @@ sub guest_has {
     return !grep { $text !~ /^(?:$_)$/ma } @$lines;
 }
 
+# Returns the options that would override the matching settings of a backup.
+sub saved_options {
+    my ($sudo, $volume, $keys) = @_;
+    open my $config, '-|', @$sudo, 'pvesm', 'extractconfig', $volume or refuse();
+    my $text = do { local $/; <$config> } // '';
+    close $config or refuse();
+    $text =~ s/^\[.*//ms;
+    return map { "--$_" } $text =~ /^($keys)/mga;
+}
+
 sub allows {
     my ($rule, $sudo, @words) = @_;
     my @rest = @words;
@@ -78,8 +89,14 @@ sub allows {
         return 0 unless ref $expected ? matches($word, $expected->{pattern}) : $word eq $expected;
     }
     my $options = $rule->{rest} // [];
+    my %given;
     while (ref $options and my ($option, $value) = splice @rest, 0, 2) {
         return 0 unless grep { matches($option, $_->[0]) && matches($value, $_->[1]) } @$options;
+        $given{$option} = 1;
+    }
+    return 0 if grep { !$given{$_} } @{$rule->{required} // []};
+    if (my $saved = $rule->{overrides}) {
+        return 0 if grep { !$given{$_} } saved_options($sudo, $words[$saved->{word}], $saved->{keys});
     }
     my $guest = $rule->{guest} or return 1;
     return guest_has($sudo, $words[$guest->{word}], $guest->{lines});

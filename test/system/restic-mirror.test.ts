@@ -230,6 +230,13 @@ describe('restic backups through a mirror', () => {
     await expectRestorable()
   })
 
+  it('a host cannot add paths outside of backup_paths to the mirror', async () => {
+    fs.writeFileSync(`${lab.source}-other`, 'attack')
+    fakeProgram('tar', `$real "$@"; case $* in *--file=/dev/null*) echo .${lab.source}-other; esac`)
+    expect((await failed(store())).message).to.contain('outside of the paths to back up')
+    expect(formats()).to.deep.equal([])
+  })
+
   it('a host cannot write outside of the mirror through a symbolic link', async () => {
     shell('mkdir folder; echo attack >folder/file')
     const swap = `rm -r ${lab.source}/folder; mkdir ${lab.at('bait')}; ln -s ${lab.at('bait')} ${lab.source}/folder`

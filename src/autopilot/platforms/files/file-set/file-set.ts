@@ -70,7 +70,8 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
     const filtered = [...exclusions(selection, excludedPaths), '--', ...paths.map((path) => relative(path))]
     const args = ['-c', LIST, root, ...stagedNames(staged), ...(paths.length === 0 ? [] : filtered)]
     const missing = new Set([...paths.map((path) => absoluteName(toBytes(path))), ...stagedPaths])
-    const total = missing.size
+    const tops = [...missing]
+    let isForeign = false
 
     async function parse(records: AsyncIterable<string>): Promise<void> {
       let now: number | undefined
@@ -80,17 +81,20 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
         if (file === undefined) continue
         const path = storedPath(file.path)
         missing.delete(path)
+        if (!tops.some((top) => isWithin(path, top))) isForeign = true
         onFile(path === file.path ? file : {path, sizeBytes: file.sizeBytes, inode: file.inode})
       }
 
       // Check that the file list is complete. It must have every generated file, such as a database dump. It needs only
       // one of the configured paths, because the user may have excluded the others.
-      if (missing.size === total || stagedPaths.some((path) => missing.has(path)))
+      if (missing.size === tops.length || stagedPaths.some((path) => missing.has(path)))
         throw new Error('the list of files is incomplete')
     }
 
     const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
-    return runScript({command: 'sh', args, host}, programs, sink, {root, onUnreadable}).map(({warnings}) => warnings)
+    return runScript({command: 'sh', args, host}, programs, sink, {root, onUnreadable}).andThen(({warnings}) =>
+      isForeign ? fail('refused', 'the host listed a file outside of the paths to back up') : ok(warnings),
+    )
   }
 
   const read: FileSet['read'] = (chosen, onFile) => {

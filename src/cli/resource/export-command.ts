@@ -64,6 +64,7 @@ export abstract class ExportCommand extends BaseCommand {
     const unseen = folder.exported().filter((resource) => isCovered(resource.kind) && !present.has(keyOf(resource)))
     const deleted = await this.unwrap((await this.use(ExportService)).missing(unseen))
     const planned = folder.plan(resources, deleted)
+    this.unwrap(folder.checkLinks(planned))
     if (!isPreview) this.unwrap(folder.write(planned, this.environment.unique()))
 
     const files = planned.map(({action, file, id, kind}): FileChange => ({file: path.join(to, file), action, kind, id}))

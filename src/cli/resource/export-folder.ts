@@ -111,6 +111,26 @@ export class ExportFolder {
     return [...removals, ...written]
   }
 
+  /**
+   * Fails with `refused` if a file would be written or removed through a symbolic link. The folder may be a Git
+   * repository, in which others can place links to any path of this machine.
+   */
+  checkLinks(planned: readonly PlannedFile[]): Result<void, Failure> {
+    for (const {action, file} of planned) {
+      if (action === 'kept' || action === 'unchanged') continue
+      let current = this.folder
+      for (const name of file.split('/')) {
+        current = path.join(current, name)
+        const stats = fs.lstatSync(current, {throwIfNoEntry: false})
+        if (stats?.isSymbolicLink() === true)
+          return fail('refused', `--to: ${current} is a symbolic link`, {hint: 'Remove the link, and export again'})
+        if (stats?.isDirectory() !== true) break
+      }
+    }
+
+    return ok(undefined)
+  }
+
   /** Writes the files with mode 0600, because notes can contain passwords. */
   write(planned: readonly PlannedFile[], unique: string): Result<void, Failure> {
     for (const {action, file, text} of planned) {

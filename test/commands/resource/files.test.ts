@@ -42,6 +42,15 @@ describe('resource files', () => {
     expect((await folder.run(['undo', '--yes', '-o', 'name'])).stdout).to.equal('group/family\n')
   })
 
+  it('export never writes through a linked folder', async () => {
+    const outside = path.join(folder.path, '../outside')
+    for (const made of [folder.path, outside]) fs.mkdirSync(made, {recursive: true})
+    fs.symlinkSync(outside, path.join(folder.path, 'vms'))
+    const {exitCode, stderr} = await folder.export('vm')
+    expect([exitCode, fs.readdirSync(outside)]).to.deep.equal([8, []])
+    expect(stderr).to.contain('vms is a symbolic link')
+  })
+
   describe('validation', () => {
     it('suggests the right word for the habits of other tools', async () => {
       folder.write('a.yaml', 'kind: container\n---\nkind: vm\nname: a\ncpus: 2\n')

@@ -4,10 +4,14 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
+import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
+import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
+import {DAY_MS} from '../../src/domain/time/duration.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {buildPostgresImage, postgresPrograms} from '../helpers/database-images.js'
 import {describeAsRoot, TestDocker} from '../helpers/docker.js'
+import {runCommand} from '../helpers/run-command.js'
 
 const NOBODY = 65_534
 
@@ -82,5 +86,54 @@ describeAsRoot('Load tests of database dumps', function () {
   it('a dump is not load-tested if the official image lacks one of its extensions', async () => {
     const {warnings} = await test(await restoredWith('CREATE EXTENSION hstore;'), withDocker)
     expect(warnings.join('\n')).to.match(/was not load-tested: .*hstore/)
+  })
+
+  /** Backs up and runs the load tests that are due, as if `day` days had passed. */
+  async function night(day: number, programs = withDocker): Promise<ServiceStatus> {
+    lab.timing = {...lab.timing, now: () => Date.now() + day * DAY_MS}
+    lab.programs = programs
+    await succeeded(lab.backUp())
+    const autopilot = lab.open()
+    await loadDueDumps(autopilot, [lab.service], autopilot.signal)
+    return serviceStatus(autopilot, lab.timing.now())[0]!
+  }
+
+  /** A dump has the rows of a materialized view only as a query, and this one now divides by zero. */
+  const breakDump = () =>
+    sql('CREATE MATERIALIZED VIEW ratios AS SELECT 1 / id FROM photos; UPDATE photos SET id = 0 WHERE id = 1')
+
+  it('a dump is loaded once a week, and one that does not load is a problem until another one loads', async () => {
+    const untested = await night(0, withoutDocker)
+    expect(untested.state).to.equal('ok')
+    expect(untested.notLoadTested).to.deep.equal([
+      {database: `PostgreSQL in ${dataDirectory()}`, reason: 'Docker is not available on this machine'},
+    ])
+    const first = await night(1)
+    expect([first.state, first.notLoadTested]).to.deep.equal(['ok', undefined])
+    const [loaded] = await succeeded(lab.list())
+
+    breakDump()
+    expect(await night(7)).to.include({state: 'ok'})
+    const failed = await night(8)
+    expect(failed.problem).to.match(/^the dump of PostgreSQL in .* does not load: .*division by zero/)
+    expect(failed.findings?.[0]).to.deep.include({kind: 'dump-not-loadable', heldRuns: [loaded!.run]})
+
+    sql('DROP MATERIALIZED VIEW ratios')
+    expect(await night(9, withoutDocker)).to.include({state: 'problem'})
+    expect(await night(10)).to.include({state: 'ok'})
+  })
+
+  it('backup run loads the first dump from a restic repository, and succeeds even if it does not load', async () => {
+    breakDump()
+    const services = [{name: 'photos', type: 'generic', backup_paths: [lab.source]}]
+    const file = lab.at('autopilot.yaml')
+    fs.writeFileSync(file, JSON.stringify({backup: {root: lab.root, backend: 'restic'}, services}), {mode: 0o600})
+    const {DOCKER_CONFIG, DOCKER_HOST, PATH} = docker.environment
+    const options = {configDir: lab.at('homelab'), env: {DOCKER_CONFIG, DOCKER_HOST, PATH}}
+    const backup = await runCommand(['autopilot', 'backup', 'run', '--file', file], options)
+    expect(backup.exitCode, backup.stdout + backup.stderr).to.equal(0)
+    const status = await runCommand(['autopilot', 'status', 'photos', '--json', '--file', file], options)
+    expect(status.exitCode).to.equal(10)
+    expect(JSON.parse(status.stdout).problem).to.contain('division by zero')
   })
 })

@@ -21,6 +21,7 @@ const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>>
   'component-missing': () => 'data no longer backed up',
   'component-problem': () => 'backup is incomplete',
   'data-uncovered': () => 'Docker data is not backed up',
+  'dump-not-loadable': () => 'database dump does not load',
   'export-failed': () => 'cluster configuration is not exported',
   'files-corrupted': () => 'files may be corrupted',
   'files-lost': () => 'files deleted or overwritten',

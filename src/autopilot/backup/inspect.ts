@@ -30,6 +30,7 @@ export const CONTENT_FINDINGS = FINDING_KINDS.filter(
       'access-missing',
       'audit',
       'data-uncovered',
+      'dump-not-loadable',
       'installation-cloned',
       'low-space',
       'not-immutable',

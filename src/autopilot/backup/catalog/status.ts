@@ -7,6 +7,7 @@ import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../../core/s
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
 import {adviceFor, ALL_SERVICES, noticeExpiry} from './findings.js'
 import {isPlaceholder, type Finding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
+import {untestedDumps} from './load-history.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {problemOf} from './verdict.js'
 import {testHistory} from './test-outcome.js'
@@ -55,6 +56,8 @@ export interface ServiceStatus {
   readonly restoreSeconds?: number
   /** Set if the last restore test passed without starting the service, or without checking one of its databases. */
   readonly restoreTestPartial?: true
+  /** The databases whose dumps could not be test-loaded. This does not mean that the dumps are faulty. */
+  readonly notLoadTested?: readonly {readonly database: string; readonly reason: string}[]
   /** Result of the last health check. */
   readonly health?: HealthState
   readonly checkedAt?: string
@@ -162,6 +165,7 @@ export function serviceStatus(
         restoreTestedAt: tested?.endedAt === undefined ? undefined : iso(tested.endedAt),
         restoreSeconds: tested?.result?.seconds,
         restoreTestPartial: tested?.result?.partial,
+        notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
         health: health?.state,
         checkedAt: health && iso(health.checkedAt),
         guest: service.guestName,

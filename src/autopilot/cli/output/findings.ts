@@ -46,7 +46,18 @@ export function statusNotes(
 ): string[] {
   // The warning about unlisted guests already covers `no-job`.
   const others = ofCluster.filter(({code}) => code !== 'no-job').flatMap((finding) => findingLines(finding))
-  return [...openFindingLines(services, shown), ...others, ...notTestableLines(services)]
+  return [
+    ...openFindingLines(services, shown),
+    ...others,
+    ...notTestableLines(services),
+    ...notLoadTestedLines(services),
+  ]
+}
+
+function notLoadTestedLines(services: readonly ServiceStatus[]): string[] {
+  return services.flatMap(({name, notLoadTested = []}) =>
+    notLoadTested.map(({database, reason}) => `${name}: ${database} is not load-tested: ${reason}`),
+  )
 }
 
 /** Returns a line for each service whose last restore test could not run, with the reason. */

@@ -161,6 +161,8 @@ export const FINDING_KINDS = [
   'rows-lost',
   'size-dropped',
   'source-warning',
+  // Problems found by loading a database dump.
+  'dump-not-loadable',
   // Problems with a backup destination.
   'backup-too-old',
   'history-deleted',

@@ -163,6 +163,22 @@ export function testDatabases(
   })
 }
 
+/**
+ * Test-loads one dump of a restored backup. Fails with `check-failed` only if the dump is faulty or missing.
+ * @param root the folder on this machine with the restored metadata folder
+ * @param title names the database, such as `PostgreSQL in /srv/db`
+ */
+export function testDump(root: string, title: string, programs: Programs): Async<unknown> {
+  const host = new Shell(programs, undefined, undefined)
+  const metadata = path.join(root, METADATA_FOLDER)
+  return safeTry(async function* () {
+    const {dumps} = yield* readManifest(metadata, host)
+    const dump = dumps.find((candidate) => titleOf(candidate) === title)
+    if (dump === undefined) return fail('check-failed', `it is missing from ${MANIFEST} in the backup`)
+    return testLoad(yield* prepareLoad(dump, metadata, {}, host), host)
+  })
+}
+
 /** Checks every SQLite database below `root`, including those that were backed up as plain files. */
 function testSqlite(root: string, scratch: string, {sqlite}: Manifest, host: Shell): Async<LoadedDatabases> {
   const recorded = new Map(sqlite.map(({path: file, tables}) => [path.join(root, file), tables]))

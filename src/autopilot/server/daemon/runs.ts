@@ -8,6 +8,7 @@ import {storeExport} from '../../backup/recovery-bundle.js'
 import type {RestoreJob} from '../../backup/restore.js'
 import {refreshTargets} from '../../backup/verify.js'
 import {Outbox} from '../../notifications/outbox.js'
+import {loadDueDumps} from '../../restore/restore-tests/dumps.js'
 import type {RunResult} from '../../core/runs/service-runs.js'
 import {checkNotPaused} from '../../core/state/pause.js'
 import type {Run, Step} from '../../core/state/state.js'
@@ -326,6 +327,17 @@ export class DaemonRuns {
     for (const result of done.isOk() ? done.value.results : [])
       if (!result.ok) this.log(`${kind} of ${result.target} failed: ${result.error.message}`)
     await this.autopilot.part(Outbox).deliver()
+    if (kind === 'backup' && done.isOk()) await this.loadDumps(done.value.results, signal)
+  }
+
+  private async loadDumps(results: RunResult<object>['results'], signal: AbortSignal): Promise<void> {
+    const autopilot = this.autopilot.fresh()
+    const backedUp = autopilot.settings.services.filter(({name}) =>
+      results.some((result) => result.ok && result.target === name),
+    )
+    const problems = await loadDueDumps(autopilot, backedUp, signal)
+    for (const problem of problems) this.log(problem)
+    if (problems.length > 0) await this.autopilot.part(Outbox).deliver()
   }
 
   private async exportCluster(signal: AbortSignal): Promise<void> {

@@ -12,6 +12,7 @@ import {primaryTarget} from '../../../autopilot/core/settings/target.js'
 import type {DestinationForecast} from '../../../autopilot/backup/forecast.js'
 import {reportSpace, withProblems} from '../../../autopilot/cli/output/findings.js'
 import {Monitor} from '../../../autopilot/monitoring/monitor.js'
+import {loadDueDumps} from '../../../autopilot/restore/restore-tests/dumps.js'
 import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/output/runs.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
 
@@ -82,6 +83,10 @@ export default class AutopilotBackupRun extends AutopilotCommand {
           this.note(`cannot store the recovery bundle: ${exported.error.message}`)
         for (const kept of keptBundleNotes(autopilot)) await this.warning(kept)
       }
+
+      onPhase('testing the database dumps')
+      const backedUp = services.filter(({name}) => made.results.some(({ok, target}) => ok && target === name))
+      for (const problem of await loadDueDumps(autopilot, backedUp, this.signal)) await this.warning(problem)
 
       // Run the free-space check, which alerts if the next backups will not fit at their destination.
       await autopilot.part(Monitor).check([], this.signal, {withCluster: false})

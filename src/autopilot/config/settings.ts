@@ -331,9 +331,10 @@ function ownPlugin(raw: RawService, reading: ConfigContext): Plugin | undefined 
 }
 
 function databaseOf(raw: RawDatabase, reading: ConfigContext): DeclaredDatabase {
-  const {database, engine, image, path, port, server, user} = raw
+  const {database, engine, image, path, port, run_as: runAs, server, user} = raw
   const password = secretOf(raw, 'password', reading)
-  return {engine, ...defined({path: path && normalizePath(path), server, port, user, password, database, image})}
+  const directory = path && normalizePath(path)
+  return {engine, ...defined({path: directory, server, port, user, password, database, image, runAs})}
 }
 
 function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: ConfigContext): ServiceSettings {

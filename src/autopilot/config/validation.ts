@@ -169,11 +169,12 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
   const hasDump = engine === 'postgresql' || engine === 'mysql'
   const isRemote = hasDump && 'server' in database
   const login = hasDump ? ['user', 'password'] : []
-  const allowed = isRemote ? ['engine', 'server', 'port', 'database', 'image'] : ['engine', 'path']
+  const local = hasDump ? ['engine', 'path', 'run_as'] : ['engine', 'path']
+  const allowed = isRemote ? ['engine', 'server', 'port', 'database', 'image'] : local
   const serverConflict = isRemote
     ? 'this setting cannot be combined with "server"'
     : 'this setting applies only to a database that has a "server" setting'
-  const findings = ['path', 'server', 'port', 'database', 'image', 'user', 'password']
+  const findings = ['path', 'server', 'port', 'database', 'image', 'user', 'password', 'run_as']
     .filter((key) => key in database && !allowed.includes(key) && !login.includes(key))
     .map((key): Finding => ({
       path: [...at, key],

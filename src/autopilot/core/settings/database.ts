@@ -36,6 +36,8 @@ export interface DeclaredDatabase {
   readonly database?: string
   /** Docker image that provides the database's dump tools, in case they are not installed on the host. */
   readonly image?: string
+  /** The account of a server that runs without a container, as a user name or `UID:GID`. */
+  readonly runAs?: string
 }
 
 /** The facts about a database that are saved in the metadata of a backup. */

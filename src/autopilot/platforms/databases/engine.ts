@@ -37,6 +37,8 @@ export interface LoadedDump {
 
 /** Dumps and loads the data of a database server. Every step runs through a `Shell`, in a container or on the host. */
 export interface Dumper {
+  /** The system account that the engine's packages create for the server. */
+  readonly account: string
   /**
    * Logs in to the running database server, with the credentials from the config file or else those in the shell's
    * environment. Fails if a tool is missing, the login is refused, or the server does not use `shell.dataPath`. The

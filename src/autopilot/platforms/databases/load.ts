@@ -19,6 +19,7 @@ export const NOBODY = '65534:65534'
 const NEW_DIRECTORY = `mkdir -p -- "$1" || exit
 [ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -Fvx -e lost+found -e ${DISPLACED_FOLDER})" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
 ls -A -- "$1"`
+const FIND_ACCOUNT = 'echo "$(id -u -- "$1"):$(id -g -- "$1")"'
 const SUBDIRECTORY = '.homelab-loading'
 const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
 chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
@@ -45,6 +46,8 @@ export interface DumpToLoad {
    * used.
    */
   readonly image?: string | undefined
+  /** The `UID:GID` as which root loads the dump without a container. Default: `nobody`. */
+  readonly account?: string | undefined
 }
 
 export interface LoadSummary {
@@ -76,8 +79,28 @@ export function imageFor(
 }
 
 /**
+ * Returns the `UID:GID` as which a dump is loaded without a container, or undefined if the host's login is not root and
+ * so cannot switch users. The backup has no say, because a dump can run commands. Fails with `refused` if the account is
+ * missing or is root.
+ * @param runAs a user name or `UID:GID` from the config file. Default: the engine's system account.
+ */
+export function accountFor(dump: StoredDump, runAs: string | undefined, host: Shell): Async<string | undefined> {
+  const name = runAs ?? engineOf(dump.engine)?.dumper?.account ?? ''
+  const hint = `Install the database server, or name its account with "run_as" under "databases" in the config file`
+  return safeTry(async function* () {
+    if (!(yield* isRootOn(host))) return ok(undefined)
+    const account = name.includes(':') ? name : (yield* host.run(FIND_ACCOUNT, {args: [name]})).trim()
+    if (!/^\d+:\d+$/.test(account)) return fail('refused', `the account ${name} does not exist on the host`, {hint})
+    if (!/^0+:/.test(account)) return ok(account)
+    return fail('refused', 'refusing to load the dump as root, because a dump can run commands', {
+      hint: 'Set "run_as" to another account, or restore with --to DIR and load the dump by hand',
+    })
+  })
+}
+
+/**
  * Creates a database's data directory from a dump. The directory must be missing or empty, and will belong to the user
- * that the original database server ran as. Passes on the failures of `Dumper.load` and `Shell.run`.
+ * that loads the dump. Passes on the failures of `Dumper.load` and `Shell.run`.
  */
 export function loadInto(load: DumpToLoad, directory: string, host: Shell): Async<LoadSummary> {
   return safeTry(async function* () {
@@ -98,7 +121,7 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
  * @param key identifies the temporary Docker container that loads the dump
  */
 function loadIntoEmpty(
-  {dump, folder, image}: DumpToLoad,
+  {account = NOBODY, dump, folder, image}: DumpToLoad,
   directory: string,
   key: string,
   host: Shell,
@@ -107,8 +130,8 @@ function loadIntoEmpty(
   return safeTry(async function* () {
     if (image === undefined) {
       const isRoot = yield* isRootOn(host)
-      if (isRoot) yield* host.run(CHANGE_OWNER, {args: [user, directory]})
-      const shell = isRoot ? userShell(host, user, directory) : new Shell(host.programs, host.host, directory)
+      if (isRoot) yield* host.run(CHANGE_OWNER, {args: [account, directory]})
+      const shell = isRoot ? userShell(host, account, directory) : new Shell(host.programs, host.host, directory)
       return loadAndCompare(dump, folder, shell)
     }
 

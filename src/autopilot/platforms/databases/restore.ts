@@ -6,11 +6,12 @@ import {counted} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {DeclaredDatabase} from '../../core/settings/database.js'
 import {removeScratchContainer} from './containers.js'
 import {findDatabases} from './detect.js'
 import {checkSqlite} from './engines/sqlite.js'
 import {titleOf} from './list.js'
-import {compareRows, imageFor, loadInto, type DumpToLoad} from './load.js'
+import {accountFor, compareRows, imageFor, loadInto, type DumpToLoad} from './load.js'
 import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './manifest.js'
 import {Shell} from './shell.js'
 import {requireDocker, testLoad} from './test-load.js'
@@ -56,6 +57,8 @@ export interface DatabaseTargets {
   pathOf(stored: string): string | undefined
   /** Maps a Docker image ID from the backup to the matching image on this host. Default: the same ID. */
   readonly imageOf?: ImageOf | undefined
+  /** The service's `databases` setting. */
+  readonly declared?: readonly DeclaredDatabase[] | undefined
 }
 
 /**
@@ -84,18 +87,21 @@ export function prepareDatabases(
         continue
       }
 
-      if (dump.container === undefined && /^0+:/.test(dump.user ?? ''))
-        return fail(
-          'refused',
-          `refusing to load the dump of ${titleOf(dump)} as root, because a dump can run commands`,
-          {
-            hint: 'Restore with --to DIR, and load the dump by hand',
-          },
-        )
+      if (dump.container === undefined) {
+        const {runAs} = targets.declared?.find((entry) => entry.path === directory) ?? {}
+        const account = yield* accountFor(dump, runAs, host).mapErr((failed) => about(dump, failed))
+        if (runAs === undefined && account !== undefined && account.split(':')[0] !== dump.user?.split(':')[0])
+          warnings.push(
+            `${titleOf(dump)} now belongs to ${account} instead of ${dump.user}; if its server runs as another account, set "run_as" under "databases" and restore again`,
+          )
+        loads.push({dump, directory, load: {...(yield* prepare(dump)), account}})
+        continue
+      }
+
       // Remove any temporary database server left by a killed restore, because it would keep writing to the data
       // directory.
-      if (dump.container !== undefined) await removeScratchContainer(directory, host)
-      const isBuiltLater = dump.container !== undefined && typeof targets.imageOf?.(dump.container.image) === 'function'
+      await removeScratchContainer(directory, host)
+      const isBuiltLater = typeof targets.imageOf?.(dump.container.image) === 'function'
       loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
     }
 

@@ -24,6 +24,10 @@ const database = z.strictObject({
     'Database user that creates the dump. Default: the user that is configured in the database container.',
   ),
   ...secretKeys('password', 'Password of the database user.'),
+  run_as: optional(
+    z.string().check(z.regex(/^(?:\d+:\d+|\w[\w.-]*)$/)),
+    'Account of a server that runs without a container, as a user name or `UID:GID`. A restore loads the dump as this account, which then owns the data directory. Default: `postgres` or `mysql`.',
+  ),
   database: optional(text, 'Name of a single database to dump from the `server`. Default: all databases.'),
   image: optional(
     z.string().check(z.regex(/^\w[\w./:@-]*$/)),

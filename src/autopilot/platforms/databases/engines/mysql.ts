@@ -30,7 +30,7 @@ export const mysql: Engine = {
   title: 'MariaDB/MySQL',
   markers: ['ibdata1', 'aria_log_control', 'mysql.ibd'],
   isDataDirectory: '{ [ -f "$1/mysql/user.frm" ] || { [ -f "$1/mysql.ibd" ] && [ -d "$1/mysql" ]; }; }',
-  dumper: {connect, load},
+  dumper: {account: 'mysql', connect, load},
 }
 
 /** The arguments and stdin for shell scripts that log in to MySQL. */

@@ -49,7 +49,7 @@ export const postgresql: Engine = {
   markers: ['PG_VERSION'],
   // Check for `global/pg_control`, because the subfolder of each database also has a PG_VERSION file.
   isDataDirectory: '[ -f "$1/global/pg_control" ]',
-  dumper: {connect, load},
+  dumper: {account: 'postgres', connect, load},
 }
 
 function connect({declared}: Database, shell: Shell): Async<Connection> {

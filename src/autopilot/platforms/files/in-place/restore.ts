@@ -58,7 +58,8 @@ function restore(context: Context, source: BackupSource, request: Request, metad
     const dataDirectories: ByteString[] = []
     const pathOf = (stored: string): string | undefined =>
       claimDataDirectory(toBytes(stored), contents, allowed, dataDirectories)
-    const load = metadata && (yield* prepareDatabases(metadata, {pathOf, imageOf: steps.imageOf}, programs))
+    const targets = {pathOf, imageOf: steps.imageOf, declared: service.databases}
+    const load = metadata && (yield* prepareDatabases(metadata, targets, programs))
     const {placement, site, skipped} = yield* siteOf(context, request, {
       allowed,
       contents,

@@ -1,25 +1,41 @@
 import {expect} from 'chai'
-import {MANIFEST} from '../../../../../src/autopilot/platforms/databases/manifest.js'
-import {prepareDatabases} from '../../../../../src/autopilot/platforms/databases/restore.js'
+import {accountFor} from '../../../../../src/autopilot/platforms/databases/load.js'
+import {Shell} from '../../../../../src/autopilot/platforms/databases/shell.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {ConfigFolder} from '../../../../helpers/config-folder.js'
 
-describe('a dump that names root as its user', () => {
+/** Replaces `id` on a host whose login is `$LOGIN_UID`. */
+const ID = `#!/bin/sh
+case "$1 $3" in
+  '-u ') echo "$LOGIN_UID" ;;
+  '-u postgres') echo 105 ;;
+  '-g postgres') echo 110 ;;
+  *' root') echo 0 ;;
+  *) exit 1 ;;
+esac`
+
+describe('the account that loads a dump on a host', () => {
   let folder: ConfigFolder
   beforeEach(() => (folder = new ConfigFolder()))
   afterEach(() => folder.remove())
 
+  function choose(runAs: string | undefined, login = '0') {
+    folder.write('id', ID, 0o755)
+    const programs = new Programs({PATH: `${folder.path}:${process.env['PATH']}`, LOGIN_UID: login})
+    const contents = {tables: {}, settings: {}}
+    const dump = {engine: 'postgresql', name: 'db', folder: 'db', user: '1000:6', contents} as const
+    return accountFor(dump, runAs, new Shell(programs, undefined, undefined))
+  }
+
+  it('a dump is loaded as the configured account or that of its engine, whatever the backup names', async () => {
+    expect((await choose(undefined))._unsafeUnwrap()).to.equal('105:110')
+    expect((await choose('70:71'))._unsafeUnwrap()).to.equal('70:71')
+    expect((await choose('70:71', '1000'))._unsafeUnwrap()).to.equal(undefined)
+    expect((await choose('typo'))._unsafeUnwrapErr().message).to.equal('the account typo does not exist on the host')
+  })
+
   it('a dump is never loaded as root on a host', async () => {
-    for (const user of ['0:0', '00:100']) {
-      const contents = {tables: {}, settings: {}}
-      const dump = {engine: 'postgresql', name: 'db', path: '/srv/db', folder: 'db', user, contents}
-      folder.write(MANIFEST, JSON.stringify({dumps: [dump], sqlite: []}))
-      const prepared = await prepareDatabases(
-        {folder: folder.path},
-        {pathOf: (path) => path},
-        new Programs(process.env),
-      )
-      expect(prepared._unsafeUnwrapErr().message).to.contain('as root, because a dump can run commands')
-    }
+    for (const runAs of ['root', '00:100'])
+      expect((await choose(runAs))._unsafeUnwrapErr().message).to.contain('as root, because a dump can run commands')
   })
 })

@@ -12,17 +12,20 @@ import {Shell} from './shell.js'
 
 export const NOBODY = '65534:65534'
 
+/** The start of the name of a temporary folder in which a dump is loaded. */
+export const LOADING_FOLDER = '.homelab-loading'
+
 /**
- * Shell script that creates the data directory $1, and fails if it already has contents. Two entries are tolerated and
- * printed: `lost+found`, and the folder in which a restore keeps replaced files.
+ * Shell script that creates the data directory $1, and fails if it already has contents. It tolerates and prints
+ * `lost+found` and the folders of a restore.
  */
 const NEW_DIRECTORY = `mkdir -p -- "$1" || exit
-[ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -Fvx -e lost+found -e ${DISPLACED_FOLDER})" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
+[ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -vx -e lost+found -e ${DISPLACED_FOLDER} -e '${LOADING_FOLDER}.*')" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
 ls -A -- "$1"`
+/** Shell script that gives the directory $1 the contents, owner and mode of the directory $2. */
+const MOVE_CONTENTS = `cd -- "$1" && find "$2" -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
+chown --reference="$2" . && chmod --reference="$2" . && rmdir -- "$2"`
 const FIND_ACCOUNT = 'echo "$(id -u -- "$1"):$(id -g -- "$1")"'
-const SUBDIRECTORY = '.homelab-loading'
-const MOVE_UP = `cd -- "$1" && find ${SUBDIRECTORY} -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
-chown --reference=${SUBDIRECTORY} . && chmod --reference=${SUBDIRECTORY} . && rmdir ${SUBDIRECTORY}`
 export const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**
  * Shell script that adds the user `$1` (`UID:GID`) to /etc/passwd if it is missing. PostgreSQL's initdb needs a user
@@ -108,12 +111,20 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
       return loadIntoEmpty(load, directory, directory, host)
     // The database server needs an empty data directory, but this one has entries such as `lost+found`. Load the dump
     // into a new subdirectory, and then move the files up.
-    const inner = `${directory}/${SUBDIRECTORY}`
+    const inner = `${directory}/${LOADING_FOLDER}`
     yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
     const loaded = yield* loadIntoEmpty(load, inner, directory, host)
-    yield* host.run(MOVE_UP, {args: [directory]})
+    yield* moveLoaded(inner, directory, host)
     return ok(loaded)
   })
+}
+
+/**
+ * Moves a loaded database into its data directory, which must be missing or empty and on the same filesystem. Ctrl-C
+ * does not stop the move. Fails like `Shell.run`.
+ */
+export function moveLoaded(loaded: string, directory: string, host: Shell): Async<unknown> {
+  return host.uninterruptible().run(`${NEW_DIRECTORY}\n${MOVE_CONTENTS}`, {args: [directory, loaded]})
 }
 
 /**

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
@@ -11,8 +12,9 @@ import {removeScratchContainer} from './containers.js'
 import {findDatabases} from './detect.js'
 import {checkSqlite} from './engines/sqlite.js'
 import {titleOf} from './list.js'
-import {accountFor, compareRows, imageFor, loadInto, type DumpToLoad} from './load.js'
+import {accountFor, compareRows, imageFor, loadInto, moveLoaded, type DumpToLoad, type LoadSummary} from './load.js'
 import {DUMPS, MANIFEST, parseManifest, type Manifest, type StoredDump} from './manifest.js'
+import {waitForServer} from './ready.js'
 import {Shell} from './shell.js'
 import {requireDocker, testLoad} from './test-load.js'
 
@@ -61,15 +63,26 @@ export interface DatabaseTargets {
   readonly declared?: readonly DeclaredDatabase[] | undefined
 }
 
-/**
- * Checks that a host can load a backup's database dumps, without changing anything. Returns a function that loads the
- * dumps, and fails with `check-failed` if one is damaged. The data directories must be empty or absent by then.
- */
+/** The steps of an in-place restore that concern database dumps, in their order. */
+export interface PreparedDatabases {
+  /**
+   * Loads the dumps without touching the data directories. It skips a dump whose image must first be built from the
+   * restored files. Fails with `check-failed` if a dump is damaged.
+   * @param folders maps each data directory in the backup to a temporary folder on the filesystem of its target
+   */
+  loadBeside(folders: ReadonlyMap<string, string>, isSuperuser: boolean): Async<void>
+  /** Fills the data directories, which must be empty or absent by now. It loads the dumps that were skipped. */
+  install(): Async<LoadedDatabases>
+  /** Waits until the servers accept connections, after the service has been started. Fails like `waitForServer`. */
+  waitForServers(): Async<void>
+}
+
+/** Checks that a host can load a backup's database dumps, without changing anything. */
 export function prepareDatabases(
   metadata: Metadata,
   targets: DatabaseTargets,
   programs: Programs,
-): Async<() => Async<LoadedDatabases>> {
+): Async<PreparedDatabases> {
   const host = new Shell(programs, metadata.host, undefined)
   const prepare = (dump: StoredDump): Async<DumpToLoad> =>
     prepareLoad(dump, metadata.folder, targets, host).mapErr((failed) => about(dump, failed))
@@ -105,19 +118,49 @@ export function prepareDatabases(
       loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
     }
 
-    const loadAll = (): Async<LoadedDatabases> =>
+    const beside = new Map<StoredDump, {readonly folder: string; readonly loaded: LoadSummary}>()
+    const loadBeside: PreparedDatabases['loadBeside'] = (folders, isSuperuser) =>
+      safeTry(async function* () {
+        for (const {dump, load} of loads) {
+          const parent = folders.get(dump.path!)
+          // Only root can move the files that a container's user has created.
+          if (load === undefined || parent === undefined || (load.image !== undefined && !isSuperuser)) continue
+          const folder = `${parent}/${beside.size}`
+          beside.set(dump, {
+            folder,
+            loaded: yield* loadInto(load, folder, host).mapErr((failed) => about(dump, failed)),
+          })
+        }
+
+        return ok()
+      })
+    const install = (): Async<LoadedDatabases> =>
       safeTry(async function* () {
         const passed: string[] = []
-        for (const {directory, dump, load: prepared} of loads) {
-          const load = prepared ?? (yield* prepare(dump))
-          const loaded = yield* loadInto(load, directory, host).mapErr((failed) => about(dump, failed))
+        for (const {directory, dump, load} of loads) {
+          const ready = beside.get(dump)
+          const installed =
+            ready === undefined
+              ? loadInto(load ?? (yield* prepare(dump)), directory, host)
+              : moveLoaded(ready.folder, directory, host).map(() => ready.loaded)
+          const loaded = yield* installed.mapErr((failed) => about(dump, failed))
           passed.push(loaded.summary)
           warnings.push(...loaded.warnings)
         }
 
         return ok({passed, warnings})
       })
-    return ok(loadAll)
+    const waitForServers = (): Async<void> =>
+      safeTry(async function* () {
+        for (const {directory, dump} of loads) {
+          const declared = targets.declared?.find((entry) => entry.path === directory)
+          const database = {engine: dump.engine, name: directory, path: directory, ...defined({declared})}
+          yield* waitForServer(database, dump.container, host)
+        }
+
+        return ok()
+      })
+    return ok({loadBeside, install, waitForServers})
   })
 }
 

@@ -9,6 +9,7 @@ import {tarOfPart, withLocalCopy} from '../restore-part.js'
 import {readContents, withHostFolder, type BackupSource} from './contents.js'
 import {checkRestore, restoreExactly} from './exact.js'
 import {Journal} from './journal.js'
+import {planLoading} from './loading.js'
 import {countDisplaced, undoCommand, type Outcome} from './report.js'
 import {claimDataDirectory, isIncluded, removeKept, serverDirectories, siteOf, type Request} from './scope.js'
 import {checkDatabasesClosed, stepsOf, whileStopped, type Context} from './steps.js'
@@ -59,8 +60,8 @@ function restore(context: Context, source: BackupSource, request: Request, metad
     const pathOf = (stored: string): string | undefined =>
       claimDataDirectory(toBytes(stored), contents, allowed, dataDirectories)
     const targets = {pathOf, imageOf: steps.imageOf, declared: service.databases}
-    const load = metadata && (yield* prepareDatabases(metadata, targets, programs))
-    const {placement, site, skipped} = yield* siteOf(context, request, {
+    const databases = metadata && (yield* prepareDatabases(metadata, targets, programs))
+    const scoped = yield* siteOf(context, request, {
       allowed,
       contents,
       dataDirectories,
@@ -68,21 +69,32 @@ function restore(context: Context, source: BackupSource, request: Request, metad
       kept: steps.kept ?? [],
     })
 
+    const {placement, skipped} = scoped
+    const id = newRunId(timing.now(), Math.random)
+    const loading = yield* planLoading(databases, dataDirectories, {id, placement, site: scoped.site})
+    const site = {...scoped.site, protectedPaths: [...scoped.site.protectedPaths, ...loading.folders]}
+    // Load the dumps first if possible, so that the service keeps running if one of them does not load.
+    const loadsFirst = steps.stopsService && loading.isOutOfReach
+
     const journal = new Journal(autopilot, service)
-    const attempt = {id: newRunId(timing.now(), Math.random), backup, part, paths: [...steps.roots.values()]}
+    const attempt = {id, backup, part, paths: [...steps.roots.values()]}
     const description = metadata && (await describeService(context))
     const stores = (await journal.interrupted().unwrapOr([])).flatMap((earlier) => earlier.stores)
     const warnings = [...skipped]
     let canUndo = stores.length > 0
     let hasChanged = false
+    const checkClosed = (): Async<void> =>
+      checkDatabasesClosed(site, [...site.dataDirectories, ...serverDirectories(request, placement, 'files')])
     const replace = (): Async<LoadedDatabases> =>
       safeTry(async function* () {
-        yield* checkDatabasesClosed(site, [...site.dataDirectories, ...serverDirectories(request, placement, 'files')])
+        yield* checkClosed()
+        // Loading can take hours, in which someone may start the server again.
+        if (!loadsFirst && loading.folders.length > 0) yield* loading.load().andThen(checkClosed)
         const exact = restoreExactly({
           site,
           source,
           placement,
-          id: attempt.id,
+          id,
           time: backup.time,
           async onChange(planned) {
             const {exclude, protectedPaths, roots} = site
@@ -95,11 +107,20 @@ function restore(context: Context, source: BackupSource, request: Request, metad
           },
         })
         warnings.push(...(yield* exact))
-        return load === undefined ? ok(NO_DATABASES) : inPhase('loading databases', load)
+        const installed =
+          databases === undefined ? NO_DATABASES : yield* inPhase('loading databases', () => databases.install())
+        // A starting server must not find the temporary folder in its data directory.
+        yield* loading.discard()
+        return ok(installed)
       })
 
     if (steps.stopsService) yield* checkRestore({placement, site})
-    const restored = await whileStopped(name, steps, replace, () => hasChanged)
+    const start = (): Async<readonly string[]> =>
+      steps.start().andThrough(() => (steps.stopsService && databases ? databases.waitForServers() : okAsync()))
+    const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
+      whileStopped(name, {...steps, start}, replace, () => hasChanged),
+    )
+    if (restored.isErr()) await loading.discard()
     if (restored.isErr()) return errWithUndo(restored.error, canUndo && hasChanged, name)
     await journal.complete()
     const {value: loaded, warnings: started} = restored.value

@@ -1,0 +1,52 @@
+import {setTimeout as sleep} from 'node:timers/promises'
+import {err, ok, okAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import type {Async} from '../../core/drivers/payload.js'
+import {withSession} from './connect.js'
+import {writersOf} from './containers.js'
+import type {Database} from './engine.js'
+import {checkClosed} from './in-use.js'
+import {engineOf, titleOf} from './list.js'
+import type {StoredDump} from './manifest.js'
+import type {Shell} from './shell.js'
+
+const POLL_MS = 1000
+const MAX_POLLS = 120
+/** Matches the errors of a server that is down or starting. A server that rejects the login does accept connections. */
+const NOT_ACCEPTING =
+  /is not running|is restarting|the database system is|Is the server running|Connection refused|No such file|Can't connect/
+
+/**
+ * Waits until the server of a restored data directory accepts connections. Returns at once if the service has not
+ * started a server there. Fails with `task-failed`, and not with `check-failed`, which would mark the backup as damaged.
+ * @param container the container in which the dump was made
+ */
+export function waitForServer(
+  database: Database & {readonly path: string},
+  container: StoredDump['container'],
+  host: Shell,
+  maxPolls = MAX_POLLS,
+): Async<void> {
+  return safeTry(async function* () {
+    const dumper = engineOf(database.engine)?.dumper
+    const mounting = container === undefined ? [] : yield* writersOf(database.path, host)
+    const writers = mounting.filter(({path}) => path === container?.path)
+    const isStarted = container === undefined ? (await checkClosed([database], host)).isErr() : writers.length > 0
+    if (dumper === undefined || !isStarted) return ok()
+
+    for (let poll = 1; ; poll++) {
+      const connected = await withSession(database, dumper, {host, writers}, () => okAsync())
+      if (connected.isOk()) return ok()
+      const {kind, message} = connected.error
+      if (kind === 'interrupted' || kind === 'terminated' || kind === 'unreachable') return err(connected.error)
+      if (!NOT_ACCEPTING.test(message)) return ok()
+      if (poll >= maxPolls) {
+        return fail('task-failed', `${titleOf(database)} is restored, but accepts no connections: ${message}`, {
+          hint: "Check the server's log. To restore an earlier backup, use --before",
+        })
+      }
+
+      await sleep(POLL_MS)
+    }
+  })
+}

@@ -25,6 +25,9 @@ INSERT INTO notes VALUES (1, '🐘\\nINSERT INTO \`notes\` VALUES (9);', 'Käse'
 CREATE TABLE orphans (note INT CHECK (note < 5), FOREIGN KEY (note) REFERENCES notes (id));
 SET foreign_key_checks = OFF, check_constraint_checks = OFF;
 INSERT INTO orphans VALUES (7);
+CREATE TABLE places (name TEXT CHARSET utf8mb4, latitude FLOAT, \`odd\`\` size\` FLOAT, kind ENUM('a', 'b'), seen TIMESTAMP NULL);
+INSERT INTO places VALUES ('it''s 🐘', 151.2093456, -1.2345678e-20, 'a', NOW()), ('', 1.0000001, NULL, NULL, NULL),
+  ('', 1.0000002, NULL, NULL, NULL), (NULL, 3.402823466e38, -2.0870938e-9, 'b', NULL);
 CREATE TABLE log (id INT);
 CREATE TABLE cache (id INT) ENGINE=MEMORY;
 INSERT INTO cache VALUES (1);
@@ -40,10 +43,11 @@ CREATE EVENT tick ON SCHEDULE EVERY 1 SECOND DO INSERT INTO log VALUES (0);`
 
 /** Shows everything of `SCHEMA` that the application's user can see. */
 const STATE = `SELECT id, body, old, HEX(data) FROM notes; SELECT * FROM b_view; SELECT answer();
+SELECT *, latitude + 0e0, \`odd\`\` size\` + 0e0 FROM places;
 SELECT price FROM prices FOR SYSTEM_TIME ALL ORDER BY 1; SELECT trigger_name FROM information_schema.triggers;
 SELECT event_name, status FROM information_schema.events; SHOW CREATE TABLE orphans; SHOW GRANTS`
 
-const APP_TABLES = {'app.log': 0, 'app.notes': 2, 'app.orphans': 1, 'app.prices': 2}
+const APP_TABLES = {'app.log': 0, 'app.notes': 2, 'app.orphans': 1, 'app.places': 4, 'app.prices': 2}
 const SERVER_OPTIONS = ['--innodb-page-size=8k', '--lower-case-table-names=1']
 
 describeAsRoot('MariaDB dumps', () => {
@@ -147,6 +151,19 @@ describeAsRoot('MariaDB dumps', () => {
       assert.equal(query('target', 'app', 'app$ecret', STATE), query('source', 'app', 'app$ecret', STATE))
       assert.throws(() => query('target', 'root', '', 'DO 1'), /Access denied/)
     })
+  })
+
+  it('names the FLOAT columns that stay rounded when the dump is loaded', async () => {
+    const versioned = 'CREATE TABLE rates (rate FLOAT) WITH SYSTEM VERSIONING; INSERT INTO rates VALUES (1.2345678)'
+    query('source', 'root', 'root secret', versioned)
+    const {contents, folder} = await dump()
+    query('source', 'root', 'root secret', 'DROP TABLE rates')
+    assert.deepEqual(
+      fs.readdirSync(folder).filter((file) => file.startsWith('dump.sql')),
+      ['dump.sql'],
+    )
+    const {warnings} = (await load(folder, contents))._unsafeUnwrap()
+    assert.deepEqual(warnings, ['some FLOAT values are rounded to six digits in app.rates.rate'])
   })
 
   it('logs in to MariaDB with a password file or a declared login', async () => {

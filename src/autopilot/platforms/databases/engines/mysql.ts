@@ -4,6 +4,7 @@ import type {Async} from '../../../core/drivers/payload.js'
 import type {Connection, Database, DumpContents, Engine, LoadedDump, RowCounts} from '../engine.js'
 import type {ScriptOptions, Shell} from '../shell.js'
 import {COUNT_DUMP, DUMP, INSPECT, LOGIN, SYSTEM_SCHEMAS, UNUSABLE_HASH, VARIABLES} from './mysql/dump-scripts.js'
+import {makeFloatsExact, type Login} from './mysql/floats.js'
 import {CHECK, LOAD, REQUIRE_FILES, SERVER_VERSION} from './mysql/load-scripts.js'
 
 const DUMP_FILE = 'dump.sql'
@@ -31,12 +32,6 @@ export const mysql: Engine = {
   markers: ['ibdata1', 'aria_log_control', 'mysql.ibd'],
   isDataDirectory: '{ [ -f "$1/mysql/user.frm" ] || { [ -f "$1/mysql.ibd" ] && [ -d "$1/mysql" ]; }; }',
   dumper: {account: 'mysql', connect, load},
-}
-
-/** The arguments and stdin for shell scripts that log in to MySQL. */
-interface Login {
-  readonly args: readonly string[]
-  readonly input: string
 }
 
 function connect(database: Database, shell: Shell): Async<Connection> {
@@ -87,6 +82,7 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
     const args = [...login.args, accounts, needsLock ? lock : '--single-transaction', '--databases', '--', ...schemas]
     yield* run(shell, DUMP, {args, input: login.input, outputFile: `${folder}/${DUMP_FILE}`})
     const tables = yield* countDump(folder, shell)
+    const rounded = yield* makeFloatsExact(`${folder}/${DUMP_FILE}`, tables, login, shell)
 
     const files = valuesOf('file').filter((name) => KEPT_FILE.test(name))
     for (const name of files) {
@@ -94,7 +90,12 @@ function dump(folder: string, {declared}: Database, login: Login, shell: Shell):
     }
 
     const variables = ['version', ...VARIABLES].flatMap((name) => valuesOf(name).map((value) => [name, value] as const))
-    const settings = {...Object.fromEntries(variables), accounts, files: files.join(' ')}
+    const settings = {
+      ...Object.fromEntries(variables),
+      accounts,
+      files: files.join(' '),
+      ...(rounded.length > 0 && {roundedFloats: rounded.join(', ')}),
+    }
     const skipped = missingDatabases(valuesOf('folder'), databases)
     return ok({tables, settings, ...(skipped.length > 0 && {skipped})})
   })
@@ -181,7 +182,10 @@ function load(folder: string, {settings}: DumpContents, shell: Shell): Async<Loa
     }
 
     const tables = rowCounts(records.filter(([type]) => type === 'rows').map((fields) => fields.slice(1)))
-    return ok({tables, warnings: []})
+    const {roundedFloats} = settings
+    const warnings =
+      roundedFloats === undefined ? [] : [`some FLOAT values are rounded to six digits in ${roundedFloats}`]
+    return ok({tables, warnings})
   })
 }
 

@@ -135,7 +135,7 @@ export const SYSTEM_SCHEMAS = ['mysql', 'sys', 'information_schema', 'performanc
  */
 const STORING_ENGINES = ['InnoDB', 'MyISAM', 'Aria', 'CSV', 'ARCHIVE', 'ROCKSDB']
 
-const sqlList = (words: readonly string[]): string => words.map((word) => `'${word}'`).join(', ')
+export const sqlList = (words: readonly string[]): string => words.map((word) => `'${word}'`).join(', ')
 
 export const IS_USER_TABLE = `table_schema NOT IN (${sqlList(SYSTEM_SCHEMAS)})
   AND table_type IN ('BASE TABLE', 'SYSTEM VERSIONED') AND engine IN (${sqlList(STORING_ENGINES)})`
@@ -222,23 +222,30 @@ with_login "$dumper" --skip-extended-insert --no-autocommit --skip-dump-date --r
   --ignore-table=mysql.innodb_table_stats --ignore-table=mysql.innodb_index_stats "$@"`
 
 /**
- * Shell script that prints the row count, database and name of each table in the MySQL dump $1. Fails if the dump is
- * truncated.
+ * awk rules that follow the structure of a dump. They set `table` to the tab-separated names of the current database
+ * and table, and `isData` while INSERT statements are the rows of that table.
  */
-export const COUNT_DUMP = `cut -b 1-500 <"$1" | LC_ALL=C awk '
+export const TRACK_TABLE = `
   function unquote(line) {
     sub(/^[^\`]*\`/, "", line)
     sub(/\`$/, "", line)
     gsub(/\`\`/, "\`", line)
     return line
   }
-  { last = $0 }
-  /^INSERT INTO / { if (isData) rows[table]++; next }
   /^DELIMITER / { isRoutine = $2 != ";"; isData = 0 }
   isRoutine { next }
   /^-- Current Database: / { database = unquote($0) }
   /^-- Table structure for table / { table = database "\\t" unquote($0); isData = 0 }
-  /^[)] ENGINE=(${STORING_ENGINES.join('|')})( |;|$)/ { if (database != "mysql") { rows[table] = 0; isData = 1 } }
+  /^[)] ENGINE=(${STORING_ENGINES.join('|')})( |;|$)/ { if (database != "mysql") { rows[table] = 0; isData = 1 } }`
+
+/**
+ * Shell script that prints the row count, database and name of each table in the MySQL dump $1. Fails if the dump is
+ * truncated.
+ */
+export const COUNT_DUMP = `cut -b 1-500 <"$1" | LC_ALL=C awk '
+  { last = $0 }
+  /^INSERT INTO / { if (isData) rows[table]++; next }
+  ${TRACK_TABLE}
   END {
     if (last != "-- Dump completed") { print "check-failed: the dump is cut off" | "cat >&2"; exit 1 }
     for (table in rows) printf "%.0f\\t%s\\n", rows[table], table

@@ -165,6 +165,8 @@ export function prepareDatabases(
 }
 
 export interface TestedDatabases extends LoadedDatabases {
+  /** How the loaded databases differ from the originals. Unlike `warnings`, these leave nothing untested. */
+  readonly differences: readonly string[]
   /** Maps each original data directory to the temporary directory into which its dump was loaded. */
   readonly directories: ReadonlyMap<string, string>
 }
@@ -189,6 +191,7 @@ export function testDatabases(
     const files = yield* testSqlite(root, scratch, manifest, host)
     const passed = [...files.passed]
     const warnings = [...files.warnings]
+    const differences: string[] = []
     const directories = new Map<string, string>()
     for (const dump of manifest.dumps) {
       const directory = path.join(scratch, dump.folder)
@@ -199,7 +202,7 @@ export function testDatabases(
         .andThen((load) => (keptPath === undefined ? testLoad(load, host) : loadInto(load, directory, host)))
       if (loaded.isOk()) {
         passed.push(loaded.value.summary)
-        warnings.push(...loaded.value.warnings)
+        differences.push(...loaded.value.warnings)
         if (keptPath !== undefined) directories.set(keptPath, directory)
       } else if (loaded.error.kind === 'not-found' || loaded.error.kind === 'not-supported') {
         warnings.push(`the dump of ${titleOf(dump)} was not load-tested: ${loaded.error.message}`)
@@ -208,7 +211,7 @@ export function testDatabases(
       }
     }
 
-    return ok({passed, warnings, directories})
+    return ok({passed, warnings, differences, directories})
   })
 }
 

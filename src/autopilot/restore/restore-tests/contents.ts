@@ -27,7 +27,7 @@ export function testContents(trial: RunningTest, {root, scratch}: Omit<TestFolde
     const record = service.type === 'docker' ? yield* applicationOf(trial, root) : undefined
     const images = await localImages(typeof record === 'object' ? record : undefined, programs)
     const databases = yield* testDatabases(root, dumps, {imageOf: (id) => images.get(id) ?? id}, programs)
-    for (const warning of databases.warnings) warn(warning)
+    for (const warning of [...databases.warnings, ...databases.differences]) warn(warning)
 
     let project: ProjectResult = {passed: []}
     if (typeof record === 'string') project = {notStarted: record}

@@ -226,6 +226,33 @@ describeAsRoot('Compose projects', () => {
       expect(await starts(folder, 2)).to.deep.equal(['1', '2'])
     })
 
+    it('an update and its rollback leave a stopped container alone, even if another one depends on it', async () => {
+      docker.publish('site', release('1'))
+      const folder = project('partly', {
+        site: {image: docker.image('site'), container_name: 'site', depends_on: ['tool']},
+        tool: {image: docker.image('site'), container_name: 'tool'},
+      })
+      compose(folder, 'up', '--detach')
+      docker.run('docker', 'stop', '--time=0', 'tool')
+      const format = '{{.State.Status}} {{index .Config.Labels "org.opencontainers.image.version"}}'
+      const states = () => docker.run('docker', 'inspect', '--format', format, 'site', 'tool').trim().split('\n')
+      docker.publish('site', release('2'))
+      const updates = updater(folder)
+      valueOf(await updates.probe())
+      expect(updates.replacedCheck).to.equal('compose')
+      const point = valueOf(await updates.createRollbackPoint(RUN))!
+      // As if the update had been killed while Compose replaced the container.
+      docker.run('docker', 'stop', '--time=0', 'site')
+      expect(await problemOf(updater(folder))).to.contain('exited')
+      valueOf(await updater(folder).apply(RUN))
+      expect(states()).to.deep.equal(['running 2', 'exited 1'])
+      expect(valueOf(await updater(folder).available())).to.deep.equal([
+        {name: 'tool', state: 'not checked', reason: 'its container is stopped'},
+      ])
+      valueOf(await updater(folder).rollBack(point))
+      expect(states()).to.deep.equal(['running 1', 'exited 1'])
+    })
+
     it('an update recreates the containers that share the network or processes of an updated one', async () => {
       docker.publish('vpn', release('1'))
       docker.publish('client', release('client'))

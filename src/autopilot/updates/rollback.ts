@@ -133,7 +133,7 @@ export abstract class CheckedChanges<
     const started = timing.now()
     for (let good = 0; ;) {
       const probed = await updater.probe()
-      const problem = probed.isErr() ? probed.error.message : await this.unhealthy(name)
+      const problem = probed.isErr() ? probed.error.message : await this.unhealthy(name, updater)
       good = problem === undefined ? good + 1 : 0
       if (good === REQUIRED_SUCCESSES || signal.aborted) return undefined
       const probeTimeoutMs = probed.isErr() ? (updater.probeTimeoutMs ?? SETTLE_MS) : SETTLE_MS
@@ -144,12 +144,14 @@ export abstract class CheckedChanges<
 
   protected async problemOf(name: string, updater: Updater): Promise<string | undefined> {
     const probed = await updater.probe()
-    return probed.isErr() ? probed.error.message : this.unhealthy(name)
+    return probed.isErr() ? probed.error.message : this.unhealthy(name, updater)
   }
 
-  private async unhealthy(name: string): Promise<string | undefined> {
-    const checks = this.autopilot.settings.monitoring.services.find((service) => service.name === name)
-    return checks && this.autopilot.part(Monitor).checkOnce(checks)
+  private async unhealthy(name: string, {replacedCheck}: Updater): Promise<string | undefined> {
+    const monitored = this.autopilot.settings.monitoring.services.find((service) => service.name === name)
+    if (monitored === undefined) return undefined
+    const checks = monitored.checks.filter(({type}) => type !== replacedCheck)
+    return this.autopilot.part(Monitor).checkOnce({...monitored, checks})
   }
 }
 

@@ -208,6 +208,8 @@ export interface RollbackProvider {
 export interface Updater extends Installer, RollbackProvider {
   /** True if the service is a guest that is known to be powered off. */
   isStopped?(): Promise<boolean>
+  /** The type of health check to skip after `probe`, because it would report a container that was stopped on purpose. */
+  readonly replacedCheck?: string | undefined
 }
 
 const MAX_NAMED = 10

@@ -64,10 +64,15 @@ class ComposeStack implements Stack {
     return project.isErr() ? err(project.error) : containersOf(project.value, this.programs)
   }
 
-  async start(images: ReadonlyMap<string, string>): Promise<Result<void, Failure>> {
+  async start(
+    images: ReadonlyMap<string, string>,
+    _areNewest: boolean,
+    stopped: readonly string[],
+  ): Promise<Result<void, Failure>> {
     const project = await this.read()
     if (project.isErr()) return err(project.error)
-    const {host, isOld, name, program, services} = project.value
+    const {host, isOld, name, program} = project.value
+    const services = project.value.services.filter((service) => !stopped.includes(service.name))
     // Pass `--pull missing`, because `pull_policy: always` in the Compose file would otherwise pull newer images.
     // Compose v1 never pulls here.
     const up = (...more: readonly string[]): Promise<Result<string, Failure>> => {
@@ -83,7 +88,9 @@ class ComposeStack implements Stack {
         (container) => container.service === key && container.image !== (images.get(image) ?? container.image),
       )
     const wanted = services.filter((service) => isActive(service, containers.value) || isOutdated(service))
-    const upWanted = () => up('--', ...wanted.map((service) => service.name))
+    // Compose would otherwise start a stopped service that another one depends on.
+    const options = stopped.length === 0 ? [] : ['--no-deps']
+    const upWanted = () => up(...options, '--', ...wanted.map((service) => service.name))
     let started = await upWanted()
     for (let link = 0; link < MAX_LINKS; link++) {
       const printed = await runDocker(ORPHANS, [name], host, this.programs)

@@ -1,4 +1,4 @@
-import {err, ok, type Result} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {
   containerProblems,
@@ -23,6 +23,7 @@ import {failure, type Failure} from '../../../../domain/failure.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import {parseDockerJson, runDocker} from '../containers.js'
+import {stoppedServices} from '../one-shot.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {ageImages, describeImage, type ChangedImage} from './image-age.js'
 
@@ -89,11 +90,16 @@ export interface Stack {
   /** Returns the existing containers, each with the name of its service. */
   containers(): Promise<Result<readonly Container[], Failure>>
   /**
-   * Recreates the containers whose image has changed, and starts all containers.
+   * Recreates the containers whose image has changed, and starts all containers except those of `stopped`.
    * @param images the image ID to run for each image name. The caller has already tagged these images.
    * @param areNewest true if these are the newest images, so that pulling again is harmless
+   * @param stopped the services that must be neither recreated nor started
    */
-  start(images: ReadonlyMap<string, string>, areNewest: boolean): Promise<Result<void, Failure>>
+  start(
+    images: ReadonlyMap<string, string>,
+    areNewest: boolean,
+    stopped: readonly string[],
+  ): Promise<Result<void, Failure>>
 }
 
 /** Updates containers to the newest images in their registries, and keeps the previous images for a rollback. */
@@ -110,6 +116,8 @@ export class ImageUpdates implements Updater {
    * failure, even with exit code 0.
    */
   #servers: readonly (string | undefined)[] = []
+  /** The Compose services that the user has stopped. They keep their images, and stay stopped. */
+  #stopped: readonly string[] | undefined
 
   constructor(
     private readonly service: Pick<ServiceSettings, 'host' | 'name' | 'update'>,
@@ -120,8 +128,12 @@ export class ImageUpdates implements Updater {
     this.#host = service.update?.host ?? service.host
   }
 
+  get replacedCheck(): string | undefined {
+    return this.#stopped?.length ? 'compose' : undefined
+  }
+
   async available(): Promise<Result<readonly AvailableUpdate[], Failure>> {
-    const project = await this.stack.read()
+    const project = await this.#read()
     if (project.isErr()) return err(project.error)
     const containers = await this.stack.containers()
     if (containers.isErr()) return err(containers.error)
@@ -133,7 +145,16 @@ export class ImageUpdates implements Updater {
       return old === undefined ? [] : [{name, newest, old: old.image}]
     })
     const described = await this.#described(this.#changed)
-    return described.map((updates) => [...updates, ...uncheckedImages(project.value, containers.value, this.#local)])
+    const stopped = (this.#stopped ?? []).map((name): AvailableUpdate => ({
+      name,
+      state: 'not checked',
+      reason: 'its container is stopped',
+    }))
+    return described.map((updates) => [
+      ...updates,
+      ...uncheckedImages(project.value, containers.value, this.#local),
+      ...stopped,
+    ])
   }
 
   async applyAge(found: readonly AvailableUpdate[], rule: AgeRule): Promise<Result<AgedUpdates, Failure>> {
@@ -151,13 +172,14 @@ export class ImageUpdates implements Updater {
   }
 
   async createRollbackPoint(run: string): Promise<Result<RollbackPoint | undefined, Failure>> {
-    const project = await this.stack.read('update')
+    const project = await this.#read('update')
     if (project.isErr()) return err(project.error)
     const containers = await this.stack.containers()
     if (containers.isErr()) return err(containers.error)
     if (containers.value.length === 0) return ok(undefined)
     this.#servers = containers.value.filter(({status}) => status === 'running').map(({service}) => service)
-    const marks = new Map(containers.value.map(({image, service = ''}) => [this.#mark(service, run), image]))
+    const updated = containers.value.filter(({service = ''}) => !this.#stopped?.includes(service))
+    const marks = new Map(updated.map(({image, service = ''}) => [this.#mark(service, run), image]))
     const known = await this.#ids([...marks.keys()])
     if (known.isErr()) return err(known.error)
     // If an interrupted attempt of this update already tagged images for rollback, keep those tags. They point to the
@@ -167,7 +189,7 @@ export class ImageUpdates implements Updater {
   }
 
   async apply(run: string, _again = false, only?: readonly AvailableUpdate[]): Promise<Result<Applied, Failure>> {
-    const project = await this.stack.read('update')
+    const project = await this.#read('update', run)
     if (project.isErr()) return err(project.error)
     const pulled = await this.#imagesToStart(project.value, only)
     if (pulled.isErr()) return err(pulled.error)
@@ -183,7 +205,7 @@ export class ImageUpdates implements Updater {
   readonly probeTimeoutMs = 30_000
 
   async probe(): Promise<Result<void, Failure>> {
-    const project = await this.stack.read()
+    const project = await this.#read()
     if (project.isErr()) return err(project.error)
     const deadline = this.clock.now() + START_MS
     for (;;) {
@@ -210,7 +232,7 @@ export class ImageUpdates implements Updater {
   }
 
   async rollBack({run}: RollbackPoint): Promise<Result<void, Failure>> {
-    const project = await this.stack.read('rollback')
+    const project = await this.#read('rollback', run)
     if (project.isErr()) return err(project.error)
     const {services} = project.value
     const kept = await this.#ids(services.map(({name}) => this.#mark(name, run)))
@@ -254,6 +276,34 @@ export class ImageUpdates implements Updater {
     if (ids.isErr()) return err(ids.error)
     const removed = await this.#docker(['image', 'rm', ...marks.value])
     return removed.isErr() ? err(removed.error) : this.#discard([...ids.value.values()])
+  }
+
+  /**
+   * Returns the definitions of the services that take part in updates: all but those that the user has stopped.
+   * @param run the update that is being continued or rolled back
+   */
+  async #read(change?: 'rollback' | 'update', run?: string): Promise<Result<StackDefinition, Failure>> {
+    const project = await this.stack.read(change)
+    if (project.isErr()) return err(project.error)
+    const stopped = this.#stopped === undefined ? await this.#findStopped(run) : ok(this.#stopped)
+    return stopped.map((names) => {
+      this.#stopped = names
+      return {services: project.value.services.filter(({name}) => !names.includes(name))}
+    })
+  }
+
+  #findStopped(run: string | undefined): ResultAsync<readonly string[], Failure> {
+    return safeTry(
+      async function* (this: ImageUpdates) {
+        const containers = yield* await this.stack.containers()
+        const found = yield* stoppedServices(containers, this.#host, this.programs)
+        // A service with an image for rollback was part of the update. The update itself may have stopped it.
+        const kept = yield* await this.#ids(run === undefined ? [] : found.map((name) => this.#mark(name, run)))
+        const stopped = found.filter((name) => run === undefined || !kept.has(this.#mark(name, run)))
+        // If everything is stopped, the project is down, and the health check must say so.
+        return ok(containers.every(({service = ''}) => stopped.includes(service)) ? [] : stopped)
+      }.bind(this),
+    )
   }
 
   /**
@@ -343,7 +393,7 @@ export class ImageUpdates implements Updater {
     const tagged = await this.#tag([...images].map(([name, id]) => [id, name]))
     if (tagged.isErr()) return err(tagged.error)
     this.#starts = undefined
-    return this.stack.start(images, areNewest)
+    return this.stack.start(images, areNewest, this.#stopped ?? [])
   }
 
   async #versions(ids: readonly string[]): Promise<Result<ReadonlyMap<string, string | undefined>, Failure>> {

@@ -103,6 +103,31 @@ describeAsRoot('libvirt', () => {
       }
     })
 
+    it('a libvirt VM with a disk in a storage pool is backed up and restored, running or stopped', async () => {
+      const disk = path.join(folder, 'disk.img')
+      host.createDisk(disk, 'login')
+      host.virsh('pool-create-as', name, 'dir', '--target', folder)
+      host.define(name, {disk})
+      const definition = host.virsh('dumpxml', name).replace("<disk type='file'", "<disk type='volume'")
+      fs.writeFileSync(host.at('domain.xml'), definition.replace(`file='${disk}'`, `pool='${name}' volume='disk.img'`))
+      host.virsh('define', host.at('domain.xml'))
+      await backUpWithoutFindings()
+      await done(snapshots().deleteRollbackPoint((await done(snapshots().createRollbackPoint(RUNS[0])))!))
+      host.virsh('define', host.at('domain.xml'))
+      expect(host.diskOf(name)).to.equal('disk.img')
+      host.virsh('start', name, '--paused')
+      host.write(name, 'saved')
+      const backup = await backUpWithoutFindings()
+      expect(fs.readdirSync(folder)).to.deep.equal(['disk.img'])
+      host.write(name, 'newer')
+      host.virsh('destroy', name)
+
+      await succeeded(restore(`${name}-copy`))
+      await succeeded(lab.restore(backup))
+      host.virsh('pool-destroy', name)
+      expect([host.read(name), host.read(`${name}-copy`)]).to.deep.equal(['saved', 'saved'])
+    })
+
     it('a libvirt VM with only qcow2 disks rolls back to an internal snapshot, and keeps its other snapshots', async () => {
       defineWithBaseImage()
       host.write(name, 'before')

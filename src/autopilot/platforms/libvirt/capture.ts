@@ -13,9 +13,8 @@ import {addOverlays, isBackupOverlay, isOverlay, mergeOverlays} from './overlays
 import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {attribute, textAt} from './xml.js'
 
-/** Shell script that saves the definition of the domain $1 to the file $2. */
-export const SAVE_DEFINITION =
-  'virsh dumpxml --domain "$1" --inactive --security-info >"$2.new" && mv -- "$2.new" "$2" || { rm -f -- "$2.new"; exit 1; }'
+/** Shell script that writes its input to the file $1. */
+const WRITE = 'cat >"$1.new" && mv -- "$1.new" "$1" || { rm -f -- "$1.new"; exit 1; }'
 
 interface Inventory {
   readonly uuid: string
@@ -71,7 +70,9 @@ function thaw(domain: Domain): Async<void> {
 function freeze(domain: Domain): Async<void> {
   return safeTry(async function* () {
     yield* thaw(domain)
-    yield* domain.host.shell(SAVE_DEFINITION, [domain.name, definitionFile(domain.name)])
+    // The saved definition names volumes by their paths, so that a restore needs no storage pool.
+    const definition = yield* domain.persistent()
+    yield* domain.host.shell(WRITE, [definitionFile(domain.name)], definition.toString())
     if ((yield* domain.state()) !== SHUT_OFF) yield* addOverlays(domain)
     return ok()
   })

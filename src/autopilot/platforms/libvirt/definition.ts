@@ -57,6 +57,13 @@ export function disksOf(domain: Element): Disk[] {
     .map((element) => readDisk(element))
 }
 
+/** Returns the `<disk>` and `<backingStore>` elements that refer to a volume in a storage pool. */
+export function volumeLayersOf(domain: Element): Element[] {
+  return disksOf(domain)
+    .flatMap(({element}) => [element, ...element.getElementsByTagName('backingStore')])
+    .filter((layer) => attribute(layer, 'type') === 'volume' && find(layer, 'source') !== undefined)
+}
+
 export function isRemovable(disk: Element): boolean {
   return ['cdrom', 'floppy'].includes(attribute(disk, 'device') ?? 'disk')
 }

@@ -12,7 +12,7 @@ import type {ServiceFiles} from '../files/kind.js'
 import {withLinkTargets} from '../files/paths.js'
 import {fileRestorer} from '../files/restore-files.js'
 import {DomainArchive, unusable} from './archive.js'
-import {domainFiles, SAVE_DEFINITION} from './capture.js'
+import {domainFiles} from './capture.js'
 import {CONFIG_FOLDER, definitionFile, disksOf, nvramOf, tpmCandidates, UNRAID_DOMAINS} from './definition.js'
 import {chainOf} from './inventory.js'
 import {isOverlay, withoutRun} from './overlays.js'
@@ -20,6 +20,9 @@ import {domainOf, SHUT_OFF, type Domain} from './virsh.js'
 import {textAt} from './xml.js'
 
 const DEFAULT_FOLDERS = [CONFIG_FOLDER, '/var/lib/libvirt']
+/** Shell script that saves the definition of the domain $1 to the file $2. */
+const SAVE_DEFINITION =
+  'virsh dumpxml --domain "$1" --inactive --security-info >"$2.new" && mv -- "$2.new" "$2" || { rm -f -- "$2.new"; exit 1; }'
 /**
  * Shell script that registers a VM with libvirt from the XML file $1, if that file exists. It is missing when a restore
  * is undone and the VM did not exist before that restore.

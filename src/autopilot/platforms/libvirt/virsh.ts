@@ -1,10 +1,11 @@
 import type {Element} from '@xmldom/xmldom'
-import {ok, ResultAsync} from 'neverthrow'
+import {ok, ResultAsync, safeTry} from 'neverthrow'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {parseDomain} from './xml.js'
+import {volumeLayersOf} from './definition.js'
+import {attribute, find, parseDomain} from './xml.js'
 
 /**
  * The start of every libvirt script. It sets the C locale, because virsh translates states and errors, and a private
@@ -15,6 +16,11 @@ virsh() { command virsh --connect qemu:///system --quiet "$@"; }
 `
 /** Limits the output of a script, because an untrusted guest agent can print any amount. */
 const MAX_OUTPUT_BYTES = 2 ** 24
+
+/** Shell script that prints the path of the volume $2 in the pool $1, if the pool is active and the volume is a file. */
+const VOLUME_FILE = `if virsh vol-info --pool "$1" --vol "$2" 2>/dev/null | grep -qx 'Type: *file'; then
+  virsh vol-path --pool "$1" --vol "$2"
+fi`
 
 export const SHUT_OFF = 'shut off'
 
@@ -58,6 +64,24 @@ export class LibvirtHost {
     return this.shell('cat | virsh define /dev/stdin', [], definition.toString())
   }
 
+  /** Parses the definition of a domain of this host. Disks of type `volume` that are files become disks of type `file`. */
+  readDefinition(text: string): Async<Element> {
+    const fileOf = (pool = '', volume = '') => this.shell(VOLUME_FILE, [pool, volume])
+    return safeTry(async function* () {
+      const definition = yield* parseDomain(text)
+      for (const layer of volumeLayersOf(definition)) {
+        const source = find(layer, 'source')!
+        const file = (yield* fileOf(attribute(source, 'pool'), attribute(source, 'volume'))).trim()
+        if (!file.startsWith('/')) continue
+        layer.setAttribute('type', 'file')
+        for (const name of ['mode', 'pool', 'volume']) source.removeAttribute(name)
+        source.setAttribute('file', file)
+      }
+
+      return ok(definition)
+    })
+  }
+
   domain(name: string): Domain {
     return new Domain(this, name)
   }
@@ -85,12 +109,12 @@ export class Domain {
 
   /** Returns the VM's live XML definition, with the devices and images that it currently uses. */
   current(): Async<Element> {
-    return this.virsh('dumpxml').andThen(parseDomain)
+    return this.virsh('dumpxml').andThen((text) => this.host.readDefinition(text))
   }
 
   /** Returns the XML definition that the VM will use at its next start, including passwords. */
   persistent(): Async<Element> {
-    return this.virsh('dumpxml', '--inactive', '--security-info').andThen(parseDomain)
+    return this.virsh('dumpxml', '--inactive', '--security-info').andThen((text) => this.host.readDefinition(text))
   }
 
   /** Returns the XML definition for the VM's next start, or undefined if the VM was deleted. */

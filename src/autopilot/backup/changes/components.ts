@@ -128,7 +128,9 @@ function problemFinding(component: Component, context: ComponentContext): Findin
 }
 
 function excludedFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
-  const {name, leftOut = '', remedy, isIntended} = component
+  const {name, leftOut = '', remedy, isIntended, mayBeEmpty} = component
+  // Such a component, for example a Docker image, holds no data that earlier backups had. `status` lists it.
+  if (mayBeEmpty) return undefined
   const {previous} = context
   const isGuest = context.files === undefined
   // A backup lists no components if Proxmox made it, or if its summary is unreadable. For a guest, assume that all

@@ -9,6 +9,7 @@ import {discoverApplications, hasData, type DiscoveredApplication} from './disco
 import {startApplication, stopApplication} from './power.js'
 import {optional} from '../../../domain/described.js'
 import {path} from '../../core/settings/fields.js'
+import {localImages} from './backup/describe.js'
 import {dockerRestore} from './backup/restore.js'
 import {fromFiles, type Found, type ServiceKind} from '../service-kind.js'
 import {fileSettings} from '../files/settings.js'
@@ -73,6 +74,7 @@ export const compose: ServiceKind = {
         `the Compose files cannot be read, so the backup describes only the existing containers: ${unreadable.failure.message}`,
       ]
     },
+    leftOut: localImages,
     allowsDirectRead: true,
     hookFolder: ({compose: composePath}) => composePath,
     ...dockerRestore(),

@@ -69,6 +69,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         optional.includes(root.name) ? {...root, mayBeEmpty: true} : root,
       )
       const leftOut = yield* leftOutComponents(service, selection, {previous, realPaths}, autopilot)
+      leftOut.push(...((await files.leftOut?.(service, programs)) ?? []))
       // Remove duplicate paths, keeping the last entry. A path that was both requested and excluded is thus recorded as
       // excluded.
       return ok([...new Map([...roots, ...leftOut].map((entry) => [entry.name, entry])).values()])
@@ -121,8 +122,9 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
 function merged(components: readonly Component[], databases: readonly Component[]): Component[] {
   const directories = databases.flatMap(({paths = []}) => paths)
   const paths = components.map((component): Component => {
-    const {name} = component
-    if (directories.some((directory) => isWithin(directory, name))) return {...component, mayBeEmpty: true}
+    const {leftOut, name} = component
+    if (leftOut === undefined && directories.some((directory) => isWithin(directory, name)))
+      return {...component, mayBeEmpty: true}
     const file = databases.find((database) => database.name === name)
     return file === undefined
       ? component

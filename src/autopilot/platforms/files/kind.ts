@@ -3,6 +3,7 @@ import type {Failure} from '../../../domain/failure.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {ImageOf, Metadata} from '../databases/restore.js'
 import type {Programs} from '../../core/programs/program.js'
+import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
@@ -41,6 +42,8 @@ export interface ServiceFiles {
   restorable?(service: ServiceSettings, programs: Programs): Promise<Result<readonly string[], Failure>>
   /** Default backup paths that may be empty or disappear without causing a warning. */
   readonly optionalPaths?: readonly string[]
+  /** Returns what a restore needs besides the files, and the backup does not contain. */
+  leftOut?(service: ServiceSettings, programs: Programs): Promise<readonly Component[]>
   /** Returns warnings about data of the service that its file backup may miss. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>
   /**

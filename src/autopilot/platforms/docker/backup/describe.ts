@@ -7,6 +7,7 @@ import {readApplication, readVolumes, type Application, type DockerService} from
 import type {Container} from '../compose/types.js'
 import {query} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
+import type {Component} from '../../../core/settings/component.js'
 import {docker, inspect, readDefinitions, type Docker} from './definitions.js'
 import {
   isPlainPath,
@@ -50,6 +51,29 @@ export function currentRecord(service: DockerService, programs: Programs): Async
   return new ResultAsync(readApplication(service, programs)).andThen((application) =>
     recordOf(application, service.compose, programs),
   )
+}
+
+/**
+ * Returns the images that a restore on another host could neither pull nor build. The list is empty if the application
+ * cannot be read, which the backup reports itself.
+ */
+export async function localImages(service: DockerService, programs: Programs): Promise<Component[]> {
+  const application = await readApplication(service, programs)
+  if (application.isErr()) return []
+  const {containers, host, project} = application.value
+  const names = new Set<string>()
+  for (const container of containers) {
+    if (project?.services.some(({isBuilt, name}) => isBuilt && name === container.service)) continue
+    const {digests, name} = await imageOf(container, {host, programs})
+    if (digests.length === 0) names.add(name)
+  }
+
+  return [...names].sort().map((name) => ({
+    name: `image ${name}`,
+    leftOut: 'the image did not come from a registry, so a restore cannot pull it',
+    remedy: 'push it to a registry, or write it to a backed-up folder with docker save',
+    mayBeEmpty: true,
+  }))
 }
 
 /** True if a container is running, or is about to run again. */

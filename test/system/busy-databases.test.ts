@@ -195,7 +195,8 @@ describeAsRoot('Backups of busy databases', function () {
     sql('postgres', 'DROP DATABASE wiki;')
     asMariadbRoot('DROP DATABASE blog;')
     await autopilot('backup', 'run', 'bank')
-    const {findings, state} = JSON.parse(await autopilot('status', 'bank', '--json'))
+    const {findings, notLoadTested, state} = JSON.parse(await autopilot('status', 'bank', '--json'))
+    expect(notLoadTested, JSON.stringify(notLoadTested)).to.equal(undefined)
     expect(state).to.equal('ok')
     expect(findings, JSON.stringify(findings)).to.have.length(2)
     for (const database of ['wiki', 'blog']) {

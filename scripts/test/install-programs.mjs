@@ -35,6 +35,7 @@ const PACKAGES = {
   'qemu-img': 'qemu-utils',
   'qemu-system-x86_64': 'qemu-system-x86',
   rclone: 'rclone',
+  'redis-server': 'redis-server',
   restic: 'restic',
   setfacl: 'acl',
   sqlite3: 'sqlite3',

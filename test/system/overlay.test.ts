@@ -44,6 +44,7 @@ describe('staged files in a backup', () => {
     const service = fileService([lab.source], more)
     const selection = {...service, excludedPaths: [], backupFolders: [], markedFolders: [], keys: [], linkTargets: []}
     return payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(`cannot read ${file}`))
+      .payload
   }
 
   async function namesIn(stream: Stream): Promise<string[]> {

@@ -120,6 +120,22 @@ export function describeDestinationContract(
       expect(await list()).to.deep.equal([])
     })
 
+    if (!isNative) {
+      it('a second write replaces the data of the first', async () => {
+        const destination = await fixture.open()
+        const upload = await succeeded(destination.begin(labelOf(1), {isResumed: false}))
+        await succeeded(upload.write(await fixture.payload(1)))
+        const {sizeBytes} = await succeeded(upload.write(await fixture.payload(2)))
+        const {receipt} = await succeeded(upload.commit(SUMMARY))
+        await upload.close()
+        expect(receipt.sizeBytes).to.equal(sizeBytes)
+        expect(await listedIds()).to.deep.equal([receipt.id])
+        const payload = await succeeded(destination.get(receipt, ({message}) => expect.fail(message)))
+        await succeeded(read(payload))
+        await fixture.expectContents?.(payload, 2)
+      })
+    }
+
     it('a stored replica is listed as authentic, with the identity from its receipt', async () => {
       const {id, run, sizeBytes, time} = await backUp(1)
       const [listed, ...others] = await list()

@@ -236,7 +236,10 @@ export interface UploadOptions {
  * writes itself can appear earlier.
  */
 export interface Upload {
-  /** Writes the backup's data to the destination. For a new backup, this runs between the `pre` and `post` hooks. */
+  /**
+   * Writes the backup's data to the destination. For a new backup of files, this runs between the `pre` and `post`
+   * hooks, and a second call replaces the data of the first.
+   */
   write(payload: Payload): Async<WrittenData>
   /** Verifies the new backup by reading it back from the disk, and then signs and stores its metadata. */
   commit(summary: Summary): Async<Listed>

@@ -32,7 +32,7 @@ export interface Capturer {
   databases?(): Async<readonly DatabasePlan[]>
   /**
    * Prepares a service's data for a backup, and passes the data to `use`. Preparing includes running hooks, dumping
-   * databases and pausing the service. Always cleans up afterwards.
+   * databases and pausing the service. Always cleans up afterwards. May call `use` again if files changed meanwhile.
    */
   capture<T>(context: CaptureContext, use: (payload: Payload) => Async<T>): Async<Captured<T>>
 }

@@ -36,8 +36,14 @@ interface Selection {
 /**
  * Returns a program that writes the files of a service to stdout as a tar archive. It fails if a file is missing or unreadable.
  * @param root folder to which the paths are relative
+ * @param nameFile a file with further names, each ended by NUL. A directory in it is packed without its contents.
  */
-export function packingProgram(selection: Selection, excludedPaths: readonly string[] = [], root = '/'): Program {
+export function packingProgram(
+  selection: Selection,
+  excludedPaths: readonly string[] = [],
+  root = '/',
+  nameFile?: string,
+): Program {
   const {host, paths, staged} = selection
   const options = ['--create', '--file=-', '--format=posix', '--sparse', ...ATTRIBUTES, `--directory=${root}`]
   // List temporary files such as database dumps first, so that they are never excluded. tar applies exclude patterns
@@ -45,10 +51,20 @@ export function packingProgram(selection: Selection, excludedPaths: readonly str
   const unfiltered = staged === undefined ? [] : [withoutPrefix(staged.folder), ...stagedNames(staged)]
   const filters = paths.length === 0 ? [] : exclusions(selection, excludedPaths)
   const filtered = paths.map((path) => relative(path))
+  const named = nameFile === undefined ? [] : ['--no-recursion', '--null', '--no-unquote', `--files-from=${nameFile}`]
   return {
     command: 'tar',
     host,
-    args: [...options, REPRODUCIBLE, '--warning=no-file-ignored', ...unfiltered, ...filters, '--', ...filtered],
+    args: [
+      ...options,
+      REPRODUCIBLE,
+      '--warning=no-file-ignored',
+      ...unfiltered,
+      ...filters,
+      ...named,
+      '--',
+      ...filtered,
+    ],
   }
 }
 

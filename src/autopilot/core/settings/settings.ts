@@ -61,6 +61,8 @@ export interface ServiceSettings {
    * Docker services.
    */
   readonly excludedMounts?: readonly string[]
+  /** False if a backup must not pause a Docker service's containers to copy changing files. Default: true. */
+  readonly autoPause?: boolean
   /**
    * Paths and name patterns of directories whose contents change routinely. They are backed up, but deletions there
    * raise no data loss alert.

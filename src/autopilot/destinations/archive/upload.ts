@@ -95,6 +95,12 @@ function uploadTo(context: UploadContext): Upload {
     if (!FORMAT.test(format))
       return failAsync('not-supported', `cannot store an archive with the format ${JSON.stringify(format)}`)
     return tryInFolder(at, 'write to', async () => {
+      if (pending !== undefined) {
+        await list?.close()
+        for (const name of [`${pending.archive}${UNFINISHED}`, listFile]) folder.remove(name)
+        pending = undefined
+      }
+
       if (format === 'tar' && !isOpaque) list = await createFileList(folder, listFile)
       return {folder, archive: `${id}.${format}${suffixOf(compression)}`, compression}
     })

@@ -27,6 +27,8 @@ export interface Interruption {
   readonly kind: 'containers' | 'unit'
   /** Container IDs, or the name of a systemd unit. */
   readonly targets: readonly string[]
+  /** The host resumes the targets after this time, even if the autopilot hangs. Default: no limit. */
+  readonly limitSeconds?: number
 }
 
 /**
@@ -55,7 +57,7 @@ export function interruptionOf(
  * @param onNotResumed called if the programs might still be paused or stopped
  */
 export function whileInterrupted<T>(
-  {consistency, kind, targets}: Interruption,
+  {consistency, kind, limitSeconds, targets}: Interruption,
   {host, programs}: Shell,
   onNotResumed: (failed: Failure) => void,
   work: () => Async<T>,
@@ -63,11 +65,12 @@ export function whileInterrupted<T>(
   const [interrupt, resume] = COMMANDS[consistency][kind]
   // If the systemd unit is not running, leave it alone, so that it is not started after the backup.
   const guard = kind === 'unit' ? 'systemctl is-active --quiet -- "$@"' : 'true'
+  const wait = limitSeconds === undefined ? 'read -r line' : `timeout -s KILL ${limitSeconds} sh -c 'read -r line'`
   const script = `trap '' HUP INT TERM PIPE
 ${guard} || { echo interrupted; read -r line; echo held; exit; }
 ${interrupt} >/dev/null || { ${resume} >/dev/null 2>&1; exit 1; }
 echo interrupted
-read -r line && echo held
+${wait} && echo held
 ${resume} >/dev/null`
 
   async function run(): Promise<Result<T, Failure>> {
@@ -88,7 +91,7 @@ ${resume} >/dev/null`
     return err(
       failure(
         'task-failed',
-        `the database resumed before all its files had been copied, so the copy may be inconsistent`,
+        `the application resumed before all its files had been copied, so the copy may be inconsistent`,
       ),
     )
   }

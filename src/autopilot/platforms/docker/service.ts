@@ -35,6 +35,10 @@ export const compose: ServiceKind = {
       z.string().check(z.regex(/^[A-Za-z\d][\w.-]*$/)),
       'Name of a Docker container that was started with `docker run`. Use `container` instead of `compose`.',
     ),
+    auto_pause: optional(
+      z.boolean(),
+      'Whether a backup may pause the containers of a `docker` service for up to 30 seconds, to copy files that keep changing. Default: `true`.',
+    ),
     exclude_mounts: optional(
       z.array(path),
       'Host paths of bind mounts to skip in the backup of a `docker` service, such as a media library. A subfolder that has its own bind mount is still backed up. To skip such subfolders too, use `exclude`.',
@@ -46,7 +50,8 @@ export const compose: ServiceKind = {
     const {compose: composePath, container, project} = fields as Readonly<Record<string, string | undefined>>
     // Normalize the paths, because tar would restore files elsewhere if a path contained `..`.
     const excludedMounts = (fields['exclude_mounts'] as string[] | undefined)?.map((mount) => posix.resolve(mount))
-    return defined({compose: composePath && posix.resolve(composePath), container, project, excludedMounts})
+    const autoPause = fields['auto_pause'] as boolean | undefined
+    return defined({compose: composePath && posix.resolve(composePath), container, project, excludedMounts, autoPause})
   },
   missing: ({compose: composePath, container}) =>
     composePath === undefined && container === undefined
@@ -75,6 +80,8 @@ export const compose: ServiceKind = {
       ]
     },
     leftOut: localImages,
+    containers: (service, programs) =>
+      new ResultAsync(readApplication(service, programs)).map(({containers}) => containers.map(({id}) => id)),
     allowsDirectRead: true,
     hookFolder: ({compose: composePath}) => composePath,
     ...dockerRestore(),

@@ -7,6 +7,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {readConsistently, type ConsistentRead} from './consistency/read.js'
 import {databasePlans, withDatabases} from './databases.js'
 import {missingTools} from './file-set/file-set.js'
 import {withHooks} from './hooks.js'
@@ -49,14 +50,17 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const previous = earlier[0] && (earlier[0].components ?? [])
       const components = yield* componentsOf(selection, previous ?? [])
       const unreadable = new Map<string, string>()
-      const {components: databases, ...used} = yield* withDatabases(sources, {previous, run}, (overlay) =>
-        offer(selection, overlay, use, unreadable),
-      )
+      const {
+        components: databases,
+        value: read,
+        ...cleanup
+      } = yield* withDatabases(sources, {previous, run}, (overlay) => offer(selection, overlay, use, unreadable))
       const warnings = (await files.warnings?.(service, programs)) ?? []
       return ok({
-        ...used,
+        ...read,
+        ...cleanup,
         components: withUnreadable(merged(components, databases), unreadable, selection.paths),
-        warnings,
+        warnings: [...warnings, ...read.warnings],
       })
     })
   }
@@ -80,13 +84,28 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
    * Passes the files to back up to the callback `use`. It can read them as a tar stream or, where possible, one by one.
    * @param unreadable collects the files that could not be read
    */
-  function offer<T>(selection: Selection, overlay: Overlay, use: Use<T>, unreadable: Map<string, string>): Async<T> {
-    const payload = payloadOf(service, files, selection, overlay, programs, (file, reason) =>
+  function offer<T>(
+    selection: Selection,
+    overlay: Overlay,
+    use: Use<T>,
+    unreadable: Map<string, string>,
+  ): Async<ConsistentRead<T>> {
+    const {packed, payload} = payloadOf(service, files, selection, overlay, programs, (file, reason) =>
       unreadable.set(file, reason),
     )
-    if (payload.tree === undefined && payload.fileSet === undefined) return use(payload)
+    const readOnce = () => use(payload).map((value) => ({value, warnings: []}))
+    if (payload.tree === undefined && payload.fileSet === undefined) return readOnce()
+    const {containers} = files
+    const busy = containers && {
+      service,
+      selection: packed,
+      payload,
+      programs,
+      folder: `${overlay.folder}.changes`,
+      containers: () => containers(service, programs),
+    }
     return safeTry(async function* () {
-      const used = await use(payload)
+      const used = await (busy === undefined || packed.paths.length === 0 ? readOnce() : readConsistently(busy, use))
       yield* checkReadable(service.name, unreadable, {paths: selection.paths, stagingFolder: overlay.folder})
       // Check that the backed-up paths still exist after the backup. A file-by-file backup does not fail if a path
       // disappears midway: it only warns, and restic 0.14 does not even do that.

@@ -28,7 +28,7 @@ import {temporaryFolder} from './temporary.js'
  * Shell script that creates the private staging folder `$1`. It also deletes this service's staging folders that are
  * over a day old, which are leftovers of killed backups.
  */
-const NEW_STAGE = `find "\${1%/*}" -maxdepth 1 -user "$(id -u)" -name "homelab-*-\${1#*homelab-*-*-*-}" -mmin +1440 -exec rm -rf {} +
+export const NEW_STAGE = `find "\${1%/*}" -maxdepth 1 -user "$(id -u)" -name "homelab-*-\${1#*homelab-*-*-*-}" -mmin +1440 -exec rm -rf {} +
 rm -rf "$1" && mkdir -m 700 "$1"`
 const WRITE = 'umask 077 && mkdir -p -- "${1%/*}" && cat >"$1"'
 

@@ -4,7 +4,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {packingProgram} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {fileSet} from './file-set/file-set.js'
+import {fileSet, type FileSetSelection} from './file-set/file-set.js'
 import type {ServiceFiles} from './kind.js'
 import type {Selection} from './selection.js'
 import {tarStream} from './tar-stream.js'
@@ -37,7 +37,7 @@ export function allowsDirectRead({host, paths}: ServiceSettings, files: ServiceF
 
 /**
  * Returns a `Payload` that reads a service's files on demand, for a backup. In the payload, dumps or copies take the
- * place of live database files.
+ * place of live database files. Also returns the selection that it reads.
  * @param onUnreadable not used for disk images, because a guest needs all of them
  */
 export function payloadOf(
@@ -47,7 +47,7 @@ export function payloadOf(
   overlay: Overlay,
   programs: Programs,
   onUnreadable: OnUnreadable,
-): Payload {
+): {readonly payload: Payload; readonly packed: FileSetSelection} {
   const replaced = [...overlay.paths, ...overlay.omitted]
   const staged = overlay.paths.length === 0 ? undefined : {folder: overlay.folder, paths: overlay.paths}
   const paths = selection.paths.filter((root) => !replaced.some((path) => isWithin(root, path)))
@@ -67,9 +67,10 @@ export function payloadOf(
   // database. So allow direct reading only if the backup has no temporary files other than its metadata.
   const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)
   const tree = staged === undefined ? originals : {...originals, stagingFolder: staged.folder}
-  return {
+  const payload = {
     stream,
     ...(isDirect && {tree}),
     ...(files.hasDiskImages !== true && {fileSet: fileSet(packed, programs)}),
   }
+  return {payload, packed}
 }

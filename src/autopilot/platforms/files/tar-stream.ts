@@ -18,9 +18,10 @@ const SORTED = '--sort=name'
 /**
  * Returns the output of a tar program as a stream. Each read of the stream runs tar again, and gives the same bytes as
  * long as the files have not changed.
+ * @param prefix an archive on the same host whose entries come first. It must end right after its end marker.
  */
-export function tarStream(program: Program, programs: Programs, reading: TarReading = {}): Stream {
-  return {format: 'tar', read: (sink) => new ResultAsync(readTar(program, programs, sink, reading))}
+export function tarStream(program: Program, programs: Programs, reading: TarReading = {}, prefix?: string): Stream {
+  return {format: 'tar', read: (sink) => new ResultAsync(readTar(program, programs, sink, reading, prefix))}
 }
 
 async function readTar(
@@ -28,8 +29,12 @@ async function readTar(
   programs: Programs,
   sink: Sink,
   reading: TarReading,
+  prefix: string | undefined,
 ): Promise<Result<string[], Failure>> {
-  let tar = start({...program, args: [SORTED, ...program.args]}, programs)
+  let tar = start(
+    prefix === undefined ? {...program, args: [SORTED, ...program.args]} : appendedTo(prefix, program),
+    programs,
+  )
   async function* output(): Chunks {
     let isSilent = true
     for await (const chunk of tar.process.stdout as Chunks) {
@@ -71,6 +76,11 @@ async function readTar(
   // Reject a tar archive with no entries. Even an empty folder produces one entry, so something must have gone wrong.
   if (!hasEntries) return fail('check-failed', 'tar wrote an empty archive')
   return stored.andThen(() => warnings)
+}
+
+function appendedTo(archive: string, {args, command, host}: Program): Program {
+  const script = 'head -c -1024 -- "$0" || exit 3; exec "$@"'
+  return {command: 'sh', args: ['-c', script, archive, command, ...args], host}
 }
 
 function start(program: Program, programs: Programs): Running {

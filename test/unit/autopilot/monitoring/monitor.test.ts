@@ -1,12 +1,17 @@
 import {expect} from 'chai'
 import {err, ok, type Result} from 'neverthrow'
 import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
-import type {MonitoringSettings, ServiceChecks} from '../../../../src/autopilot/core/settings/settings.js'
+import type {
+  MonitoringSettings,
+  ServiceChecks,
+  ServiceSettings,
+} from '../../../../src/autopilot/core/settings/settings.js'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
 import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
+import {fileService} from '../../../helpers/file-capture.js'
 import {upgradeTarget} from '../../../../src/autopilot/updates/nodes/runs.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
@@ -64,6 +69,8 @@ class Lab {
     uplink: [ping('1.1.1.1'), ping('9.9.9.9')],
   }
 
+  backedUp: readonly ServiceSettings[] = []
+
   private constructor(
     readonly state: AutopilotState,
     readonly health: HealthRecords,
@@ -86,7 +93,12 @@ class Lab {
       return this.cluster
     }
     return new Monitor(
-      new StubAutopilot({health, state, timing, settings: {...DEFAULTS, monitoring: this.settings}})
+      new StubAutopilot({
+        health,
+        state,
+        timing,
+        settings: {...DEFAULTS, services: this.backedUp, monitoring: this.settings},
+      })
         .with(Checker, {probe})
         .with(ClusterWatch, {read})
         .with(Outbox, {
@@ -310,6 +322,17 @@ describe('monitoring', () => {
     lab.state.startStep('a', 'web')
     lab.state.addRun('b', 'backup', ['db'])
     lab.state.startStep('b', 'db')
+    lab.broken.add('web').add('db')
+    expect(await lab.check(service('web'), service('db'))).to.deep.equal({web: 'maintenance', db: 'down'})
+  })
+
+  it('keeps quiet during the backup of a Docker service, unless it is never paused', async () => {
+    lab.backedUp = [
+      fileService([], {name: 'web', container: 'web'}),
+      fileService([], {name: 'db', container: 'db', autoPause: false}),
+    ]
+    lab.state.addRun('a', 'backup', ['web', 'db'])
+    for (const name of ['web', 'db']) lab.state.startStep('a', name)
     lab.broken.add('web').add('db')
     expect(await lab.check(service('web'), service('db'))).to.deep.equal({web: 'maintenance', db: 'down'})
   })

@@ -138,13 +138,19 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
   }
 }
 
+/** Reads the fingerprint of a file that `fileSet` has listed. `changedAt` is its ctime, in seconds since 1970. */
+export function stateOf({fingerprint = ''}: ListedFile): {inode: string; isDirectory: boolean; changedAt: number} {
+  const [inode = '', , mode = '', , , , ctime] = fingerprint.split(' ')
+  return {inode, isDirectory: (Number.parseInt(mode, 16) & TYPE_MASK) === DIRECTORY, changedAt: Number(ctime)}
+}
+
 interface ScriptResult {
   readonly exitCode: number | undefined
   readonly warnings: readonly string[]
 }
 
 /** Runs a script that calls tar, and streams its output to `sink`. Fails like `tarWarnings`, or with `not-supported`. */
-function runScript(
+export function runScript(
   program: Program,
   programs: Programs,
   sink: Sink,

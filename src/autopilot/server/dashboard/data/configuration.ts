@@ -246,6 +246,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
   const {backup, commandMs, compose, domain, exclude, host, name, paths, plugin, post, pre, volatile, ...more} = service
   // Do not show `guestName` and `isGone` as settings, because they come from the cluster and not from the config file.
   const {
+    autoPause,
     consistency,
     databases,
     esxi,
@@ -296,6 +297,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     sqlite,
     databases: databases?.map(({engine, path, server}) => ({engine, path, server})),
     consistency,
+    auto_pause: autoPause,
     pre: hidden(pre),
     post: hidden(post),
     command_timeout: commandMs && time(commandMs),

@@ -1,0 +1,56 @@
+import type {ListedFile} from '../../../core/drivers/payload.js'
+import type {ByteString} from '../../../core/programs/tar-format.js'
+import {stateOf} from '../file-set/file-set.js'
+
+/** The files of a service by path, with each directory before its contents. */
+export type Listing = ReadonlyMap<ByteString, ListedFile>
+
+/** Limits for the files that are copied as a precaution, in addition to those that were seen to change. */
+export const RECENT_BYTES = 32 * 2 ** 20
+const RECENT_FILES = 1000
+
+/** Logs are recognized by name, because a database that grows may also have overwritten its first pages. */
+const LOG = /(?:[._-]log|\/log|\/logs?\/[^/]+\.(?:txt|jsonl?|out|err))$/i
+
+/**
+ * Returns the paths that were created, deleted or modified between two listings. Ignores logs that only grew, and the
+ * times of directories.
+ */
+export function changedPaths(before: Listing, after: Listing): ByteString[] {
+  const changed = [...before.keys()].filter((path) => !after.has(path))
+  for (const [path, file] of after) {
+    const earlier = before.get(path)
+    if (earlier === undefined || isModified(earlier, file)) changed.push(path)
+  }
+
+  return changed
+}
+
+function isModified(before: ListedFile, after: ListedFile): boolean {
+  if (before.fingerprint === after.fingerprint) return false
+  const state = stateOf(after)
+  const earlier = stateOf(before)
+  if (state.inode !== earlier.inode || state.isDirectory !== earlier.isDirectory) return true
+  return !state.isDirectory && !(LOG.test(after.path) && after.sizeBytes > before.sizeBytes)
+}
+
+/**
+ * Returns the most recently changed files, up to a fixed total size. They are the most likely to change next, and a
+ * change to a file that was not copied means that the backup has to start again.
+ */
+export function recentPaths(files: readonly ListedFile[]): ByteString[] {
+  const newestFirst = files
+    // A copy would lose the connection between hard links.
+    .filter(({inode}) => inode === undefined)
+    .map((file) => ({file, changedAt: stateOf(file).changedAt}))
+    .sort((a, b) => b.changedAt - a.changedAt)
+  const paths: ByteString[] = []
+  let bytes = 0
+  for (const {file} of newestFirst.slice(0, RECENT_FILES)) {
+    if (bytes + file.sizeBytes > RECENT_BYTES) continue
+    bytes += file.sizeBytes
+    paths.push(file.path)
+  }
+
+  return paths
+}

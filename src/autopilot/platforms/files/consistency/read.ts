@@ -1,0 +1,229 @@
+import fs from 'node:fs'
+import {err, ok, okAsync, ResultAsync, safeTry, type Err, type Result} from 'neverthrow'
+import {defined} from '../../../../domain/defined.js'
+import {fail, type Failure} from '../../../../domain/failure.js'
+import {withCleanup, type Async, type ListedFile, type Payload} from '../../../core/drivers/payload.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import type {Programs} from '../../../core/programs/program.js'
+import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {writersOf} from '../../databases/containers.js'
+import {whileInterrupted} from '../../databases/interruption.js'
+import {Shell} from '../../databases/shell.js'
+import {NEW_STAGE} from '../databases.js'
+import {fileSet, type FileSetSelection} from '../file-set/file-set.js'
+import {excludedBy} from '../in-place/exclusions.js'
+import {changedPaths, RECENT_BYTES, recentPaths, type Listing} from './changes.js'
+import {copyFiles, payloadAt, type Instant} from './copy.js'
+
+const PAUSE_SECONDS = 30
+/** More than this could hardly be copied within the time limit, so the pause would be in vain. */
+const MAX_COPY_BYTES = 4 * 2 ** 30
+const MAX_ATTEMPTS = 3
+const MAX_NAMED_FILES = 5
+/** Memory limit for one listing, which is enough for about 500,000 files. */
+const MAX_LISTING_BYTES = 2 ** 28
+/** The approximate memory that a listed file takes in addition to its path. */
+const LISTED_FILE_BYTES = 400
+
+const FREE_BYTES = 'echo $(($(stat -f -c "%a * %S" "$1")))'
+const HEALTHY = 'docker ps --quiet --no-trunc --filter health=healthy'
+/** Docker calls a paused container unhealthy until its next health check. This script waits for that check. */
+const AWAIT_HEALTH = `for _ in $(seq 330); do
+  docker inspect --format '{{if .State.Running}}{{.State.Health.Status}}{{end}}' "$@" | grep -q unhealthy || break
+  sleep 1
+done`
+
+export interface BusyFiles {
+  readonly service: ServiceSettings
+  /** The files to back up, without the databases that were dumped or copied. */
+  readonly selection: FileSetSelection
+  /** Reads the same files from their original place. */
+  readonly payload: Payload
+  /** A folder on the host for copies. It is created if needed, and removed afterwards. */
+  readonly folder: string
+  /** Returns the IDs of the containers that belong to the service. No others are paused. */
+  readonly containers: () => Async<readonly string[]>
+  readonly programs: Programs
+}
+
+export interface ConsistentRead<T> {
+  readonly value: T
+  /** Names the files that may be inconsistent. */
+  readonly warnings: readonly string[]
+  /** Set if a container might still be paused. */
+  readonly cleanupFailure?: Failure
+}
+
+/**
+ * Passes the state that a service's files had at one instant to `use`, as if the power had failed then. If files are
+ * changing, pauses their containers, and copies those files first. If another file changes while `use` runs, calls
+ * `use` again, and only its last result counts. Returns a warning if no attempt was consistent. Fails like `use`.
+ */
+export function readConsistently<T>(files: BusyFiles, use: (payload: Payload) => Async<T>): Async<ConsistentRead<T>> {
+  const reader = new ConsistentReader(files)
+  return withCleanup(
+    safeTry(() => reader.read(use)),
+    () => reader.close(),
+  )
+}
+
+type Steps<T> = AsyncGenerator<Err<never, Failure>, Result<T, Failure>>
+
+interface CopiedInstant extends Instant {
+  /** The paths that changed during the copy. */
+  readonly torn: readonly ByteString[]
+}
+
+class ConsistentReader {
+  readonly #host: Shell
+  readonly #isVolatile: (path: ByteString) => boolean
+  /** The paths that have been seen to change during this backup. */
+  readonly #changing = new Set<ByteString>()
+  /** The containers that were healthy before they were paused. */
+  readonly #healthy = new Set<string>()
+  #hasFolder = false
+  #cleanupFailure: Failure | undefined
+
+  constructor(private readonly files: BusyFiles) {
+    const {programs, selection, service} = files
+    this.#host = new Shell(programs, service.host, undefined)
+    const roots = selection.paths.map((root) => ({name: toBytes(root), path: toBytes(root)}))
+    this.#isVolatile = excludedBy(service.volatile ?? [], roots)
+  }
+
+  async *read<T>(use: (payload: Payload) => Async<T>): Steps<ConsistentRead<T>> {
+    const {payload, programs, selection} = this.files
+    const done = (value: T, warnings: readonly string[]) =>
+      ok({value, warnings, ...defined({cleanupFailure: this.#cleanupFailure})})
+
+    const first = await this.#observe()
+    if (first.isErr() && first.error.kind === 'unreachable') return err(first.error)
+    if (first.isErr()) return done(yield* use(payload), [`files were not checked for changes: ${first.error.message}`])
+
+    let before = first.value
+    for (let attempt = 1; ; attempt++) {
+      const captured = this.#changing.size === 0 ? undefined : await safeTry(() => this.#capture(before))
+      const obstacle = captured?.isErr() === true ? captured.error : undefined
+      const instant = captured?.unwrapOr(undefined)
+      const value = yield* use(instant === undefined ? payload : payloadAt(instant, selection, programs))
+
+      const after = yield* this.#list(programs)
+      const changed = this.#recordChanges(instant?.listing ?? before, after)
+      // Later changes do not affect files that were copied, or that did not exist at the instant.
+      const missed = changed.filter(
+        (path) => instant === undefined || (instant.listing.has(path) && !instant.copied.has(path)),
+      )
+      if (missed.length === 0 || obstacle !== undefined || attempt === MAX_ATTEMPTS)
+        return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle))
+      before = after
+    }
+  }
+
+  async close(): Promise<void> {
+    if (this.#hasFolder) await this.#host.uninterruptible().run('rm -rf -- "$1"', {args: [this.files.folder]})
+    if (this.#healthy.size > 0 && this.#cleanupFailure === undefined)
+      await this.#host.run(AWAIT_HEALTH, {args: [...this.#healthy]})
+  }
+
+  /** Watches the files for a second, so that a busy service is not read in vain. Returns their latest listing. */
+  #observe(): Async<Listing> {
+    const {programs} = this.files
+    return this.#list(programs).andThen((first) =>
+      this.#host
+        .run('sleep 1')
+        .andThen(() => this.#list(programs))
+        .andTee((second) => this.#recordChanges(first, second)),
+    )
+  }
+
+  #list(programs: Programs): Async<Listing> {
+    const {folder, selection} = this.files
+    const listing = new Map<ByteString, ListedFile>()
+    let bytes = 0
+    const listed = fileSet(selection, programs).list((file) => {
+      bytes += file.path.length + LISTED_FILE_BYTES
+      if (bytes > MAX_LISTING_BYTES) throw new Error('there are too many files')
+      if (!isWithin(file.path, folder)) listing.set(file.path, file)
+    })
+    return listed.map(() => listing)
+  }
+
+  #recordChanges(before: Listing, after: Listing): ByteString[] {
+    const changed = changedPaths(before, after).filter((path) => !this.#isVolatile(path))
+    for (const path of changed) this.#changing.add(path)
+    return changed
+  }
+
+  /** Copies the changing files, during a pause if possible. */
+  async *#capture(before: Listing): Steps<CopiedInstant> {
+    const {folder, programs} = this.files
+    const host = this.#host
+    this.#hasFolder = true
+    yield* host.run(NEW_STAGE, {args: [folder]})
+    const freeBytes = Number(yield* host.run(FREE_BYTES, {args: [folder]}))
+    let bytes = 0
+    for (const path of this.#changing) bytes += before.get(path)?.sizeBytes ?? 0
+    if (bytes > MAX_COPY_BYTES) return fail('no-capacity', 'they are too large to copy during a pause')
+    if (bytes + RECENT_BYTES > freeBytes / 2) return fail('no-capacity', '/var/tmp has no space for a copy')
+
+    const targets = yield* this.#writers()
+    if (targets.length === 0) {
+      let instant = yield* this.#copy(before, programs)
+      for (let attempt = 1; attempt < MAX_ATTEMPTS && instant.torn.length > 0; attempt++)
+        instant = yield* this.#copy(instant.listing, programs)
+      return ok(instant)
+    }
+
+    const healthy = yield* host.run(HEALTHY)
+    for (const id of targets) if (healthy.includes(id)) this.#healthy.add(id)
+    const pause = {consistency: 'pause', kind: 'containers', targets, limitSeconds: PAUSE_SECONDS} as const
+    const onNotResumed = (failed: Failure): void => void (this.#cleanupFailure = failed)
+    const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.#copy(before, limited))
+    return await whileInterrupted(pause, host, onNotResumed, () => new ResultAsync(copy()))
+  }
+
+  #copy(before: Listing, programs: Programs): Async<CopiedInstant> {
+    const {folder, selection} = this.files
+    return this.#list(programs).andThen((listing) => {
+      this.#recordChanges(before, listing)
+      const others = [...listing.values()].filter(
+        ({fingerprint, path}) => fingerprint !== undefined && !this.#changing.has(path),
+      )
+      const recent = recentPaths(others).filter((path) => !this.#isVolatile(path))
+      const instant = {listing, copied: new Set([...this.#changing, ...recent]), folder}
+      // List again even during a pause, because a process outside the containers may write too.
+      return copyFiles(instant, selection, programs)
+        .andThen(() => this.#list(programs))
+        .map((after) => ({...instant, torn: this.#recordChanges(listing, after)}))
+    })
+  }
+
+  /** Returns the IDs of the service's running containers that can write to a path with changing files. */
+  #writers(): Async<string[]> {
+    const {containers, selection, service} = this.files
+    if (service.autoPause === false) return okAsync([])
+    const changing = [...this.#changing]
+    const roots = selection.paths.filter((root) => changing.some((path) => isWithin(path, toBytes(root))))
+    const writers = ResultAsync.combine(roots.map((root) => writersOf(root, this.#host)))
+    return ResultAsync.combine([containers(), writers]).map(([own, found]) => {
+      const running = found.flat().filter(({id, isPaused}) => !isPaused && own.includes(id) && !isThisContainer(id))
+      return [...new Set(running.map(({id}) => id))]
+    })
+  }
+}
+
+/** True if the autopilot runs in this container. It could not resume itself. */
+function isThisContainer(id: string): boolean {
+  const mounts = '/proc/self/mountinfo'
+  return fs.existsSync(mounts) && fs.readFileSync(mounts, 'utf8').includes(`/${id}/hostname `)
+}
+
+function inconsistencyWarnings(paths: readonly ByteString[], obstacle: Failure | undefined): string[] {
+  const sorted = [...new Set(paths)].sort()
+  if (sorted.length === 0) return []
+  const names = sorted.slice(0, MAX_NAMED_FILES).map((path) => toText(path))
+  const more = sorted.length > names.length ? ` and ${sorted.length - names.length} more` : ''
+  const reason = obstacle === undefined ? '' : ` (${obstacle.message})`
+  return [`possibly inconsistent files, which kept changing during the backup${reason}: ${names.join(', ')}${more}`]
+}

@@ -1,0 +1,162 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {okAsync} from 'neverthrow'
+import type {Async, Payload} from '../../../../../src/autopilot/core/drivers/payload.js'
+import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
+import type {Chunks} from '../../../../../src/autopilot/core/programs/streams.js'
+import {readEntries, type Take, type TarEntry} from '../../../../../src/autopilot/core/programs/tar-entries.js'
+import {whileInterrupted} from '../../../../../src/autopilot/platforms/databases/interruption.js'
+import {Shell} from '../../../../../src/autopilot/platforms/databases/shell.js'
+import {RECENT_BYTES} from '../../../../../src/autopilot/platforms/files/consistency/changes.js'
+import {readConsistently} from '../../../../../src/autopilot/platforms/files/consistency/read.js'
+import {payloadOf} from '../../../../../src/autopilot/platforms/files/packing.js'
+import {listedFiles} from '../../../../../src/autopilot/platforms/files/settings.js'
+import {failed, succeeded} from '../../../../helpers/autopilot/destination-contract.js'
+import {fileService} from '../../../../helpers/file-capture.js'
+
+type Contents = Record<string, string>
+
+describe('reading files that keep changing', function () {
+  this.timeout(120_000)
+  let home: string
+  let data: string
+  let programs: Programs
+
+  const write = (name: string, text: string): void => fs.writeFileSync(`${data}/${name}`, text)
+  const calls = (): string[] => fs.readFileSync(`${home}/calls`, 'utf8').split('\n').slice(0, -1)
+
+  /** Writes a sparse file that is too large to be copied as a precaution. */
+  function writeLarge(name: string, text: string): void {
+    write(name, text)
+    fs.truncateSync(`${data}/${name}`, RECENT_BYTES + 1)
+  }
+
+  /** Installs a `docker` with two containers that mount the data. `onPause` is a shell command. */
+  function installDocker(onPause = 'true'): void {
+    const mounts = [{Source: data, Destination: '/data', RW: true}]
+    const lines = ['own', 'foreign'].map((id) =>
+      JSON.stringify({id, name: id, image: 'app', isPaused: false, isDisposable: false, mounts}),
+    )
+    const script = `#!/bin/sh
+case $* in
+*health*) ;;
+ps*) echo own foreign ;;
+inspect*) echo '${lines.join('\n')}' ;;
+*) echo "$*" >>${home}/calls; [ "$1" != pause ] || ${onPause} ;;
+esac`
+    fs.writeFileSync(`${home}/bin/docker`, script, {mode: 0o755})
+  }
+
+  beforeEach(() => {
+    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-consistency-'))
+    data = `${home}/data`
+    for (const folder of ['bin', 'data', 'stage/_homelab']) fs.mkdirSync(`${home}/${folder}`, {recursive: true})
+    fs.writeFileSync(`${home}/stage/_homelab/dump`, 'rows')
+    fs.writeFileSync(`${home}/calls`, '')
+    programs = new Programs({PATH: `${home}/bin:${process.env['PATH']}`})
+    installDocker()
+  })
+
+  afterEach(() => fs.rmSync(home, {recursive: true}))
+
+  /** Returns the start of each file in a payload, by its name. */
+  function contentsOf({fileSet, stream}: Payload, form: string): Async<Contents> {
+    const contents: Contents = {}
+    async function add({extents, path: name, size, type}: TarEntry, take: Take): Promise<void> {
+      if (type !== 'file') return
+      let text = ''
+      for await (const chunk of take(Math.min(extents?.[0]?.[1] ?? size, 16))) text += Buffer.from(chunk).toString()
+      contents[path.basename(name)] = text.replaceAll('\0', '')
+    }
+
+    async function addAll(bytes: Chunks): Promise<void> {
+      for await (const {entry, take} of readEntries(bytes)) await add(entry, take)
+    }
+
+    if (form === 'stream') return stream!.read(addAll).map(() => contents)
+    const paths: string[] = []
+    const listed = fileSet!.list((file) => void paths.push(file.path))
+    return listed.andThen(() => fileSet!.read(paths, add)).map(() => contents)
+  }
+
+  /** @param changes what the application does at the start of each upload */
+  async function backUp(form: string, changes: readonly (() => void)[]) {
+    const service = fileService([data])
+    const selection = {...service, excludedPaths: [], backupFolders: [], markedFolders: [], keys: [], linkTargets: []}
+    const overlay = {folder: `${home}/stage`, paths: ['/_homelab'], omitted: []}
+    const {packed, payload} = payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(file))
+    const folder = `${home}/copies`
+    const files = {service, selection: packed, payload, programs, folder, containers: () => okAsync(['own'])}
+    let uploads = 0
+    const read = await succeeded(
+      readConsistently(files, (offered) => {
+        changes[uploads++]?.()
+        return contentsOf(offered, form)
+      }),
+    )
+    expect(fs.existsSync(folder)).to.equal(false)
+    return {...read, uploads}
+  }
+
+  for (const form of ['stream', 'fileSet']) {
+    it(`stores the state during the pause, without later changes, as a ${form}`, async () => {
+      writeLarge('photo', 'cat')
+      write('manifest', '1')
+      const rotate = (from: number) => () => {
+        fs.rmSync(`${data}/part ${from}`, {force: true})
+        write(`part ${from + 1}`, 'keys')
+        write('manifest', String(from + 1))
+      }
+
+      expect(await backUp(form, [rotate(1), rotate(2)])).to.deep.equal({
+        value: {dump: 'rows', manifest: '2', 'part 2': 'keys', photo: 'cat'},
+        warnings: [],
+        uploads: 2,
+      })
+      expect(calls()).to.deep.equal(['pause own', 'unpause own'])
+    })
+
+    it(`starts again if a file changes that was not copied, as a ${form}`, async () => {
+      writeLarge('base', '1')
+      const changes = [() => write('index', '1'), () => writeLarge('base', '2'), () => writeLarge('base', '3')]
+      expect(await backUp(form, changes)).to.deep.equal({
+        value: {base: '2', dump: 'rows', index: '1'},
+        warnings: [],
+        uploads: 3,
+      })
+    })
+  }
+
+  it('does not pause for a log that grew, but for any other file that grew', async () => {
+    for (const name of ['app.log', 'index.db']) write(name, '1')
+    expect(await backUp('stream', [() => write('app.log', '12')])).to.include({uploads: 1})
+    expect(calls()).to.deep.equal([])
+    expect(await backUp('stream', [() => write('index.db', '12')])).to.include({uploads: 2})
+  })
+
+  it('names a file that still changed during the last attempt', async () => {
+    const names = ['a', 'b', 'c']
+    for (const name of names) writeLarge(name, '1')
+    const changes = names.map((name) => () => writeLarge(name, '2'))
+    expect((await backUp('stream', changes)).warnings).to.deep.equal([
+      `possibly inconsistent files, which kept changing during the backup: ${data}/c`,
+    ])
+  })
+
+  it('stores the backup and gives the reason if the pause fails', async () => {
+    installDocker('{ echo no freezer >&2; exit 1; }')
+    const {value, warnings} = await backUp('stream', [() => write('index', '1'), () => write('index', '22')])
+    expect(value).to.include({index: '22'})
+    expect(warnings.join('\n')).to.include('no freezer').and.include(`${data}/index`)
+  })
+
+  it('resumes the containers at the time limit, although the copy has not ended', async () => {
+    const host = new Shell(programs, undefined, undefined)
+    const pause = {consistency: 'pause', kind: 'containers', targets: ['own'], limitSeconds: 1} as const
+    const copyUntilResumed = () => host.run(`until grep -q unpause ${home}/calls; do sleep 0.1; done`)
+    const {message} = await failed(whileInterrupted(pause, host, () => expect.fail(), copyUntilResumed))
+    expect(message).to.include('resumed before')
+  })
+})

@@ -6,6 +6,7 @@
  *     npm run bench -- diff              the requests of `export` and `diff` for 200 guests
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
+ *     npm run bench -- pause             the pause of a container with a 200 MB and a 2 GB mount (only if named; needs root)
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 10 minutes)
  *     npm run bench -- cloud memory      single scenarios of `backups`, see bench/backups.mjs
  *     npm run bench -- --check           exit 1 if a measurement is over its target
@@ -27,6 +28,7 @@ import {parse, stringify} from 'yaml'
 import {benchAgainst} from './against.mjs'
 import {AUDIT_TARGETS, benchAudit} from './audit.mjs'
 import {benchChanges} from './changes.mjs'
+import {benchPause} from './pause.mjs'
 import {benchPlacement} from './placement.mjs'
 import {benchSimulator} from './simulator.mjs'
 import {benchUpload} from './upload.mjs'
@@ -362,7 +364,7 @@ async function benchClient() {
 }
 
 async function main() {
-  const known = ['client', 'diff', 'audit', 'changes', 'backups', ...SCENARIO_NAMES]
+  const known = ['client', 'diff', 'audit', 'changes', 'pause', 'backups', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
   const scale = Number(options.scale)
@@ -375,6 +377,13 @@ async function main() {
   if (chosen.includes('audit')) await auditCosts()
   if (chosen.includes('changes'))
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
+  if (chosen.includes('pause')) {
+    const pauses = benchPause()
+    const rows = pauses.map(([megabytes, ms]) => [String(megabytes), ms.toFixed(0)])
+    console.log(`\nThe pause with 10 MB changing (target: at most 2 × the first)\n\n${table([['MB', 'ms'], ...rows])}`)
+    if (pauses[1][1] > 2 * pauses[0][1]) missed++
+  }
+
   const scenarios = SCENARIO_NAMES.filter((name) => chosen.includes('backups') || chosen.includes(name))
   if (scenarios.length > 0) missed += await benchBackups(scenarios, scale)
   if (options.check && missed > 0) process.exitCode = 1

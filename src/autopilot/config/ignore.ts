@@ -81,7 +81,7 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
     line: `${setting}: ${inline([entry])}`,
     isListed: listed?.includes(entry) === true,
     effect: isVolatile
-      ? `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up.`
+      ? `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up, but not checked for changes during a backup.`
       : `The absence of ${inline(subject)} from the backups of ${service.name} will no longer be reported.`,
   })
 }

@@ -74,7 +74,9 @@ ${wait} && echo held
 ${resume} >/dev/null`
 
   async function run(): Promise<Result<T, Failure>> {
-    const running = programs.uninterruptible().start({command: 'sh', args: ['-c', script, 'sh', ...targets], host})
+    // In a process group of its own, the script survives a signal to the autopilot's whole group. ssh needs the terminal.
+    const program = {command: 'sh', args: ['-c', script, 'sh', ...targets], host, withoutTerminal: host === undefined}
+    const running = programs.uninterruptible().start(program)
     const ended = programs.finish(running.ended)
     const output = watchOutput(running, 'interrupted')
     let result: Result<T, Failure> | undefined

@@ -10,7 +10,7 @@ export const RECENT_BYTES = 32 * 2 ** 20
 const RECENT_FILES = 1000
 
 /** Logs are recognized by name, because a database that grows may also have overwritten its first pages. */
-const LOG = /(?:[._-]log|\/log|\/logs?\/[^/]+\.(?:txt|jsonl?|out|err))$/i
+const LOG = /(?:[./_-]log(?:\.[\d-]+)?|log\.(?:txt|jsonl?)|\/syslog|\/logs?\/[^/]+\.(?:txt|jsonl?|out|err))$/i
 
 /**
  * Returns the paths that were created, deleted or modified between two listings. Ignores logs that only grew, and the

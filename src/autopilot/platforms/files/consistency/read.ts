@@ -7,7 +7,7 @@ import {isWithin} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
-import {writersOf} from '../../databases/containers.js'
+import {writableMounts, writersOf} from '../../databases/containers.js'
 import {whileInterrupted} from '../../databases/interruption.js'
 import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
@@ -17,7 +17,7 @@ import {changedPaths, RECENT_BYTES, recentPaths, type Listing} from './changes.j
 import {copyFiles, payloadAt, type Instant} from './copy.js'
 
 const PAUSE_SECONDS = 30
-/** More than this could hardly be copied within the time limit, so the pause would be in vain. */
+/** More than this could hardly be copied within the time limit. */
 const MAX_COPY_BYTES = 4 * 2 ** 30
 const MAX_ATTEMPTS = 3
 const MAX_NAMED_FILES = 5
@@ -80,6 +80,8 @@ class ConsistentReader {
   readonly #isVolatile: (path: ByteString) => boolean
   /** The paths that have been seen to change during this backup. */
   readonly #changing = new Set<ByteString>()
+  /** The changing files that do not fit into the copy. They are read from their original place. */
+  readonly #tooLarge = new Set<ByteString>()
   /** The containers that were healthy before they were paused. */
   readonly #healthy = new Set<string>()
   #hasFolder = false
@@ -114,7 +116,8 @@ class ConsistentReader {
       const missed = changed.filter(
         (path) => instant === undefined || (instant.listing.has(path) && !instant.copied.has(path)),
       )
-      if (missed.length === 0 || obstacle !== undefined || attempt === MAX_ATTEMPTS)
+      const isFinal = missed.every((path) => this.#tooLarge.has(path))
+      if (isFinal || obstacle !== undefined || attempt === MAX_ATTEMPTS)
         return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle))
       before = after
     }
@@ -162,10 +165,14 @@ class ConsistentReader {
     this.#hasFolder = true
     yield* host.run(NEW_STAGE, {args: [folder]})
     const freeBytes = Number(yield* host.run(FREE_BYTES, {args: [folder]}))
-    let bytes = 0
-    for (const path of this.#changing) bytes += before.get(path)?.sizeBytes ?? 0
-    if (bytes > MAX_COPY_BYTES) return fail('no-capacity', 'they are too large to copy during a pause')
-    if (bytes + RECENT_BYTES > freeBytes / 2) return fail('no-capacity', '/var/tmp has no space for a copy')
+    let budget = Math.min(MAX_COPY_BYTES, freeBytes / 2 - RECENT_BYTES)
+    if (budget <= 0) return fail('no-capacity', '/var/tmp has no space for a copy')
+    // Take the smallest files first, so that one large download does not leave a store beside it unprotected.
+    const changing = [...this.#changing].flatMap((path) => before.get(path) ?? [])
+    for (const {path, sizeBytes} of changing.sort((a, b) => a.sizeBytes - b.sizeBytes)) {
+      budget -= sizeBytes
+      if (budget < 0) this.#tooLarge.add(path)
+    }
 
     const targets = yield* this.#writers()
     if (targets.length === 0) {
@@ -191,7 +198,7 @@ class ConsistentReader {
         ({fingerprint, path}) => fingerprint !== undefined && !this.#changing.has(path),
       )
       const recent = recentPaths(others).filter((path) => !this.#isVolatile(path))
-      const instant = {listing, copied: new Set([...this.#changing, ...recent]), folder}
+      const instant = {listing, copied: new Set([...this.#toCopy(), ...recent]), folder}
       // List again even during a pause, because a process outside the containers may write too.
       return copyFiles(instant, selection, programs)
         .andThen(() => this.#list(programs))
@@ -199,15 +206,27 @@ class ConsistentReader {
     })
   }
 
+  #toCopy(): ByteString[] {
+    return [...this.#changing].filter((path) => !this.#tooLarge.has(path))
+  }
+
   /** Returns the IDs of the service's running containers that can write to a path with changing files. */
   #writers(): Async<string[]> {
     const {containers, selection, service} = this.files
     if (service.autoPause === false) return okAsync([])
-    const changing = [...this.#changing]
-    const roots = selection.paths.filter((root) => changing.some((path) => isWithin(path, toBytes(root))))
+    const changing = this.#toCopy()
+    const hasChanges = (folder: string) => changing.some((path) => isWithin(path, toBytes(folder)))
+    const roots = selection.paths.filter((root) => hasChanges(root))
     const writers = ResultAsync.combine(roots.map((root) => writersOf(root, this.#host)))
-    return ResultAsync.combine([containers(), writers]).map(([own, found]) => {
-      const running = found.flat().filter(({id, isPaused}) => !isPaused && own.includes(id) && !isThisContainer(id))
+    return ResultAsync.combine([containers(), writers, writableMounts(this.#host)]).map(([own, found, mounts]) => {
+      // A container that mounts only other parts of a project's folder, such as its database, keeps running.
+      const running = found
+        .flat()
+        .filter(
+          ({id, path}) =>
+            path !== undefined || mounts.some(({container, Source}) => container.id === id && hasChanges(Source)),
+        )
+        .filter(({id, isPaused}) => !isPaused && own.includes(id) && !isThisContainer(id))
       return [...new Set(running.map(({id}) => id))]
     })
   }

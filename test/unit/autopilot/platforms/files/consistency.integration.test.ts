@@ -34,8 +34,8 @@ describe('reading files that keep changing', function () {
   }
 
   /** Installs a `docker` with two containers that mount the data. `onPause` is a shell command. */
-  function installDocker(onPause = 'true'): void {
-    const mounts = [{Source: data, Destination: '/data', RW: true}]
+  function installDocker(onPause = 'true', mounted = data): void {
+    const mounts = [{Source: mounted, Destination: '/data', RW: true}]
     const lines = ['own', 'foreign'].map((id) =>
       JSON.stringify({id, name: id, image: 'app', isPaused: false, isDisposable: false, mounts}),
     )
@@ -130,10 +130,33 @@ esac`
   }
 
   it('does not pause for a log that grew, but for any other file that grew', async () => {
-    for (const name of ['app.log', 'index.db']) write(name, '1')
-    expect(await backUp('stream', [() => write('app.log', '12')])).to.include({uploads: 1})
+    const logs = ['app.log', 'app.log.2027-01-31', 'log.txt', 'querylog.json', 'syslog']
+    for (const name of [...logs, 'index.db']) write(name, '1')
+    expect(await backUp('stream', [() => logs.forEach((name) => write(name, '12'))])).to.include({uploads: 1})
     expect(calls()).to.deep.equal([])
     expect(await backUp('stream', [() => write('index.db', '12')])).to.include({uploads: 2})
+  })
+
+  it('copies a store although a download beside it is too large, and names only the download', async () => {
+    const change = (text: string) => () => {
+      write('index', text)
+      write('download', text)
+      fs.truncateSync(`${data}/download`, 5 * 2 ** 30)
+    }
+    const {uploads, value, warnings} = await backUp('fileSet', [change('1'), change('22')])
+    expect([uploads, value['index']]).to.deep.equal([2, '1'])
+    expect(warnings).to.deep.equal([
+      `possibly inconsistent files, which kept changing during the backup: ${data}/download`,
+    ])
+  })
+
+  it('pauses a container only if one of its mounts has changing files', async () => {
+    for (const folder of ['db', 'index']) fs.mkdirSync(`${data}/${folder}`)
+    installDocker('true', `${data}/db`)
+    await backUp('stream', [() => write('index/segment', '1')])
+    expect(calls()).to.deep.equal([])
+    await backUp('stream', [() => write('db/page', '1')])
+    expect(calls()).to.deep.equal(['pause own', 'unpause own'])
   })
 
   it('names a file that still changed during the last attempt', async () => {

@@ -15,7 +15,7 @@ export interface ComponentContext extends InspectionContext {
   readonly notBackedUp: readonly string[]
   /** True if `previous` is a backup that was restored in place after the last backup. */
   readonly isRestored: boolean
-  /** True if a `pre` hook runs before each backup. It may create a directory anew, with new files under the old names. */
+  /** True if a `pre` hook runs before each backup. It may recreate a directory, with new files under the old names. */
   readonly hasPreHook: boolean
 }
 

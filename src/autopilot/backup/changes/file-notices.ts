@@ -14,7 +14,7 @@ import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from '.
 
 /**
  * How many open notices about the same folder, or dated folders like it, may hold a backup for files that are not old. Without a limit, a service
- * that rewrites its files every day would fill the destination while its owner is away.
+ * that rewrites its files every day would fill the destination with held backups.
  */
 const MAX_HOLDS_FOR_NEW_FILES = 3
 

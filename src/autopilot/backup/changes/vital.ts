@@ -91,7 +91,7 @@ function singleLoss({file, kind}: Loss): VitalLoss {
   return {path: file.path, what: kind === 'deleted' ? 'was deleted' : 'lost most of its contents'}
 }
 
-/** Leaves out the dumps, archives and logs that were deleted to make room for a new one. That is no loss at any age. */
+/** Leaves out the dumps, archives and logs that were replaced by a new one. That is no loss at any age. */
 export function withoutRotated(changes: Comparison): Comparison {
   const {losses} = changes
   const candidates = [...losses.filter(({file, kind}) => kind === 'deleted' && KEPT_IN_SERIES.test(file.path))]

@@ -171,6 +171,14 @@ describe('pages of the dashboard', () => {
     expect([iconOf(page, 'db'), iconOf(page, 'lab')]).to.deep.equal([undefined, 'warn'])
   })
 
+  it('a service page names a database whose dump has not been load-tested', async () => {
+    const target = primaryTarget(SETTINGS, SETTINGS.services[0]!)
+    const components = [{kind: 'database', name: 'shop', database: {engine: 'postgresql', method: 'dump'}}] as const
+    const receipt = {id: 'backup', run: 'run', time: NOW, sizeBytes: GIB, components}
+    autopilot.catalog.save(target, {receipt, observations: [{kind: 'read', at: NOW, sizeBytes: GIB}]})
+    expect(await get('/services/db')).to.contain('shop is not load-tested: no test has run yet')
+  })
+
   it('a service page shows the node, the address and the load, and names backups by date and age', async () => {
     store(NOW - 9 * HOUR_MS)
     const text = (await get('/services/db')).replaceAll(/(?:<[^>]+>| )+/g, ' ')

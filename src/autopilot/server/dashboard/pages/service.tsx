@@ -116,7 +116,7 @@ function Fact({children, label}: {readonly label: string; readonly children?: Ch
 }
 
 function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
-  const {copies = [], notTestable, restoreSeconds} = service
+  const {copies = [], notLoadTested = [], notTestable, restoreSeconds} = service
   return (
     <dl class="facts">
       <Fact label="Last backup">
@@ -134,6 +134,11 @@ function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
         ) : (
           <small>{notTestable}</small>
         )}
+        {notLoadTested.map(({database, reason}) => (
+          <small>
+            {database} is not load-tested: {reason}
+          </small>
+        ))}
       </Fact>
     </dl>
   )

@@ -76,6 +76,38 @@ describe('immutable destinations', () => {
     })
   }
 
+  /** Replaces a service's snapshot by one with the same signature, in whose archive a text is changed. */
+  function forge(service: string, from: string, to: string): void {
+    const [{hostname, id, tags, time}] = JSON.parse(restic('snapshots', '--json', `--tag=service=${service}`))
+    const env = {PATH: process.env['PATH'], RESTIC_PASSWORD: QUICK_PASSWORD, TZ: 'UTC'}
+    const repository = ['--no-cache', '-r', lab.at('served')]
+    const archive = execFileSync('restic', [...repository, 'dump', id, `/${service}.tar`], {env, encoding: 'latin1'})
+    expect(archive).to.include(from)
+    const options = [
+      `--stdin-filename=/${service}.tar`,
+      `--host=${hostname}`,
+      `--time=${new Date(time).toISOString().replace('T', ' ').replace('Z', '')}`,
+      ...tags.map((tag: string) => `--tag=${tag}`),
+    ]
+    const input = Buffer.from(archive.replaceAll(from, to), 'latin1')
+    execFileSync('restic', [...repository, 'backup', '--stdin', ...options], {env, input})
+    restic('forget', id)
+  }
+
+  it('a copy or recovery bundle with forged contents and its original signature is refused', async () => {
+    lab.configure([friend()])
+    lab.write('photos/diary.txt', 'genuine')
+    await lab.run('backup', 'run')
+    forge('photos', 'genuine', 'planted')
+    forge('_cluster', 'keep_last', 'keep_past')
+
+    const restored = await lab.run('restore', 'photos', '--from', 'friend', '--to', lab.at('restored'))
+    expect(JSON.stringify(restored)).to.include('do not match its signature')
+    expect(fs.readdirSync(lab.at('restored'))).to.deep.equal([])
+    const recovered = await lab.run('recover', '--from', 'friend', '--dry-run')
+    expect(JSON.stringify(recovered)).to.include('do not match its signature')
+  })
+
   it('accepts an append-only server, and reports a server that allows deletion', async () => {
     lab.configure([friend()])
     await lab.run('backup', 'run')

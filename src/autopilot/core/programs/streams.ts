@@ -14,6 +14,38 @@ export async function sha256Of(chunks: Chunks): Promise<string> {
   return hash.digest('hex')
 }
 
+export interface Measured {
+  readonly sha256: string
+  readonly bytes: number
+}
+
+/** Passes a stream to `sink`, and returns its SHA-256 (hex) and length. Both include the data that `sink` left unread. */
+export async function measure(
+  chunks: Chunks,
+  sink: (chunks: Chunks) => Promise<void> = drain,
+): Promise<Measured> {
+  const hash = createHash('sha256')
+  let bytes = 0
+  async function* hashing(): AsyncGenerator<Uint8Array> {
+    for await (const chunk of chunks) {
+      hash.update(chunk)
+      bytes += chunk.length
+      yield chunk
+    }
+  }
+
+  const hashed = hashing()
+  try {
+    // This iterator has no `return`, so a sink that stops early does not close the stream.
+    await sink({[Symbol.asyncIterator]: () => ({next: () => hashed.next()})})
+    await drain(hashed)
+  } finally {
+    void hashed.return(undefined).catch(() => {})
+  }
+
+  return {sha256: hash.digest('hex'), bytes}
+}
+
 /**
  * Splits a stream into records at a separator, and decodes them as latin1. Throws if a record is too long, or if the
  * last one is incomplete.

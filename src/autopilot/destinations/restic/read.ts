@@ -3,6 +3,7 @@ import {failure, type Failure} from '../../../domain/failure.js'
 import {fileCollector, type FileQuery} from '../../core/drivers/destination.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {unreadable, type Async, type Payload, type Sink, type Snapshot} from '../../core/drivers/payload.js'
+import {measure} from '../../core/programs/streams.js'
 import type {Damage, FileEntry} from '../../core/state/catalog-records.js'
 import {filesInTar} from '../../platforms/files/unpack.js'
 import {entryOf, listNodes, type Node} from './file-list.js'
@@ -11,7 +12,7 @@ import {UNREADABLE} from './messages.js'
 import {indexedFiles, indexedStream, type SnapshotReader} from './mirror/read.js'
 import type {OpenRepository} from './open.js'
 import type {Restic} from './restic.js'
-import {contentsOf, FILES, INDEXED, streamFile, type SnapshotRecord} from './snapshots.js'
+import {CHECKSUM, contentsOf, FILES, INDEXED, streamFile, tagValue, type SnapshotRecord} from './snapshots.js'
 
 /** A restic snapshot, with the details that `restic copy` needs to copy it to another repository. */
 export interface ResticSnapshot extends Snapshot {
@@ -35,6 +36,8 @@ export function payloadOf(reading: SnapshotRead): Payload {
   const {restic} = repository
   const contents = contentsOf(record)
   const read = (sink: Sink): Async<readonly string[]> => dump(reading, sink).map(() => [])
+  // Offer only the stream, because its checksum is verified at the end and `restic copy` would skip that.
+  if (tagValue(record, CHECKSUM) !== undefined) return {stream: {...contents, read}}
   const snapshot: ResticSnapshot = {record, restic}
   if (contents.format === INDEXED) return {snapshot, stream: indexedStream(readerOf(reading))}
   if (contents.format !== FILES) return {snapshot, stream: {...contents, read}}
@@ -92,7 +95,12 @@ function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): As
   const {record, service} = reading
   const isTree = [FILES, INDEXED].includes(contentsOf(record).format)
   const args = isTree ? ['dump', `--archive=${format}`, record.id, path] : ['dump', record.id, streamFile(service)]
-  return pipe(reading, args, sink)
+  const signed = tagValue(record, CHECKSUM)
+  if (signed === undefined) return pipe(reading, args, sink)
+  let found: string | undefined
+  return pipe(reading, args, async (bytes) => {
+    found = (await measure(bytes, sink)).sha256
+  }).andThen(() => (found === signed ? okAsync() : readerOf(reading).damaged('its contents do not match its signature')))
 }
 
 function pipe(reading: SnapshotRead, args: readonly string[], sink: Sink): Async<void> {

@@ -53,6 +53,8 @@ const SIGNATURE = 'signature'
  * makes each signature unique.
  */
 const PRESIGNED = 'presigned'
+/** The tag with the SHA-256 (hex) of an archive that was signed before its upload. A guest's archive has none. */
+export const CHECKSUM = 'sha256'
 /**
  * Limits the decompressed size of a snapshot tag, because anyone with the repository password could write a huge one.
  */
@@ -144,8 +146,8 @@ export function withSignature(snapshot: SnapshotRecord, tags: readonly string[],
 }
 
 /**
- * Signs a restic snapshot's metadata before the upload, when its contents are not known yet. An attacker could copy
- * this signature to a snapshot with other contents. `isContested` detects such forgeries.
+ * Signs a restic snapshot's metadata before the upload, when its tree is not known yet. An attacker could copy this
+ * signature to a snapshot with other contents. The `CHECKSUM` tag and `isContested` detect such forgeries.
  */
 export function signedInAdvance(
   planned: Pick<SnapshotRecord, 'hostname' | 'paths' | 'time'>,
@@ -169,9 +171,12 @@ export function isContested(snapshot: SnapshotRecord, all: readonly SnapshotReco
 }
 
 export function trustOf(snapshot: SnapshotRecord, key: SigningKey | undefined): Trust {
-  // A snapshot that was signed before its upload has a signature for its metadata only. `restic rewrite` could remove
-  // files without breaking that signature. So do not trust it on a rewritten snapshot.
-  if (snapshot.original !== undefined && tagValue(snapshot, PRESIGNED) !== undefined) return 'unsigned'
+  if (tagValue(snapshot, PRESIGNED) !== undefined) {
+    // This signature does not cover the tree, so `restic rewrite` could remove data without breaking it.
+    if (snapshot.original !== undefined) return 'unsigned'
+    if (tagValue(snapshot, CHECKSUM) === undefined && !contentsOf(snapshot).isOpaque) return 'unsigned'
+  }
+
   const signedTags = (snapshot.tags ?? []).filter((tag) => !tag.startsWith(`${SIGNATURE}=`))
   return key?.check(manifestOf(snapshot, signedTags), tagValue(snapshot, SIGNATURE)) ?? 'unsigned'
 }

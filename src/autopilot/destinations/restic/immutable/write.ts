@@ -1,17 +1,19 @@
 import os from 'node:os'
-import {ok, okAsync, safeTry} from 'neverthrow'
+import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../../../domain/failure.js'
-import type {Async, Stream} from '../../../core/drivers/payload.js'
+import type {Async, Sink, Stream} from '../../../core/drivers/payload.js'
+import {measure, type Measured} from '../../../core/programs/streams.js'
 import type {Receipt} from '../../../core/state/catalog-records.js'
 import type {SigningKey} from '../../signing.js'
-import {backupTags, signedInAdvance, streamFile, type SnapshotRecord} from '../snapshots.js'
+import {backupTags, CHECKSUM, signedInAdvance, streamFile, type SnapshotRecord} from '../snapshots.js'
 import {writeStream, type WriteContext} from '../write.js'
 
 /**
  * Uploads a stream to an immutable restic repository. Tags cannot be changed there later, so the snapshot gets its
  * final tags and signature right away. An incomplete stream creates no snapshot.
  * Fails with `not-supported` if there is no stream, or like `writeStream`.
- * @param receipt the backup's metadata. Without `sizeBytes`, the stream is read twice: first to measure it.
+ * @param receipt the backup's metadata. The stream is read twice, first to measure it, unless it is a guest's archive
+ * with a known `sizeBytes`.
  */
 export function writeFinal(
   writing: WriteContext,
@@ -26,23 +28,36 @@ export function writeFinal(
         'not-supported',
         `this backup of ${service} has a format that an immutable restic repository cannot store`,
       )
-    const sizeBytes = yield* receipt.sizeBytes === undefined ? lengthOf(stream) : okAsync(receipt.sizeBytes)
+    const isMeasured = !stream.isOpaque || receipt.sizeBytes === undefined
+    const measured = isMeasured ? yield* measureStream(stream) : undefined
+    const sha256 = stream.isOpaque ? undefined : measured?.sha256
+    const tags = backupTags(service, {...receipt, sizeBytes: receipt.sizeBytes ?? measured?.bytes ?? 0}, stream)
+    if (sha256 !== undefined) tags.push(`${CHECKSUM}=${sha256}`)
     const hostname = label.computer ?? os.hostname()
     const planned = {hostname, paths: [streamFile(service)], time: new Date(label.time).toISOString()}
-    const finalTags = signedInAdvance(planned, backupTags(service, {...receipt, sizeBytes}, stream), key)
+    const finalTags = signedInAdvance(planned, tags, key)
     const {record, warnings} = yield* writeStream(
       {...writing, label: {...label, computer: hostname}, finalTags},
-      stream,
+      sha256 === undefined ? stream : unchanged(stream, sha256),
     )
     return ok({record, warnings})
   })
 }
 
-function lengthOf(stream: Stream): Async<number> {
-  let length = 0
+function measureStream(stream: Stream, sink?: Sink): Async<Measured & {readonly warnings: readonly string[]}> {
+  let measured = {sha256: '', bytes: 0}
   return stream
     .read(async (bytes) => {
-      for await (const chunk of bytes) length += chunk.length
+      measured = await measure(bytes, sink)
     })
-    .map(() => length)
+    .map((warnings) => ({...measured, warnings}))
+}
+
+/** Makes a read fail if its data differs from the signed checksum, because such a snapshot could never be restored. */
+function unchanged(stream: Stream, expected: string): Stream {
+  const read: Stream['read'] = (sink) =>
+    measureStream(stream, sink).andThen(({sha256, warnings}) =>
+      sha256 === expected ? ok(warnings) : fail('task-failed', 'the backup changed while it was being copied'),
+    )
+  return {...stream, read}
 }

@@ -274,13 +274,15 @@ export function padded(bytes: number): number {
  * GNU tar writes its process ID into the header of each sparse file, as the dummy name `GNUSparseFile.PID/NAME`. This
  * removes the ID, so that unchanged files give identical archives. The real name is in a pax record, and is not
  * affected.
+ * @param onHeader called for each entry, so that the caller need not parse the archive again
  */
-export async function* withoutProcessIds(chunks: Chunks): Chunks {
+export async function* withoutProcessIds(chunks: Chunks, onHeader?: (header: TarHeader) => void): Chunks {
   const splitter = new TarSplitter()
   for await (const chunk of chunks) {
     const parts = splitter.split(chunk).map((piece) => {
-      const isSparse = piece.kind === 'header' && piece.header.sparseBytes !== undefined
-      return isSparse ? withFixedPlaceholder(piece.bytes) : piece.bytes
+      if (piece.kind !== 'header') return piece.bytes
+      onHeader?.(piece.header)
+      return piece.header.sparseBytes === undefined ? piece.bytes : withFixedPlaceholder(piece.bytes)
     })
     if (parts.length > 0) yield parts.length === 1 ? parts[0]! : Buffer.concat(parts)
   }

@@ -62,7 +62,8 @@ export function payloadOf(
   }
 
   const packed = {...originals, host: service.host, staged}
-  const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs, reading)
+  const tops = [...paths, ...overlay.paths]
+  const stream = tarStream(packingProgram(packed, packed.excludedPaths), programs, {...reading, tops})
   // When restic reads files directly from disk, it cannot substitute a temporary copy for a live file, such as a
   // database. So allow direct reading only if the backup has no temporary files other than its metadata.
   const isDirect = allowsDirectRead(service, files) && overlay.paths.every((path) => path === METADATA_FOLDER)

@@ -2,11 +2,12 @@ import {ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {sinkFailure, type Sink, type Stream} from '../../core/drivers/payload.js'
 import {startWithoutInput} from '../../core/programs/long-command.js'
+import {isWithin} from '../../core/programs/paths.js'
 import {type Program, type Programs, type Running} from '../../core/programs/program.js'
 import type {Chunks} from '../../core/programs/streams.js'
-import {withoutProcessIds} from '../../core/programs/tar-format.js'
+import {toBytes, withoutProcessIds, type TarHeader} from '../../core/programs/tar-format.js'
 import {metered} from '../../core/programs/progress.js'
-import {ArchiveEnd} from '../../core/programs/tar.js'
+import {absoluteName, ArchiveEnd} from '../../core/programs/tar.js'
 import {tarWarnings, withAllMessages, type TarReading} from './tar-messages.js'
 
 /**
@@ -15,12 +16,17 @@ import {tarWarnings, withAllMessages, type TarReading} from './tar-messages.js'
  */
 const SORTED = '--sort=name'
 
+interface Reading extends TarReading {
+  /** The paths to back up. A read fails with `refused` if the host sends an entry outside of them. Default: `/`. */
+  readonly tops?: readonly string[]
+}
+
 /**
  * Returns the output of a tar program as a stream. Each read of the stream runs tar again, and gives the same bytes as
  * long as the files have not changed.
  * @param prefix an archive on the same host whose entries come first. It must end right after its end marker.
  */
-export function tarStream(program: Program, programs: Programs, reading: TarReading = {}, prefix?: string): Stream {
+export function tarStream(program: Program, programs: Programs, reading: Reading = {}, prefix?: string): Stream {
   return {format: 'tar', read: (sink) => new ResultAsync(readTar(program, programs, sink, reading, prefix))}
 }
 
@@ -28,7 +34,7 @@ async function readTar(
   program: Program,
   programs: Programs,
   sink: Sink,
-  reading: TarReading,
+  reading: Reading,
   prefix: string | undefined,
 ): Promise<Result<string[], Failure>> {
   let tar = start(
@@ -47,11 +53,18 @@ async function readTar(
     yield* tar.process.stdout as Chunks
   }
 
+  const tops = (reading.tops ?? ['/']).map((top) => absoluteName(toBytes(top)))
+  let isForeign = false
+  function checkPath({raw}: TarHeader): void {
+    const path = absoluteName(raw.name)
+    isForeign ||= !tops.some((top) => isWithin(path, top))
+  }
+
   const end = new ArchiveEnd()
   let isConsumed = false
   let hasEntries = false
   async function* bytes(): Chunks {
-    for await (const chunk of withoutProcessIds(output())) {
+    for await (const chunk of withoutProcessIds(output(), checkPath)) {
       end.update(chunk)
       hasEntries ||= chunk.some((byte) => byte !== 0)
       yield chunk
@@ -72,6 +85,7 @@ async function readTar(
   // Report tar's failure first, because it may be the reason why the destination rejected the archive.
   const warnings = await tarWarnings(program, await tar.ended, programs, reading)
   if (warnings.isErr()) return warnings
+  if (isForeign) return fail('refused', 'the host sent a file outside of the paths to back up')
   if (!end.isComplete) return fail('check-failed', 'the archive is incomplete: its end is missing')
   // Reject a tar archive with no entries. Even an empty folder produces one entry, so something must have gone wrong.
   if (!hasEntries) return fail('check-failed', 'tar wrote an empty archive')

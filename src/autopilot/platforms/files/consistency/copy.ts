@@ -49,7 +49,8 @@ function streamAt({copied, folder, listing}: Instant, selection: FileSetSelectio
   const list = `${folder}/names`
   const writeList = {command: 'sh', args: ['-c', 'cat >"$0"', list], host}
   const program = packingProgram({paths: [], exclude: [], staged, host}, [], '/', list)
-  const stream = tarStream(program, programs, {onUnreadable, isFromListing: true}, archiveIn(folder))
+  const tops = [...selection.paths, ...(staged?.paths ?? [])]
+  const stream = tarStream(program, programs, {onUnreadable, isFromListing: true, tops}, archiveIn(folder))
   return {
     format: stream.format,
     read(sink) {

@@ -3,6 +3,8 @@ import {execFileSync, spawn} from 'node:child_process'
 import {once} from 'node:events'
 import fs from 'node:fs'
 import path from 'node:path'
+import {Programs} from '../../src/autopilot/core/programs/program.js'
+import {loadInto, moveLoaded} from '../../src/autopilot/platforms/databases/load.js'
 import {waitForServer} from '../../src/autopilot/platforms/databases/ready.js'
 import {Shell} from '../../src/autopilot/platforms/databases/shell.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
@@ -85,6 +87,39 @@ describeAsRoot('restores in place of a database on a host', () => {
     assert.doesNotMatch(fs.readdirSync(lab.home).join(' '), /loading|displaced/)
     start()
     assert.equal(sql('SELECT count(*) FROM notes'), '1')
+  })
+
+  it('the owner of a parent folder cannot redirect a load or a move through a link', async () => {
+    const victim = lab.at('victim')
+    fs.mkdirSync(`${victim}/0`, {recursive: true})
+    fs.symlinkSync(victim, lab.at('swapped'))
+    const host = new Shell(lab.programs, undefined, undefined)
+    const dump = {engine: 'postgresql', name: 'db', folder: 'db', contents: {tables: {}, settings: {}}} as const
+    const loaded = await loadInto({dump, folder: lab.at('run')}, lab.at('swapped/0'), host)
+    assert.equal(fs.statSync(`${victim}/0`).uid, 0)
+    assert.match(loaded._unsafeUnwrapErr().message, /behind a symbolic link/)
+
+    assert.ok((await moveLoaded(data, lab.at('swapped/0'), host)).isErr())
+    assert.deepEqual(fs.readdirSync(`${victim}/0`), [])
+    fs.writeFileSync(`${victim}/0/secret`, '')
+    assert.ok((await moveLoaded(lab.at('swapped/0'), lab.at('stolen'), host)).isErr())
+    assert.deepEqual(fs.readdirSync(`${victim}/0`), ['secret'])
+  })
+
+  it('a restore moves no file through a folder that became a link just before the move', async () => {
+    const id = await backUp()
+    stop()
+    const store = lab.at('.homelab-displaced')
+    fs.mkdirSync(lab.at('victim'))
+    fs.mkdirSync(lab.at('bin'))
+    const attack = `[ -L ${store} ] || [ -z "$(find ${store} -path '*/${path.basename(lab.source)}/db')" ] || {
+      cp -a ${store}/. ${lab.at('victim')}; mv ${store} ${store}-real; ln -s victim ${store}; }`
+    const script = `#!/bin/sh\nPATH='${process.env['PATH']}'\n${attack}\nexec mv "$@"\n`
+    fs.writeFileSync(lab.at('bin/mv'), script, {mode: 0o755})
+    lab.programs = new Programs({PATH: `${lab.at('bin')}:${process.env['PATH']}`})
+    await lab.restore(id)
+    assert.ok(fs.lstatSync(store).isSymbolicLink())
+    assert.doesNotMatch(fs.readdirSync(lab.at('victim'), {recursive: true}).join(' '), /PG_VERSION/)
   })
 
   it('reports a server that was started but accepts no connections', async () => {

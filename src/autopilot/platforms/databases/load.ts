@@ -1,8 +1,10 @@
+import {randomUUID} from 'node:crypto'
 import {ok, okAsync, safeTry, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import type {Async} from '../../core/drivers/payload.js'
+import {ENTER} from '../../core/programs/paths.js'
 import {userShell} from './connect.js'
 import {containerShell, withScratchContainer} from './containers.js'
 import type {RowCounts} from './engine.js'
@@ -16,15 +18,22 @@ export const NOBODY = '65534:65534'
 export const LOADING_FOLDER = '.homelab-loading'
 
 /**
- * Shell script that creates the data directory $1, and fails if it already has contents. It tolerates and prints
- * `lost+found` and the folders of a restore.
+ * Shell script that creates and enters the data directory $1, and fails if it already has contents. It tolerates and
+ * prints `lost+found` and the folders of a restore. Later commands must work on `.`, because the server's account may
+ * own a parent folder, and can then replace $1 with a link at any time.
  */
-const NEW_DIRECTORY = `mkdir -p -- "$1" || exit
-[ ! -L "$1" ] && [ -z "$(ls -A -- "$1" | grep -vx -e lost+found -e ${DISPLACED_FOLDER} -e '${LOADING_FOLDER}.*')" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
-ls -A -- "$1"`
-/** Shell script that gives the directory $1 the contents, owner and mode of the directory $2. */
-const MOVE_CONTENTS = `cd -- "$1" && find "$2" -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
-chown --reference="$2" . && chmod --reference="$2" . && rmdir -- "$2"`
+const NEW_DIRECTORY = `${ENTER}
+mkdir -p -- "$1" || exit
+enter "$1"
+[ -z "$(ls -A | grep -vx -e lost+found -e ${DISPLACED_FOLDER} -e '${LOADING_FOLDER}.*')" ] || { echo "$1 is not an empty directory" >&2; exit 1; }
+ls -A`
+/** Shell script that gives the data directory $1 the contents, owner and mode of the directory $2. */
+const MOVE_CONTENTS = `${ENTER}
+enter "$2" && exec 3<. || exit
+${NEW_DIRECTORY}
+loaded=/proc/self/fd/3/.
+find $loaded -mindepth 1 -maxdepth 1 -exec mv -t . {} + &&
+chown --reference=$loaded . && chmod --reference=$loaded . && rmdir -- "$2"`
 const FIND_ACCOUNT = 'echo "$(id -u -- "$1"):$(id -g -- "$1")"'
 export const CHANGE_OWNER = 'chmod 700 -- "$2" && chown -- "$1" "$2"'
 /**
@@ -104,6 +113,7 @@ export function accountFor(dump: StoredDump, runAs: string | undefined, host: Sh
 /**
  * Creates a database's data directory from a dump. The directory must be missing or empty, and will belong to the user
  * that loads the dump. Passes on the failures of `Dumper.load` and `Shell.run`.
+ * @param directory a path without symbolic links
  */
 export function loadInto(load: DumpToLoad, directory: string, host: Shell): Async<LoadSummary> {
   return safeTry(async function* () {
@@ -112,7 +122,7 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
     // The database server needs an empty data directory, but this one has entries such as `lost+found`. Load the dump
     // into a new subdirectory, and then move the files up.
     const inner = `${directory}/${LOADING_FOLDER}`
-    yield* host.run('chmod a+x -- "$1" && mkdir -- "$2"', {args: [directory, inner]})
+    yield* host.run(`${NEW_DIRECTORY}\nchmod a+x . && mkdir ${LOADING_FOLDER}`, {args: [directory]})
     const loaded = yield* loadIntoEmpty(load, inner, directory, host)
     yield* moveLoaded(inner, directory, host)
     return ok(loaded)
@@ -124,7 +134,7 @@ export function loadInto(load: DumpToLoad, directory: string, host: Shell): Asyn
  * does not stop the move. Fails like `Shell.run`.
  */
 export function moveLoaded(loaded: string, directory: string, host: Shell): Async<unknown> {
-  return host.uninterruptible().run(`${NEW_DIRECTORY}\n${MOVE_CONTENTS}`, {args: [directory, loaded]})
+  return host.uninterruptible().run(MOVE_CONTENTS, {args: [directory, loaded]})
 }
 
 /**
@@ -141,15 +151,18 @@ function loadIntoEmpty(
   return safeTry(async function* () {
     if (image === undefined) {
       const isRoot = yield* isRootOn(host)
-      if (isRoot) yield* host.run(CHANGE_OWNER, {args: [account, directory]})
+      if (isRoot) yield* host.run(`${NEW_DIRECTORY}\nchmod 700 . && chown -- "$2" .`, {args: [directory, account]})
       const shell = isRoot ? userShell(host, account, directory) : new Shell(host.programs, host.host, directory)
       return loadAndCompare(dump, folder, shell)
     }
 
     const inside = container?.path ?? '/scratch'
+    // Docker follows links in the source of a mount. Only the right directory has this marker.
+    const marker = randomUUID()
+    yield* host.run(`${NEW_DIRECTORY}\nchmod 700 . && mkdir "$2"`, {args: [directory, marker]})
     return withScratchContainer({key, image, mounts: new Map([[directory, inside]])}, host, (id) =>
       containerShell(host, id, '0:0', inside)
-        .run(`${NAME_USER}\n${CHANGE_OWNER}`, {args: [user, inside]})
+        .run(`rmdir -- "$2/$3" || exit\n${NAME_USER}\n${CHANGE_OWNER}`, {args: [user, inside, marker]})
         .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, inside))),
     )
   })

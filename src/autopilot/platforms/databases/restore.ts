@@ -63,14 +63,21 @@ export interface DatabaseTargets {
   readonly declared?: readonly DeclaredDatabase[] | undefined
 }
 
+/** The folders of one data directory, as paths without symbolic links. */
+export interface LoadingPlace {
+  readonly target: string
+  /** A temporary folder on the filesystem of `target`. */
+  readonly temporary: string
+}
+
 /** The steps of an in-place restore that concern database dumps, in their order. */
 export interface PreparedDatabases {
   /**
    * Loads the dumps without touching the data directories. It skips a dump whose image must first be built from the
    * restored files. Fails with `check-failed` if a dump is damaged.
-   * @param folders maps each data directory in the backup to a temporary folder on the filesystem of its target
+   * @param folders by the path of each data directory in the backup
    */
-  loadBeside(folders: ReadonlyMap<string, string>, isSuperuser: boolean): Async<void>
+  loadBeside(folders: ReadonlyMap<string, LoadingPlace>, isSuperuser: boolean): Async<void>
   /** Fills the data directories, which must be empty or absent by now. It loads the dumps that were skipped. */
   install(): Async<LoadedDatabases>
   /** Waits until the servers accept connections, after the service has been started. Fails like `waitForServer`. */
@@ -119,10 +126,12 @@ export function prepareDatabases(
     }
 
     const beside = new Map<StoredDump, {readonly folder: string; readonly loaded: LoadSummary}>()
+    let places: ReadonlyMap<string, LoadingPlace> = new Map()
     const loadBeside: PreparedDatabases['loadBeside'] = (folders, isSuperuser) =>
       safeTry(async function* () {
+        places = folders
         for (const {dump, load} of loads) {
-          const parent = folders.get(dump.path!)
+          const parent = folders.get(dump.path!)?.temporary
           // Only root can move the files that a container's user has created.
           if (load === undefined || parent === undefined || (load.image !== undefined && !isSuperuser)) continue
           const folder = `${parent}/${beside.size}`
@@ -139,10 +148,11 @@ export function prepareDatabases(
         const passed: string[] = []
         for (const {directory, dump, load} of loads) {
           const ready = beside.get(dump)
+          const target = places.get(dump.path!)?.target ?? directory
           const installed =
             ready === undefined
-              ? loadInto(load ?? (yield* prepare(dump)), directory, host)
-              : moveLoaded(ready.folder, directory, host).map(() => ready.loaded)
+              ? loadInto(load ?? (yield* prepare(dump)), target, host)
+              : moveLoaded(ready.folder, target, host).map(() => ready.loaded)
           const loaded = yield* installed.mapErr((failed) => about(dump, failed))
           passed.push(loaded.summary)
           warnings.push(...loaded.warnings)
@@ -194,7 +204,7 @@ export function testDatabases(
     const differences: string[] = []
     const directories = new Map<string, string>()
     for (const dump of manifest.dumps) {
-      const directory = path.join(scratch, dump.folder)
+      const directory = path.join(fs.realpathSync(scratch), dump.folder)
       // The test containers of an application need the data directory afterwards.
       const keptPath = dump.container && dump.path
       const loaded = await requireDocker(host)

@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry} from 'neverthrow'
 import {counted} from '../../../../domain/text/lines.js'
 import type {Async} from '../../../core/drivers/payload.js'
+import {ENTER} from '../../../core/programs/paths.js'
 import type {Chunks} from '../../../core/programs/streams.js'
 import {ARCHIVE_END, encodeHeader, type TarEntry} from '../../../core/programs/tar-entries.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
@@ -8,7 +9,6 @@ import {unpackingProgram} from '../../../core/programs/tar.js'
 import {privateFile, unpack, withHostFolder} from './contents.js'
 import {queryScript, quote, runScript} from './host.js'
 import {listHost, type LiveFile, type RestoreSite} from './survey.js'
-import {ENTER} from './swap.js'
 import {copyString, parentOf, type Attributes, type Tree} from './tree.js'
 
 /** For a file path, returns a shell command that enters the parent directory, and the quoted file name to use there. */

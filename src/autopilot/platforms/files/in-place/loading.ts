@@ -1,14 +1,13 @@
 import {ok, okAsync, safeTry} from 'neverthrow'
 import type {Async} from '../../../core/drivers/payload.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {ENTER, isWithin} from '../../../core/programs/paths.js'
 import {inPhase} from '../../../core/programs/progress.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {LOADING_FOLDER} from '../../databases/load.js'
-import type {PreparedDatabases} from '../../databases/restore.js'
+import type {LoadingPlace, PreparedDatabases} from '../../databases/restore.js'
 import {quote, runScript} from './host.js'
 import type {Placement} from './roots.js'
 import {displacementBase, survey, type RestoreSite} from './survey.js'
-import {ENTER} from './swap.js'
 import {rebase} from './tree.js'
 
 /** Loads the dumps of a restore beside the live data, so that a dump that does not load changes nothing. */
@@ -40,7 +39,7 @@ export function planLoading(
   return safeTry(async function* () {
     const found = yield* survey(site, placement.tree, () => true)
     const bases = new Set<ByteString>()
-    const folders = new Map<string, string>()
+    const folders = new Map<string, LoadingPlace>()
     const folderIn = (base: ByteString): ByteString => rebase(`/${name}`, '/', base)
     for (const stored of dataDirectories) {
       const directory = placement.pathOf(stored)
@@ -48,7 +47,7 @@ export function planLoading(
       // Ask about a file in the directory, because the directory itself may be a mount point.
       const base = displacementBase(`${directory}/${name}`, site.roots, found)
       bases.add(base)
-      folders.set(toText(stored), toText(folderIn(base)))
+      folders.set(toText(stored), {temporary: toText(folderIn(base)), target: toText(directory)})
     }
 
     const remove = `rm -rf -- ${quote(prefix)}*`

@@ -2,7 +2,7 @@ import {okAsync} from 'neverthrow'
 import {groupBy} from '../../../../domain/group-by.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import type {Async} from '../../../core/drivers/payload.js'
-import {isWithin} from '../../../core/programs/paths.js'
+import {ENTER, isWithin} from '../../../core/programs/paths.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 import {quote, runScript} from './host.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
@@ -12,25 +12,23 @@ import {parentOf, rebase} from './tree.js'
 const MAX_NAMES = 200
 
 /**
- * Shell function that changes into a directory, and fails if its path contains a symbolic link. Working from inside the
- * directory is safe even if an attacker later replaces it with a link.
- */
-export const ENTER = `enter() {
-  cd -P -- "$1"
-  [ "$PWD" = "$1" ] || { printf '%s is behind a symbolic link\\n' "$1" >&2; exit 1; }
-}`
-
-/**
  * Shell functions that move files. Only root can move a read-only directory, so they make such directories writable
- * during the move, and restore the permissions afterwards.
+ * during the move, and restore the permissions afterwards. Root opens the target first and moves the files
+ * through that descriptor, because the owner of a parent folder could replace the target with a link.
  */
-const MOVE = `unlock() {
+const MOVE = `uid=$(id -u)
+unlock() {
   [ ! -d "$1" ] || [ -L "$1" ] || [ -w "$1" ] || chmod u+w "$1"
 }
 move() {
   target=$1; shift
   for name; do unlock "$name"; done
-  mv -t "$target" -- "$@"
+  [ "$uid" = 0 ] || { mv -t "$target" -- "$@"; return; }
+  exec 3<.
+  enter "$target"
+  exec 4<.
+  cd -P /proc/self/fd/3
+  mv -t /proc/self/fd/4/ -- "$@"
 }
 displace() {
   target=$1; shift

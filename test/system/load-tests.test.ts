@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
+import {setTimeout as sleep} from 'node:timers/promises'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
 import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
@@ -81,6 +82,17 @@ describeAsRoot('Load tests of database dumps', function () {
     expect(passed).to.deep.equal([])
     expect(warnings.join('\n')).to.match(/was not load-tested: Docker is not available on this machine$/)
     expect(fs.existsSync(marker)).to.equal(false)
+  })
+
+  it('the container of a load test has limits on memory and processes', async () => {
+    const root = await restoredWith(String.raw`\! until [ -e /tmp/go ]; do sleep 0.1; done`)
+    const tested = test(root, withDocker)
+    let id = ''
+    while ((id = docker.run('docker', 'ps', '--quiet').trim()) === '') await sleep(100)
+    const limits = docker.run('docker', 'inspect', '--format={{.HostConfig.Memory}} {{.HostConfig.PidsLimit}}', id)
+    docker.run('docker', 'exec', id, 'touch', '/tmp/go')
+    expect((await tested).warnings).to.deep.equal([])
+    expect(limits.trim()).to.equal(`${4 * 2 ** 30} 1024`)
   })
 
   it('a dump is not load-tested if the official image lacks one of its extensions', async () => {

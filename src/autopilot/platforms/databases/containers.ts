@@ -29,6 +29,9 @@ export const SCRATCH_LABEL = 'homelab.scratch'
  */
 const WAIT = 'echo ready; cat >/dev/null; exit'
 
+/** Keeps a hostile dump from exhausting the test machine. A scratch server with default settings needs far less. */
+const TEST_LIMITS = ['--memory=4g', '--pids-limit=1024']
+
 const runningSchema = z.array(
   z.object({
     id: z.string().check(z.regex(/^\w+$/)),
@@ -123,6 +126,8 @@ export interface TemporaryContainer {
   readonly mounts?: ReadonlyMap<string, string>
   /** Connects the container to the host's network. By default, it has no network. */
   readonly usesHostNetwork?: boolean
+  /** Applies `TEST_LIMITS`. A real restore has none, because it must not fail for a large database. */
+  readonly isTest?: boolean | undefined
 }
 
 /**
@@ -135,7 +140,7 @@ export function withScratchContainer<T>(
   host: Shell,
   use: (id: string) => Async<T>,
 ): Async<T> {
-  const {image, key, mounts = new Map<string, string>(), usesHostNetwork = false} = scratch
+  const {image, isTest, key, mounts = new Map<string, string>(), usesHostNetwork = false} = scratch
   const name = scratchName(key)
   const options = [
     `--name=${name}`,
@@ -149,6 +154,7 @@ export function withScratchContainer<T>(
     '--security-opt=no-new-privileges',
     '--no-healthcheck',
     '--shm-size=1g',
+    ...(isTest ? TEST_LIMITS : []),
     '--entrypoint=sh',
     ...[...mounts].map(
       ([source, target]) => `--mount=type=bind,${csvField(`src=${source}`)},${csvField(`dst=${target}`)}`,

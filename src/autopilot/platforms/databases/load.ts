@@ -60,6 +60,8 @@ export interface DumpToLoad {
   readonly image?: string | undefined
   /** The `UID:GID` as which root loads the dump without a container. Default: `nobody`. */
   readonly account?: string | undefined
+  /** Limits the memory and processes of the container. */
+  readonly isTest?: boolean
 }
 
 export interface LoadSummary {
@@ -142,7 +144,7 @@ export function moveLoaded(loaded: string, directory: string, host: Shell): Asyn
  * @param key identifies the temporary Docker container that loads the dump
  */
 function loadIntoEmpty(
-  {account = NOBODY, dump, folder, image}: DumpToLoad,
+  {account = NOBODY, dump, folder, image, isTest}: DumpToLoad,
   directory: string,
   key: string,
   host: Shell,
@@ -160,7 +162,7 @@ function loadIntoEmpty(
     // Docker follows links in the source of a mount. Only the right directory has this marker.
     const marker = randomUUID()
     yield* host.run(`${NEW_DIRECTORY}\nchmod 700 . && mkdir "$2"`, {args: [directory, marker]})
-    return withScratchContainer({key, image, mounts: new Map([[directory, inside]])}, host, (id) =>
+    return withScratchContainer({key, image, isTest, mounts: new Map([[directory, inside]])}, host, (id) =>
       containerShell(host, id, '0:0', inside)
         .run(`rmdir -- "$2/$3" || exit\n${NAME_USER}\n${CHANGE_OWNER}`, {args: [user, inside, marker]})
         .andThen(() => loadAndCompare(dump, folder, containerShell(host, id, user, inside))),

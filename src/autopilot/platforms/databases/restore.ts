@@ -209,7 +209,7 @@ export function testDatabases(
       const keptPath = dump.container && dump.path
       const loaded = await requireDocker(host)
         .andThen(() => prepareLoad(dump, metadata, options, host))
-        .andThen((load) => (keptPath === undefined ? testLoad(load, host) : loadInto(load, directory, host)))
+        .andThen((load) => (keptPath === undefined ? testLoad(load, host) : loadInto({...load, isTest: true}, directory, host)))
       if (loaded.isOk()) {
         passed.push(loaded.value.summary)
         differences.push(...loaded.value.warnings)

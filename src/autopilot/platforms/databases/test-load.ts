@@ -35,7 +35,7 @@ export function testLoad({dump, folder, image: own}: DumpToLoad, host: Shell): R
   return safeTry(async function* () {
     const image = own ?? (yield* officialImage(dump).asyncAndThen((name) => findOrPull(dump, name, host)))
     const dumpKib = Number.parseInt(yield* host.run('du -sk -- "$1" || echo 0', {args: [folder]}), 10)
-    return withScratchContainer({key: folder, image}, host, (id) => {
+    return withScratchContainer({key: folder, image, isTest: true}, host, (id) => {
       const asRoot = containerShell(host, id, '0:0', DATA_DIRECTORY)
       return asRoot
         .run(REQUIRE_SPACE, {args: [String(dumpKib * SPACE_FACTOR)]})

@@ -4,7 +4,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
-import {testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
+import type {DeclaredDatabase} from '../../src/autopilot/core/settings/database.js'
+import {prepareDatabases, testDatabases} from '../../src/autopilot/platforms/databases/restore.js'
 import {serviceStatus, type ServiceStatus} from '../../src/autopilot/backup/catalog/status.js'
 import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
 import {DAY_MS} from '../../src/domain/time/duration.js'
@@ -22,6 +23,7 @@ describeAsRoot('Load tests of database dumps', function () {
   const withDocker = new Programs(docker.environment)
   const withoutDocker = new Programs({...docker.environment, DOCKER_HOST: `unix://${docker.at('missing')}`})
   let lab: FileLab
+  let image: string
 
   const postgres = (program: string, ...args: readonly string[]): unknown =>
     execFileSync(path.join(postgresPrograms(), program), args, {cwd: '/', uid: NOBODY, gid: NOBODY, stdio: 'pipe'})
@@ -30,7 +32,7 @@ describeAsRoot('Load tests of database dumps', function () {
 
   before(async () => {
     await docker.start()
-    buildPostgresImage(docker, `postgres:${path.basename(path.dirname(postgresPrograms()))}`)
+    image = buildPostgresImage(docker, `postgres:${path.basename(path.dirname(postgresPrograms()))}`)
   })
   after(() => docker.stop())
 
@@ -93,6 +95,25 @@ describeAsRoot('Load tests of database dumps', function () {
     docker.run('docker', 'exec', id, 'touch', '/tmp/go')
     expect((await tested).warnings).to.deep.equal([])
     expect(limits.trim()).to.equal(`${4 * 2 ** 30} 1024`)
+  })
+
+  it('a backup cannot choose a container for the database of a service without Docker', async () => {
+    const folder = path.join(await restoredWith(''), '_homelab')
+    const manifest = JSON.parse(fs.readFileSync(`${folder}/databases.json`, 'utf8'))
+    manifest.dumps[0].container = {image: 'forged', path: '/data'}
+    fs.writeFileSync(`${folder}/databases.json`, JSON.stringify(manifest))
+    const target = path.join(fs.realpathSync(lab.home), 'target')
+    fs.mkdirSync(target)
+    const prepare = (declared: DeclaredDatabase[] = []) =>
+      prepareDatabases({folder}, {pathOf: () => target, declared}, withDocker)
+    expect((await prepare())._unsafeUnwrapErr().message).to.contain('no container on the host uses this database')
+
+    const configured = await succeeded(prepare([{engine: 'postgresql', path: target, image}]))
+    expect((await succeeded(configured.install())).passed).to.deep.equal(['PostgreSQL (1 table, 3 rows)'])
+    const stopped = docker.run('docker', 'create', `--volume=${target}:/data`, image).trim()
+    const found = await prepare()
+    docker.run('docker', 'rm', '--volumes', stopped)
+    expect(found.isOk(), JSON.stringify(found)).to.equal(true)
   })
 
   it('a dump is not load-tested if the official image lacks one of its extensions', async () => {

@@ -169,7 +169,7 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
   const hasDump = engine === 'postgresql' || engine === 'mysql'
   const isRemote = hasDump && 'server' in database
   const login = hasDump ? ['user', 'password'] : []
-  const local = hasDump ? ['engine', 'path', 'run_as'] : ['engine', 'path']
+  const local = hasDump ? ['engine', 'path', 'run_as', 'image'] : ['engine', 'path']
   const allowed = isRemote ? ['engine', 'server', 'port', 'database', 'image'] : local
   const serverConflict = isRemote
     ? 'this setting cannot be combined with "server"'

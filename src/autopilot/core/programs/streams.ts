@@ -20,10 +20,7 @@ export interface Measured {
 }
 
 /** Passes a stream to `sink`, and returns its SHA-256 (hex) and length. Both include the data that `sink` left unread. */
-export async function measure(
-  chunks: Chunks,
-  sink: (chunks: Chunks) => Promise<void> = drain,
-): Promise<Measured> {
+export async function measure(chunks: Chunks, sink: (chunks: Chunks) => Promise<void> = drain): Promise<Measured> {
   const hash = createHash('sha256')
   let bytes = 0
   async function* hashing(): AsyncGenerator<Uint8Array> {

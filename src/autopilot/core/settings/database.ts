@@ -34,7 +34,7 @@ export interface DeclaredDatabase {
   readonly password?: () => ResultAsync<Secret, Failure>
   /** Name of a single database to dump. Default: all databases on the server that the user may read. */
   readonly database?: string
-  /** Docker image that provides the database's dump tools, in case they are not installed on the host. */
+  /** Docker image that provides the database's dump tools, or that loads the dump of a server in a container. */
   readonly image?: string
   /** The account of a server that runs without a container, as a user name or `UID:GID`. */
   readonly runAs?: string

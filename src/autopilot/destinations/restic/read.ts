@@ -100,7 +100,9 @@ function dump(reading: SnapshotRead, sink: Sink, path = '/', format = 'tar'): As
   let found: string | undefined
   return pipe(reading, args, async (bytes) => {
     found = (await measure(bytes, sink)).sha256
-  }).andThen(() => (found === signed ? okAsync() : readerOf(reading).damaged('its contents do not match its signature')))
+  }).andThen(() =>
+    found === signed ? okAsync() : readerOf(reading).damaged('its contents do not match its signature'),
+  )
 }
 
 function pipe(reading: SnapshotRead, args: readonly string[], sink: Sink): Async<void> {

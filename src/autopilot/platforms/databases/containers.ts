@@ -11,9 +11,9 @@ import {Shell, watchOutput} from './shell.js'
 
 /**
  * Shell script that describes the running containers. It skips a container that exits meanwhile, and prints nothing if
- * Docker is unavailable.
+ * Docker is unavailable. Its arguments are options of `docker ps`.
  */
-const RUNNING = `ids=$(docker ps --quiet 2>/dev/null) && [ -n "$ids" ] || exit 0
+const RUNNING = `ids=$(docker ps --quiet "$@" 2>/dev/null) && [ -n "$ids" ] || exit 0
 docker inspect --format '{"id":{{json .Id}},"name":{{json .Name}},"image":{{json .Image}},"isPaused":{{.State.Paused}},"isDisposable":{{.HostConfig.AutoRemove}},"mounts":{{json .Mounts}}}' $ids || true`
 
 /**
@@ -65,9 +65,9 @@ interface Mount {
 }
 
 /** Returns the mounts through which running containers can write to their host. Fails like `Shell.run`. */
-export function writableMounts(host: Shell): Async<Mount[]> {
+export function writableMounts(host: Shell, includesStopped = false): Async<Mount[]> {
   return host
-    .run(RUNNING)
+    .run(RUNNING, {args: includesStopped ? ['--all'] : []})
     .andThen((text) => parseDockerJson(`[${text.trim().split('\n').join(',')}]`, runningSchema))
     .map((containers) =>
       containers.flatMap(({mounts, ...container}) =>
@@ -80,9 +80,9 @@ export function writableMounts(host: Shell): Async<Mount[]> {
  * Returns the running containers that can write to a host path, sorted so that the most specific mount comes first.
  * Returns the failures of `Shell.run`.
  */
-export function writersOf(path: string, host: Shell): Async<Writer[]> {
+export function writersOf(path: string, host: Shell, includesStopped = false): Async<Writer[]> {
   return safeTry(async function* () {
-    const mounts = yield* writableMounts(host)
+    const mounts = yield* writableMounts(host, includesStopped)
     if (mounts.length === 0) return ok([])
 
     // Ignore containers that mount the root directory. They monitor the host, and do not own its databases.

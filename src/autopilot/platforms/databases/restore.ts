@@ -8,7 +8,7 @@ import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {DeclaredDatabase} from '../../core/settings/database.js'
-import {removeScratchContainer} from './containers.js'
+import {removeScratchContainer, writersOf} from './containers.js'
 import {findDatabases} from './detect.js'
 import {checkSqlite} from './engines/sqlite.js'
 import {titleOf} from './list.js'
@@ -57,7 +57,7 @@ export interface DatabaseTargets {
    * there.
    */
   pathOf(stored: string): string | undefined
-  /** Maps a Docker image ID from the backup to the matching image on this host. Default: the same ID. */
+  /** Maps a Docker image ID from the backup to the matching image on this host. Set only for a Docker service. */
   readonly imageOf?: ImageOf | undefined
   /** The service's `databases` setting. */
   readonly declared?: readonly DeclaredDatabase[] | undefined
@@ -107,8 +107,8 @@ export function prepareDatabases(
         continue
       }
 
+      const {image, runAs} = targets.declared?.find((entry) => entry.path === directory) ?? {}
       if (dump.container === undefined) {
-        const {runAs} = targets.declared?.find((entry) => entry.path === directory) ?? {}
         const account = yield* accountFor(dump, runAs, host).mapErr((failed) => about(dump, failed))
         if (runAs === undefined && account !== undefined && account.split(':')[0] !== dump.user?.split(':')[0])
           warnings.push(
@@ -121,7 +121,15 @@ export function prepareDatabases(
       // Remove any temporary database server left by a killed restore, because it would keep writing to the data
       // directory.
       await removeScratchContainer(directory, host)
-      const isBuiltLater = typeof targets.imageOf?.(dump.container.image) === 'function'
+      if (targets.imageOf === undefined) {
+        const container = yield* trustedContainer(dump.container, image, directory, host).mapErr((failed) =>
+          about(dump, failed),
+        )
+        loads.push({dump, directory, load: yield* prepare({...dump, container})})
+        continue
+      }
+
+      const isBuiltLater = typeof targets.imageOf(dump.container.image) === 'function'
       loads.push(isBuiltLater ? {dump, directory} : {dump, directory, load: yield* prepare(dump)})
     }
 
@@ -174,6 +182,27 @@ export function prepareDatabases(
   })
 }
 
+/**
+ * Chooses the container that loads a dump for a service that is not a Docker service. The backup must not choose,
+ * because a container avoids the account rules of `accountFor`. Fails with `refused` unless the config file names an
+ * image, or a container on the host mounts the data directory.
+ */
+function trustedContainer(
+  stored: NonNullable<StoredDump['container']>,
+  declaredImage: string | undefined,
+  directory: string,
+  host: Shell,
+): Async<StoredDump['container']> {
+  return safeTry(async function* () {
+    const mounting = declaredImage === undefined ? yield* writersOf(directory, host, true) : []
+    const image = declaredImage ?? mounting.find(({path}) => path !== undefined && path === stored.path)?.image
+    if (image !== undefined) return ok({image, ...defined({path: stored.path})})
+    return fail('refused', 'the backup asks for a container, but no container on the host uses this database', {
+      hint: `Create the database's container, or set "image" for this path under "databases" in the config file. The backup names the image ${stored.digest ?? stored.image}`,
+    })
+  })
+}
+
 export interface TestedDatabases extends LoadedDatabases {
   /** How the loaded databases differ from the originals. Unlike `warnings`, these leave nothing untested. */
   readonly differences: readonly string[]
@@ -209,7 +238,9 @@ export function testDatabases(
       const keptPath = dump.container && dump.path
       const loaded = await requireDocker(host)
         .andThen(() => prepareLoad(dump, metadata, options, host))
-        .andThen((load) => (keptPath === undefined ? testLoad(load, host) : loadInto({...load, isTest: true}, directory, host)))
+        .andThen((load) =>
+          keptPath === undefined ? testLoad(load, host) : loadInto({...load, isTest: true}, directory, host),
+        )
       if (loaded.isOk()) {
         passed.push(loaded.value.summary)
         differences.push(...loaded.value.warnings)

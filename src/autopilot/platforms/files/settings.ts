@@ -31,7 +31,7 @@ const database = z.strictObject({
   database: optional(text, 'Name of a single database to dump from the `server`. Default: all databases.'),
   image: optional(
     z.string().check(z.regex(/^\w[\w./:@-]*$/)),
-    'Docker image with the client programs that dump the database `server` and test the dump, such as `postgres:17`. Default: the programs installed on the host.',
+    'Docker image with the client programs that dump the database `server` and test the dump, such as `postgres:17`. Default: the programs installed on the host. With `path`, a restore loads the dump with this image if the server runs in a container that is not part of a Docker service.',
   ),
 })
 export type RawDatabase = z.infer<typeof database>

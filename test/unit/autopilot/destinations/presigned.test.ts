@@ -15,7 +15,12 @@ describe('snapshots that were signed before their upload', () => {
   it('a snapshot loses its signature when restic repair cuts data out of it', () => {
     const key = SigningKey.read(path.join(folder, 'key'), true)
     const planned = {hostname: 'nas', paths: ['/photos.tar'], time: '2026-01-31T02:00:00Z'}
-    const stored = {...planned, id: 'aa', tree: 'complete', tags: signedInAdvance(planned, ['homelab', 'sha256=00'], key)}
+    const stored = {
+      ...planned,
+      id: 'aa',
+      tree: 'complete',
+      tags: signedInAdvance(planned, ['homelab', 'sha256=00'], key),
+    }
     expect(trustOf(snapshotSchema.parse(stored), key)).to.equal('signed')
     const repaired = {...stored, id: 'bb', tree: 'truncated', original: 'aa'}
     expect(trustOf(snapshotSchema.parse(repaired), key)).to.equal('unsigned')

@@ -80,8 +80,16 @@ for (const [backend, isRemote] of [
       expect((await failed(backUp())).message).to.contain(`cannot back up photos: cannot read ${lab.source} (`)
     })
 
+    it('names a file that keeps changing as possibly inconsistent', async () => {
+      lab.write('store', 'x')
+      lab.wrap('tar', `echo >>${at('store')}; exec $real "$@"`)
+      expect((await succeeded(backUp())).warnings).to.deep.equal([
+        `possibly inconsistent files, which kept changing during the backup: ${at('store')}`,
+      ])
+    })
+
     if (backend === 'files') {
-      it('a temporary folder that disappears causes no warning, but a file that changes does', async () => {
+      it('a folder that disappears or a log that grows causes no warning', async () => {
         // tar runs the action while it reads the large file, after it has listed the folder.
         const whileReading = (action: string) =>
           lab.wrap('tar', `exec $real --checkpoint=20 --checkpoint-action='exec=${action}' "$@"`)
@@ -92,7 +100,7 @@ for (const [backend, isRemote] of [
 
         lab.write('log', 'x'.repeat(2 ** 20))
         whileReading(`echo >>${at('log')}`)
-        expect((await succeeded(backUp())).warnings?.join()).to.contain('log: file changed as we read it')
+        expect((await succeeded(backUp())).warnings).to.equal(undefined)
       })
     }
   })

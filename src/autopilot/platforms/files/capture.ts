@@ -96,16 +96,16 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     const readOnce = () => use(payload).map((value) => ({value, warnings: []}))
     if (payload.tree === undefined && payload.fileSet === undefined) return readOnce()
     const {containers} = files
-    const busy = containers && {
+    const busy = {
       service,
       selection: packed,
       payload,
       programs,
       folder: `${overlay.folder}.changes`,
-      containers: () => containers(service, programs),
+      containers: containers && (() => containers(service, programs)),
     }
     return safeTry(async function* () {
-      const used = await (busy === undefined || packed.paths.length === 0 ? readOnce() : readConsistently(busy, use))
+      const used = await (packed.paths.length === 0 ? readOnce() : readConsistently(busy, use))
       yield* checkReadable(service.name, unreadable, {paths: selection.paths, stagingFolder: overlay.folder})
       // Check that the backed-up paths still exist after the backup. A file-by-file backup does not fail if a path
       // disappears midway: it only warns, and restic 0.14 does not even do that.

@@ -44,10 +44,7 @@ export interface ServiceFiles {
   readonly optionalPaths?: readonly string[]
   /** Returns what a restore needs besides the files, and the backup does not contain. */
   leftOut?(service: ServiceSettings, programs: Programs): Promise<readonly Component[]>
-  /**
-   * Returns the IDs of the service's containers. If present, the files are checked for changes during a backup, and
-   * these containers may be paused.
-   */
+  /** Returns the IDs of the service's containers, which may be paused to copy files that keep changing. */
   readonly containers?: (service: ServiceSettings, programs: Programs) => Async<readonly string[]>
   /** Returns warnings about data of the service that its file backup may miss. */
   warnings?(service: ServiceSettings, programs: Programs): Promise<readonly string[]>

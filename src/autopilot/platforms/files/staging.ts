@@ -42,7 +42,7 @@ export function captureStaged<T>(
       const components = yield* withoutExcluded(entries, selection, folder, programs)
       const program = packingProgram(selection, [], folder)
       const value = yield* use({
-        stream: tarStream(program, programs, {root: folder}),
+        stream: tarStream(program, programs),
         fileSet: fileSet({...selection, root: folder}, programs),
       })
       return ok({value, components, warnings})

@@ -1,17 +1,15 @@
-import {err, ok, ResultAsync, safeTry} from 'neverthrow'
+import {err, ok, type Result} from 'neverthrow'
 import {dictionary} from '../../../domain/dictionary.js'
+import type {Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
-import type {Async, OnUnreadable} from '../../core/drivers/payload.js'
-import {query} from '../../core/programs/paths.js'
-import {failureOfProgram, type Ended, type Program, type Programs, type Running} from '../../core/programs/program.js'
+import type {OnUnreadable} from '../../core/drivers/payload.js'
+import {failureOfProgram, type Ended, type Program, type Running} from '../../core/programs/program.js'
 import {toBytes, toText} from '../../core/programs/tar-format.js'
 import {absoluteName} from '../../core/programs/tar.js'
 
 /** Limits the messages that are kept from tar. A backup with more than that fails. */
 const MAX_STDERR_LENGTH = 2 ** 23
 const MAX_WARNING_LENGTH = 4096
-/** Limits the changed files that are looked up on the host, because they are passed as arguments. */
-const MAX_LOOKUPS = 200
 
 /** The exit codes of GNU tar if a file changed while it was read, and if there was any error. */
 const CHANGED = 1
@@ -28,12 +26,7 @@ const OMITTED = /^Cannot (?:open|stat|savedir|readlink): (.+)$/
 const FINISHED = 'tar: Exiting with failure status due to previous errors'
 const ESCAPES = dictionary<string>({a: '\u0007', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v'})
 
-/** Shell script that prints a record for each path below the folder `$0`: `file` for a regular file, or else nothing. */
-const REGULAR_FILES = `for path; do [ ! -f "$0$path" ] || printf file; printf '\\0'; done`
-
 export interface TarReading {
-  /** Folder to which tar's paths are relative. Default: `/`. */
-  readonly root?: string | undefined
   /** Without it, an unreadable file fails the read. */
   readonly onUnreadable?: OnUnreadable | undefined
   /** Set if the paths that tar was given come from an earlier listing, and may have been deleted since. */
@@ -54,40 +47,32 @@ export function withAllMessages(running: Running): Running {
 
 /**
  * Interprets the exit of a tar process that was started `withAllMessages`. Reports unreadable files, and returns a
- * warning if stored files may be inconsistent. Files that were deleted meanwhile are normal, and cause no warning.
- * Fails like `failureOfProgram` after any other error.
+ * warning if tar's exit code is unexplained. Files that were deleted meanwhile are normal, and those that changed are
+ * left to `readConsistently`, except for disk images. Fails like `failureOfProgram` after any other error.
  */
-export function tarWarnings(program: Program, ended: Ended, programs: Programs, reading: TarReading): Async<string[]> {
-  const {isFromListing = false, onUnreadable, root = '/'} = reading
-  return safeTry(async function* () {
-    // tar starts each message with the path by which it was called.
-    const lines = trimmedLines(ended.stderr).map((line) => line.replace(/^[^\s:]*\/tar: /, 'tar: '))
-    const changed = new Map<string, string>()
-    const others: string[] = []
-    for (const line of lines) {
-      const [, name, message = ''] = ABOUT_FILE.exec(line) ?? []
-      const reason = OMITTED.exec(message)?.[1]
-      if (line === FINISHED || isAboutDeletion(line, isFromListing)) continue
-      if (name !== undefined && MODIFIED.test(message)) changed.set(line, unescapedPath(name))
-      else if (name === undefined || reason === undefined || MISSING.test(line) || !onUnreadable) others.push(line)
-      else onUnreadable(unescapedPath(name), reason.toLowerCase())
-    }
+export function tarWarnings(program: Program, ended: Ended, reading: TarReading): Result<string[], Failure> {
+  const {isFromListing = false, onUnreadable} = reading
+  // tar starts each message with the path by which it was called.
+  const lines = trimmedLines(ended.stderr).map((line) => line.replace(/^[^\s:]*\/tar: /, 'tar: '))
+  const others: string[] = []
+  for (const line of lines) {
+    const [, name, message = ''] = ABOUT_FILE.exec(line) ?? []
+    const reason = OMITTED.exec(message)?.[1]
+    if (line === FINISHED || isAboutDeletion(line, isFromListing) || (onUnreadable && MODIFIED.test(message))) continue
+    if (name === undefined || reason === undefined || MISSING.test(line) || !onUnreadable) others.push(line)
+    else onUnreadable(unescapedPath(name), reason.toLowerCase())
+  }
 
-    const errors = others.filter((line) => line.startsWith('tar: ') && !line.includes(': Warning: '))
-    const isFinished = lines.includes(FINISHED) && errors.length === 0
-    const accepted = isFinished ? [0, CHANGED, FAILED] : [0, CHANGED]
-    const stderr = (others.join('\n') || ended.stderr).slice(-MAX_WARNING_LENGTH)
-    const failed = failureOfProgram({...program, command: 'tar'}, {...ended, stderr}, accepted)
-    if (failed !== undefined) return err(failed)
-    if (ended.code === 0) return ok([])
+  const errors = others.filter((line) => line.startsWith('tar: ') && !line.includes(': Warning: '))
+  const isFinished = lines.includes(FINISHED) && errors.length === 0
+  const accepted = isFinished ? [0, CHANGED, FAILED] : [0, CHANGED]
+  const stderr = (others.join('\n') || ended.stderr).slice(-MAX_WARNING_LENGTH)
+  const failed = failureOfProgram({...program, command: 'tar'}, {...ended, stderr}, accepted)
+  if (failed !== undefined) return err(failed)
 
-    const warnings = yield* ResultAsync.fromSafePromise(aboutExistingFiles(changed, root, program, programs))
-    // Other lines, such as the banner of an SSH server, matter only if nothing else explains the exit code.
-    const text = (others.length === lines.length ? others : [...errors, ...warnings])
-      .join('\n')
-      .slice(-MAX_WARNING_LENGTH)
-    return ok(text === '' ? [] : [`files changed while they were read: ${text}`])
-  })
+  // Other lines, such as the banner of an SSH server, matter only if nothing else explains the exit code.
+  const text = (others.length === lines.length ? others : errors).join('\n').slice(-MAX_WARNING_LENGTH)
+  return ok(ended.code === 0 || text === '' ? [] : [`files changed while they were read: ${text}`])
 }
 
 function isAboutDeletion(line: string, isFromListing: boolean): boolean {
@@ -95,24 +80,6 @@ function isAboutDeletion(line: string, isFromListing: boolean): boolean {
   // tar reports a missing file as an error only if it is among its arguments, which include the database dumps.
   const isError = line.startsWith('tar: ') && !line.includes(': Warning: ')
   return !isError || (isFromListing && ABOUT_FILE.test(line))
-}
-
-/**
- * Drops the messages about temporary files that are gone by now, and about directories, which change whenever such a
- * file comes or goes.
- * @param changed the path that each message is about
- */
-async function aboutExistingFiles(
-  changed: ReadonlyMap<string, string>,
-  root: string,
-  {host}: Program,
-  programs: Programs,
-): Promise<string[]> {
-  if (changed.size === 0) return []
-  const paths = [...changed.values()].slice(0, MAX_LOOKUPS)
-  const answers = await query(REGULAR_FILES, [root, ...paths], host, programs).unwrapOr([])
-  // A name that is not valid UTF-8 cannot be looked up.
-  return [...changed].flatMap(([line, path], index) => (answers[index] === '' && !path.includes('\uFFFD') ? [] : line))
 }
 
 function unescapedPath(name: string): string {

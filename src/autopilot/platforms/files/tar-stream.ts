@@ -83,7 +83,7 @@ async function readTar(
   }
 
   // Report tar's failure first, because it may be the reason why the destination rejected the archive.
-  const warnings = await tarWarnings(program, await tar.ended, programs, reading)
+  const warnings = tarWarnings(program, await tar.ended, reading)
   if (warnings.isErr()) return warnings
   if (isForeign) return fail('refused', 'the host sent a file outside of the paths to back up')
   if (!end.isComplete) return fail('check-failed', 'the archive is incomplete: its end is missing')

@@ -12,18 +12,30 @@ const RECENT_FILES = 1000
 /** Logs are recognized by name, because a database that grows may also have overwritten its first pages. */
 const LOG = /(?:[./_-]log(?:\.[\d-]+)?|log\.(?:txt|jsonl?)|\/syslog|\/logs?\/[^/]+\.(?:txt|jsonl?|out|err))$/i
 
+/** Photos, recordings and music are complete in themselves, so no other file depends on when they come and go. */
+const MEDIA_TYPES = 'jpg jpeg png gif webp heic dng cr2 cr3 nef arw xmp mp4 m4v m4s mkv mov avi webm ts mp3 m4a flac wav ogg'
+  .split(' ')
+  .flatMap((type) => [type, type.toUpperCase()])
+const MEDIA = new RegExp(`[.](?:${MEDIA_TYPES.join('|')})(?:/|$)`)
+/** Exclude patterns for the same paths as `isMedia`. */
+export const MEDIA_PATTERNS = MEDIA_TYPES.map((type) => `*.${type}`)
+
+export function isMedia(path: string): boolean {
+  return MEDIA.test(path)
+}
+
 /**
  * Returns the paths that were created, deleted or modified between two listings. Ignores logs that only grew, and the
- * times of directories.
+ * times of directories. Returns nothing if files were only added or only deleted, because that tears no other file.
  */
-export function changedPaths(before: Listing, after: Listing): ByteString[] {
-  const changed = [...before.keys()].filter((path) => !after.has(path))
-  for (const [path, file] of after) {
-    const earlier = before.get(path)
-    if (earlier === undefined || isModified(earlier, file)) changed.push(path)
-  }
-
-  return changed
+export function changedPaths(before: Listing, after: Listing, isWatched: (path: ByteString) => boolean): ByteString[] {
+  const select = (listing: Listing, test: (file: ListedFile) => boolean): ListedFile[] =>
+    [...listing.values()].filter((file) => test(file) && file.fingerprint !== undefined && isWatched(file.path))
+  const deleted = select(before, ({path}) => !after.has(path))
+  const created = select(after, ({path}) => !before.has(path))
+  const modified = select(after, (file) => isModified(before.get(file.path) ?? file, file))
+  const isReplaced = [deleted, created].every((files) => files.some((file) => !stateOf(file).isDirectory))
+  return modified.length > 0 || isReplaced ? [...deleted, ...created, ...modified].map(({path}) => path) : []
 }
 
 function isModified(before: ListedFile, after: ListedFile): boolean {

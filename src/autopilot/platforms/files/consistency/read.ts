@@ -11,9 +11,9 @@ import {writableMounts, writersOf} from '../../databases/containers.js'
 import {whileInterrupted} from '../../databases/interruption.js'
 import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
-import {fileSet, type FileSetSelection} from '../file-set/file-set.js'
+import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
 import {excludedBy} from '../in-place/exclusions.js'
-import {changedPaths, RECENT_BYTES, recentPaths, type Listing} from './changes.js'
+import {changedPaths, isMedia, MEDIA_PATTERNS, RECENT_BYTES, recentPaths, type Listing} from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
 
 const PAUSE_SECONDS = 30
@@ -42,8 +42,8 @@ export interface BusyFiles {
   readonly payload: Payload
   /** A folder on the host for copies. It is created if needed, and removed afterwards. */
   readonly folder: string
-  /** Returns the IDs of the containers that belong to the service. No others are paused. */
-  readonly containers: () => Async<readonly string[]>
+  /** Returns the IDs of the containers that belong to the service. No others are paused. Absent without Docker. */
+  readonly containers: (() => Async<readonly string[]>) | undefined
   readonly programs: Programs
 }
 
@@ -57,7 +57,7 @@ export interface ConsistentRead<T> {
 
 /**
  * Passes the state that a service's files had at one instant to `use`, as if the power had failed then. If files are
- * changing, pauses their containers, and copies those files first. If another file changes while `use` runs, calls
+ * changing, pauses their containers if any, and copies those files first. If another file changes while `use` runs, calls
  * `use` again, and only its last result counts. Returns a warning if no attempt was consistent. Fails like `use`.
  */
 export function readConsistently<T>(files: BusyFiles, use: (payload: Payload) => Async<T>): Async<ConsistentRead<T>> {
@@ -77,7 +77,7 @@ interface CopiedInstant extends Instant {
 
 class ConsistentReader {
   readonly #host: Shell
-  readonly #isVolatile: (path: ByteString) => boolean
+  readonly #isWatched: (path: ByteString) => boolean
   /** The paths that have been seen to change during this backup. */
   readonly #changing = new Set<ByteString>()
   /** The changing files that do not fit into the copy. They are read from their original place. */
@@ -91,35 +91,41 @@ class ConsistentReader {
     const {programs, selection, service} = files
     this.#host = new Shell(programs, service.host, undefined)
     const roots = selection.paths.map((root) => ({name: toBytes(root), path: toBytes(root)}))
-    this.#isVolatile = excludedBy(service.volatile ?? [], roots)
+    const isVolatile = excludedBy(service.volatile ?? [], roots)
+    this.#isWatched = (path) => !isMedia(path) && !isVolatile(path)
   }
 
   async *read<T>(use: (payload: Payload) => Async<T>): Steps<ConsistentRead<T>> {
-    const {payload, programs, selection} = this.files
+    const {containers, payload, programs, selection} = this.files
     const done = (value: T, warnings: readonly string[]) =>
       ok({value, warnings, ...defined({cleanupFailure: this.#cleanupFailure})})
+    const unchecked = (value: T, {message}: Failure) => done(value, [`files were not checked for changes: ${message}`])
 
-    const first = await this.#observe()
+    // Containers are often busy, so watch them first instead of reading their files in vain.
+    const first = await this.#listWatched().andThen((listing) => (containers ? this.#observe(listing) : ok(listing)))
     if (first.isErr() && first.error.kind === 'unreachable') return err(first.error)
-    if (first.isErr()) return done(yield* use(payload), [`files were not checked for changes: ${first.error.message}`])
+    if (first.isErr()) return unchecked(yield* use(payload), first.error)
 
     let before = first.value
+    let needsCopy = this.#changing.size > 0
     for (let attempt = 1; ; attempt++) {
-      const captured = this.#changing.size === 0 ? undefined : await safeTry(() => this.#capture(before))
+      const captured = needsCopy ? await safeTry(() => this.#capture(before)) : undefined
       const obstacle = captured?.isErr() === true ? captured.error : undefined
       const instant = captured?.unwrapOr(undefined)
       const value = yield* use(instant === undefined ? payload : payloadAt(instant, selection, programs))
 
-      const after = yield* this.#list(programs)
-      const changed = this.#recordChanges(instant?.listing ?? before, after)
-      // Later changes do not affect files that were copied, or that did not exist at the instant.
-      const missed = changed.filter(
-        (path) => instant === undefined || (instant.listing.has(path) && !instant.copied.has(path)),
-      )
+      const after = await this.#listWatched()
+      if (after.isErr()) return after.error.kind === 'unreachable' ? err(after.error) : unchecked(value, after.error)
+      const changed = this.#recordChanges(instant?.listing ?? before, after.value)
+      const missed = instant === undefined ? changed : changed.filter((path) => isReadLive(path, instant))
       const isFinal = missed.every((path) => this.#tooLarge.has(path))
       if (isFinal || obstacle !== undefined || attempt === MAX_ATTEMPTS)
         return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle))
-      before = after
+
+      // A copy makes restic use the mirror from then on. Files that have come to rest are simply read again.
+      const mayReadAgain = attempt === 1 && containers === undefined
+      before = mayReadAgain ? await this.#observe(after.value).unwrapOr(after.value) : after.value
+      needsCopy = !mayReadAgain || this.#recordChanges(after.value, before).length > 0
     }
   }
 
@@ -129,19 +135,26 @@ class ConsistentReader {
       await this.#host.run(AWAIT_HEALTH, {args: [...this.#healthy]})
   }
 
-  /** Watches the files for a second, so that a busy service is not read in vain. Returns their latest listing. */
-  #observe(): Async<Listing> {
-    const {programs} = this.files
-    return this.#list(programs).andThen((first) =>
-      this.#host
-        .run('sleep 1')
-        .andThen(() => this.#list(programs))
-        .andTee((second) => this.#recordChanges(first, second)),
-    )
+  /** Watches the files for a second, and returns their latest listing. */
+  #observe(before: Listing): Async<Listing> {
+    return this.#host
+      .run('sleep 1')
+      .andThen(() => this.#listWatched())
+      .andTee((after) => this.#recordChanges(before, after))
   }
 
-  #list(programs: Programs): Async<Listing> {
-    const {folder, selection} = this.files
+  /** Lists the files without media, which is fast even for a large library. */
+  #listWatched(): Async<Listing> {
+    const {programs, selection} = this.files
+    const paths = selection.paths.filter((path) => !isMedia(path))
+    if (paths.length === 0) return okAsync(new Map())
+    const exclude = [...selection.exclude, ...MEDIA_PATTERNS]
+    // The upload reports unreadable files.
+    return this.#list(programs, {...selection, paths, exclude, staged: undefined, onUnreadable() {}})
+  }
+
+  #list(programs: Programs, selection = this.files.selection): Async<Listing> {
+    const {folder} = this.files
     const listing = new Map<ByteString, ListedFile>()
     let bytes = 0
     const listed = fileSet(selection, programs).list((file) => {
@@ -153,7 +166,7 @@ class ConsistentReader {
   }
 
   #recordChanges(before: Listing, after: Listing): ByteString[] {
-    const changed = changedPaths(before, after).filter((path) => !this.#isVolatile(path))
+    const changed = changedPaths(before, after, this.#isWatched)
     for (const path of changed) this.#changing.add(path)
     return changed
   }
@@ -195,9 +208,9 @@ class ConsistentReader {
     return this.#list(programs).andThen((listing) => {
       this.#recordChanges(before, listing)
       const others = [...listing.values()].filter(
-        ({fingerprint, path}) => fingerprint !== undefined && !this.#changing.has(path),
+        ({fingerprint, path}) => fingerprint !== undefined && !this.#changing.has(path) && !isMedia(path),
       )
-      const recent = recentPaths(others).filter((path) => !this.#isVolatile(path))
+      const recent = recentPaths(others).filter((path) => this.#isWatched(path))
       const instant = {listing, copied: new Set([...this.#toCopy(), ...recent]), folder}
       // List again even during a pause, because a process outside the containers may write too.
       return copyFiles(instant, selection, programs)
@@ -213,7 +226,7 @@ class ConsistentReader {
   /** Returns the IDs of the service's running containers that can write to a path with changing files. */
   #writers(): Async<string[]> {
     const {containers, selection, service} = this.files
-    if (service.autoPause === false) return okAsync([])
+    if (containers === undefined || service.autoPause === false) return okAsync([])
     const changing = this.#toCopy()
     const hasChanges = (folder: string) => changing.some((path) => isWithin(path, toBytes(folder)))
     const roots = selection.paths.filter((root) => hasChanges(root))
@@ -230,6 +243,12 @@ class ConsistentReader {
       return [...new Set(running.map(({id}) => id))]
     })
   }
+}
+
+/** True if a change after the instant affects the backup, because the file existed then and was not copied. */
+function isReadLive(path: ByteString, {copied, listing}: Instant): boolean {
+  const file = listing.get(path)
+  return file !== undefined && !copied.has(path) && !stateOf(file).isDirectory
 }
 
 /** True if the autopilot runs in this container. It could not resume itself. */

@@ -92,7 +92,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
     }
 
     const sink: Sink = (bytes) => pipeline(bytes, createGunzip(), (text) => parse(splitRecords(text, '\0')))
-    return runScript({command: 'sh', args, host}, programs, sink, {root, onUnreadable}).andThen(({warnings}) =>
+    return runScript({command: 'sh', args, host}, programs, sink, {onUnreadable}).andThen(({warnings}) =>
       isForeign ? fail('refused', 'the host listed a file outside of the paths to back up') : ok(warnings),
     )
   }
@@ -111,7 +111,7 @@ export function fileSet(selection: FileSetSelection, programs: Programs): FileSe
     }
 
     const program = {command: 'sh', args: ['-c', READ, 'sh', ...options, ...names], host}
-    const reading = {root, onUnreadable, isFromListing: true}
+    const reading = {onUnreadable, isFromListing: true}
     return runScript(program, programs, sink, reading, input).andThen(({exitCode, warnings}) => {
       // A file may be missing only if tar has reported it. A missing database dump or copy is always an error.
       const isIncomplete = [...missing].some((path) => exitCode === 0 || isStaged(path))
@@ -180,7 +180,7 @@ export function runScript(
         'not-supported',
         `cannot list files on ${program.host?.destination ?? 'this machine'}: ${ended.stderr}`,
       )
-    const warnings = isCutOff ? ok([]) : await tarWarnings(program, ended, programs, reading)
+    const warnings = isCutOff ? ok([]) : tarWarnings(program, ended, reading)
     if (warnings.isErr()) return err(warnings.error)
     if (consumed.isErr()) return fail('not-supported', consumed.error)
     return ok({exitCode: ended.code, warnings: warnings.value})

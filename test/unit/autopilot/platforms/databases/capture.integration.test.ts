@@ -41,9 +41,10 @@ describe('databases among the files of a service', () => {
     lab.programs = new Programs(environment)
   }
 
-  /** A tar that lets the database write just before the files are read. */
-  const writingTar = (): string =>
-    `case "$*" in *--file=-*) echo ' second' >>${lab.source}/mongo/collection-1.wt; echo read >>${lab.at('log')};; esac; exec "$real" "$@"`
+  /** A tar that runs a shell command just before the files are read. */
+  const tarAfter = (command: string): string =>
+    `case "$*" in *--file=-*) ${command}; echo read >>${lab.at('log')};; esac; exec "$real" "$@"`
+  const writingTar = (): string => tarAfter(`echo second >${lab.source}/mongo/collection-1.wt`)
 
   function docker(failing = 'nothing'): string {
     const mounts = [{Source: `${lab.source}/mongo`, Destination: '/data/db', RW: true}]
@@ -117,9 +118,9 @@ esac`
     writeMongo()
     stub({tar: writingTar(), docker: docker()})
     await lab.backUp()
-    expect(problems()).to.deep.equal([
+    expect(problems()).to.include(
       'MongoDB in /mongo is not protected: the database changed while its files were copied. Set "consistency: pause" for photos in the config file. Then run: homelab autopilot backup run photos',
-    ])
+    )
   })
 
   for (const [consistency, steps] of [
@@ -140,7 +141,7 @@ esac`
 
   it('interrupts a service without a known database while all of its files are read', async () => {
     lab.write('mongo/collection-1.wt', 'first')
-    stub({tar: writingTar(), docker: docker()})
+    stub({tar: tarAfter('true'), docker: docker()})
     lab.service = {...lab.service, consistency: 'pause'}
     await succeeded(lab.backUp())
     expect(log()).to.deep.equal(['pause', 'read', 'unpause'])

@@ -23,6 +23,8 @@ describe('reading files that keep changing', function () {
   let home: string
   let data: string
   let programs: Programs
+  /** For each upload, whether restic could have read the files directly. */
+  let isDirect: boolean[]
 
   const write = (name: string, text: string): void => fs.writeFileSync(`${data}/${name}`, text)
   const calls = (): string[] => fs.readFileSync(`${home}/calls`, 'utf8').split('\n').slice(0, -1)
@@ -82,16 +84,19 @@ esac`
   }
 
   /** @param changes what the application does at the start of each upload */
-  async function backUp(form: string, changes: readonly (() => void)[]) {
+  async function backUp(form: string, changes: readonly (() => void)[], hasContainers = true) {
     const service = fileService([data])
     const selection = {...service, excludedPaths: [], backupFolders: [], markedFolders: [], keys: [], linkTargets: []}
     const overlay = {folder: `${home}/stage`, paths: ['/_homelab'], omitted: []}
     const {packed, payload} = payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(file))
     const folder = `${home}/copies`
-    const files = {service, selection: packed, payload, programs, folder, containers: () => okAsync(['own'])}
+    const containers = hasContainers ? () => okAsync(['own']) : undefined
+    const files = {service, selection: packed, payload, programs, folder, containers}
     let uploads = 0
+    isDirect = []
     const read = await succeeded(
       readConsistently(files, (offered) => {
+        isDirect.push(offered.tree !== undefined)
         changes[uploads++]?.()
         return contentsOf(offered, form)
       }),
@@ -120,6 +125,7 @@ esac`
 
     it(`starts again if a file changes that was not copied, as a ${form}`, async () => {
       writeLarge('base', '1')
+      write('index', '0')
       const changes = [() => write('index', '1'), () => writeLarge('base', '2'), () => writeLarge('base', '3')]
       expect(await backUp(form, changes)).to.deep.equal({
         value: {base: '2', dump: 'rows', index: '1'},
@@ -137,12 +143,51 @@ esac`
     expect(await backUp('stream', [() => write('index.db', '12')])).to.include({uploads: 2})
   })
 
+  for (const hasContainers of [true, false]) {
+    it(`reads a recorder's folder once, ${hasContainers ? 'with' : 'without'} containers`, async () => {
+      fs.mkdirSync(`${data}/monday`)
+      for (const name of ['monday/old.mp4', 'current.mp4', 'deleted.JPG']) write(name, '1')
+      const record = () => {
+        for (const name of ['monday', 'deleted.JPG']) fs.rmSync(`${data}/${name}`, {recursive: true})
+        fs.mkdirSync(`${data}/tuesday`)
+        for (const name of ['tuesday/new.mp4', 'current.mp4', 'added.JPG']) write(name, '12')
+      }
+
+      expect(await backUp('stream', [record], hasContainers)).to.deep.include({uploads: 1, warnings: []})
+    })
+  }
+
+  it('reads again if files were replaced by others, but not if they were only added or only deleted', async () => {
+    const remove = (name: string) => fs.rmSync(`${data}/${name}`)
+    write('segment 1', '1')
+    expect(await backUp('stream', [() => write('letter', '1')], false)).to.include({uploads: 1})
+    expect(await backUp('stream', [() => remove('letter')], false)).to.include({uploads: 1})
+    const merge = () => fs.renameSync(`${data}/segment 1`, `${data}/segment 2`)
+    expect(await backUp('stream', [merge], false)).to.include({uploads: 2})
+  })
+
+  it('does not start again for a recording that is deleted after the pause', async () => {
+    write('index', '0')
+    writeLarge('old.mp4', '1')
+    const changes = [() => write('index', '1'), () => fs.rmSync(`${data}/old.mp4`)]
+    expect(await backUp('stream', changes)).to.deep.include({uploads: 2, warnings: []})
+  })
+
+  it('without containers, reads the original files again, and copies them only if they change again', async () => {
+    write('index', '0')
+    const changes = ['1', '2', '3'].map((text) => () => write('index', text))
+    expect(await backUp('stream', changes, false)).to.deep.include({value: {dump: 'rows', index: '2'}, warnings: []})
+    expect(isDirect).to.deep.equal([true, true, false])
+    expect(calls()).to.deep.equal([])
+  })
+
   it('copies a store although a download beside it is too large, and names only the download', async () => {
     const change = (text: string) => () => {
       write('index', text)
       write('download', text)
       fs.truncateSync(`${data}/download`, 5 * 2 ** 30)
     }
+    write('index', '0')
     const {uploads, value, warnings} = await backUp('fileSet', [change('1'), change('22')])
     expect([uploads, value['index']]).to.deep.equal([2, '1'])
     expect(warnings).to.deep.equal([
@@ -152,6 +197,7 @@ esac`
 
   it('pauses a container only if one of its mounts has changing files', async () => {
     for (const folder of ['db', 'index']) fs.mkdirSync(`${data}/${folder}`)
+    for (const name of ['db/page', 'index/segment']) write(name, '0')
     installDocker('true', `${data}/db`)
     await backUp('stream', [() => write('index/segment', '1')])
     expect(calls()).to.deep.equal([])
@@ -170,6 +216,7 @@ esac`
 
   it('stores the backup and gives the reason if the pause fails', async () => {
     installDocker('{ echo no freezer >&2; exit 1; }')
+    write('index', '0')
     const {value, warnings} = await backUp('stream', [() => write('index', '1'), () => write('index', '22')])
     expect(value).to.include({index: '22'})
     expect(warnings.join('\n')).to.include('no freezer').and.include(`${data}/index`)

@@ -123,7 +123,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   }
 
   for (const [index, database] of listOf(service['databases']).entries())
-    findings.push(...checkDatabase(fieldsOf(database), service, [...at, 'databases', index]))
+    findings.push(...checkDatabase(fieldsOf(database), [...at, 'databases', index]))
 
   const update = fieldsOf(service['update'])
   if (update['strategy'] === 'script' && !('command' in update))
@@ -164,7 +164,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   return findings
 }
 
-function checkDatabase(database: Fields, service: Fields, at: readonly PropertyKey[]): Finding[] {
+function checkDatabase(database: Fields, at: readonly PropertyKey[]): Finding[] {
   const {engine} = database
   const hasDump = engine === 'postgresql' || engine === 'mysql'
   const isRemote = hasDump && 'server' in database
@@ -186,12 +186,6 @@ function checkDatabase(database: Fields, service: Fields, at: readonly PropertyK
       path: [...at, 'path'],
       message: 'is missing',
       remedy: `add the path of the database files${hasDump ? ', or set "server"' : ''}`,
-    })
-  if ((engine === 'mongodb' || engine === 'other') && !('consistency' in service))
-    findings.push({
-      path: [...at, 'engine'],
-      message: `${engine} databases cannot be dumped`,
-      remedy: 'add "consistency: pause" to the service',
     })
   return findings
 }

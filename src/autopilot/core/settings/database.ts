@@ -2,11 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Secret} from '../../../domain/text/secret.js'
 
-/**
- * The supported database engines. `other` stands for any engine that the autopilot cannot dump. Such a database must be
- * paused or stopped for a backup, and so must MongoDB.
- */
-export const ENGINE_NAMES = ['postgresql', 'mysql', 'sqlite', 'mongodb', 'other'] as const
+export const ENGINE_NAMES = ['postgresql', 'mysql', 'sqlite'] as const
 export type EngineName = (typeof ENGINE_NAMES)[number]
 
 /**

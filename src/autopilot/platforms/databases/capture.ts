@@ -143,10 +143,7 @@ function dumpProblem({hint, message}: Failure): NonNullable<Outcome['problem']> 
 
 function needsInterruption({database: {engine, path}, method, obstacle}: Outcome, {isIdle}: Activity): boolean {
   if (method !== 'files' || path === undefined) return false
-  if (engine === 'sqlite') return obstacle !== undefined
-  // Always pause or stop a database of an unknown type, even if its files look unchanged. It may write through mmap,
-  // which does not update file timestamps.
-  return engine === 'other' || !isIdle
+  return engine === 'sqlite' ? obstacle !== undefined : !isIdle
 }
 
 /**

@@ -1,7 +1,7 @@
 import type {Component} from '../../core/settings/component.js'
 import {filesOf} from './activity.js'
 import {dumpFolder} from './capture-server.js'
-import {engineOf, titleOf} from './list.js'
+import {titleOf} from './list.js'
 import {totalsByDatabase, totalsOf, type Manifest} from './manifest.js'
 import type {Outcome} from './outcome.js'
 
@@ -42,9 +42,8 @@ export function databaseComponents(
  * is backed up as ordinary files, and may be deleted without an alert.
  */
 function isColdCopy({database, method, problem}: Outcome, previous: readonly Component[]): boolean {
-  const hasDumps = engineOf(database.engine)?.dumper !== undefined
   const isKnown = database.declared !== undefined || previous.some(({name}) => name === titleOf(database))
-  return hasDumps && method === 'files' && problem === undefined && !isKnown
+  return database.engine !== 'sqlite' && method === 'files' && problem === undefined && !isKnown
 }
 
 /**

@@ -82,7 +82,8 @@ export function findDatabases(search: Search, programs: Programs): Async<Databas
       ...known.flatMap((test) => [...test, '-printf', String.raw`named %p\0`, '-o']),
     ]
     const records = paths.length === 0 ? [] : yield* query(DETECT, args, host, programs)
-    yield* checkDeclaredPaths(search, programs)
+    const declaredPaths = declared.flatMap(({path}) => path ?? [])
+    yield* checkLinks(declaredPaths, search, programs)
 
     const directories = ENGINES.flatMap(({name: engine}) => tagged(records, engine).map((path) => ({engine, path})))
     const files = [...new Set(tagged(records, 'sqlite'))]
@@ -107,9 +108,8 @@ export function findDatabases(search: Search, programs: Programs): Async<Databas
   })
 }
 
-/** Refuses a database from the config file if a symbolic link leads from its path out of the backed-up paths. */
-function checkDeclaredPaths({declared = [], host, paths}: Search, programs: Programs): Async<void> {
-  const databases = declared.flatMap(({path}) => path ?? [])
+/** Fails with `refused` if a symbolic link leads from the path of a database out of the backed-up paths. */
+export function checkLinks(databases: readonly string[], {host, paths}: Search, programs: Programs): Async<void> {
   if (databases.length === 0) return okAsync()
   return query('readlink -mz -- "$@"', ['sh', ...databases, ...paths], host, programs).andThen((resolved) => {
     const roots = resolved.slice(databases.length)

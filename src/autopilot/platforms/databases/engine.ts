@@ -79,8 +79,5 @@ export interface Engine {
    * contain one of the engine's typical files.
    */
   readonly isDataDirectory: string
-  /**
-   * The tools for dumping the database. Absent if this database engine can be backed up only by pausing or stopping it.
-   */
-  readonly dumper?: Dumper
+  readonly dumper: Dumper
 }

@@ -2,9 +2,8 @@ import {ok, safeTry} from 'neverthrow'
 import {fail} from '../../../domain/failure.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Programs} from '../../core/programs/program.js'
-import {findDatabases, type Search} from './detect.js'
-import type {Database} from './engine.js'
-import {titleOf} from './list.js'
+import {checkLinks, findDatabases, type Search} from './detect.js'
+import {titleOf, type Titled} from './list.js'
 import {Shell} from './shell.js'
 
 /**
@@ -24,14 +23,19 @@ const INODES = String.raw`xargs -0 sh -c 'for path; do find -H "$path" -maxdepth
 /**
  * Looks for databases among the files to restore, and fails with `refused` if a process has one open. That process
  * would keep using the old files after the restore.
+ * @param directories known database directories, which are checked even if their contents no longer look like a
+ * database
  */
-export function checkNotInUse(search: Search, programs: Programs): Async<void> {
+export function checkNotInUse(search: Search, programs: Programs, directories: readonly string[] = []): Async<void> {
   const host = new Shell(programs, search.host, undefined)
-  return findDatabases(search, programs).andThen((databases) => checkClosed(databases, host))
+  const known = directories.map((path) => ({name: path, path}))
+  return checkLinks(directories, search, programs)
+    .andThen(() => findDatabases(search, programs))
+    .andThen((found) => checkClosed([...known, ...found], host))
 }
 
 /** Fails with `refused` if a process has one of these databases open. */
-export function checkClosed(databases: readonly Database[], host: Shell): Async<void> {
+export function checkClosed(databases: readonly Titled[], host: Shell): Async<void> {
   return safeTry(async function* () {
     if (databases.length === 0) return ok()
     const open = [...(yield* host.run(OPEN_FILES)).matchAll(/^(\S+) \/proc\/(\d+)\//gm)]

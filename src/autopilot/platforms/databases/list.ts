@@ -1,22 +1,24 @@
 import type {EngineName} from '../../core/settings/database.js'
-import type {Database, Engine} from './engine.js'
-import {mongodb} from './engines/mongodb.js'
+import type {Engine} from './engine.js'
 import {mysql} from './engines/mysql.js'
 import {postgresql} from './engines/postgresql.js'
 
 /** The database engines that keep their data in a directory. SQLite is handled separately, in `engines/sqlite.ts`. */
-export const ENGINES: readonly Engine[] = [postgresql, mysql, mongodb]
+export const ENGINES: readonly Engine[] = [postgresql, mysql]
 
-export function engineOf(name: EngineName): Engine | undefined {
+export function engineOf(name: EngineName | undefined): Engine | undefined {
   return ENGINES.find((engine) => engine.name === name)
 }
 
+export interface Titled {
+  readonly engine?: EngineName
+  readonly name: string
+  readonly path?: string | undefined
+}
+
 /** Returns a database's display name, such as `PostgreSQL in /srv/immich/postgres`. */
-export function titleOf({
-  engine,
-  name,
-  path,
-}: Pick<Database, 'engine' | 'name'> & {readonly path?: string | undefined}): string {
+export function titleOf({engine, name, path}: Titled): string {
   if (path === undefined) return name
-  return `${engine === 'sqlite' ? 'SQLite' : (engineOf(engine)?.title ?? 'database')} in ${path}`
+  const title = engine === 'sqlite' ? 'SQLite' : engineOf(engine)?.title
+  return `${title ?? 'database'} in ${path}`
 }

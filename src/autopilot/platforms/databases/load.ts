@@ -99,7 +99,7 @@ export function imageFor(
  * @param runAs a user name or `UID:GID` from the config file. Default: the engine's system account.
  */
 export function accountFor(dump: StoredDump, runAs: string | undefined, host: Shell): Async<string | undefined> {
-  const name = runAs ?? engineOf(dump.engine)?.dumper?.account ?? ''
+  const name = runAs ?? engineOf(dump.engine)?.dumper.account ?? ''
   const hint = `Install the database server, or name its account with "run_as" under "databases" in the config file`
   return safeTry(async function* () {
     if (!(yield* isRootOn(host))) return ok(undefined)
@@ -192,7 +192,7 @@ export function loadAndCompare(dump: StoredDump, folder: string, shell: Shell): 
   const {contents, engine: name} = dump
   return safeTry(async function* () {
     const engine = engineOf(name)
-    if (engine?.dumper === undefined) return fail('not-supported', `${name} does not support dumps`)
+    if (engine === undefined) return fail('not-supported', `${name} does not support dumps`)
     const {tables, warnings} = yield* engine.dumper.load(folder, contents, shell)
     const totals = yield* compareRows(contents.tables, tables)
     return ok({

@@ -34,29 +34,24 @@ export function planDatabases(
 function planOf(database: Database, {isIdle}: Activity, service: ServiceSettings, host: Shell): Async<DatabasePlan> {
   const {engine, path} = database
   const named = {name: titleOf(database), engine}
-  if (engine === 'sqlite') return okAsync({...named, method: 'copy'})
+  const dumper = engineOf(engine)?.dumper
+  if (dumper === undefined) return okAsync({...named, method: 'copy'})
   return safeTry(async function* (): AsyncGenerator<Err<never, Failure>, Result<DatabasePlan, Failure>> {
     const writers = path === undefined ? [] : yield* writersOf(path, host)
-    const dumper = engineOf(engine)?.dumper
-    const login =
-      dumper && (await withSession(database, dumper, {host, writers}, ({containerName}) => okAsync(containerName)))
-    if (login?.isOk() === true) return ok({...named, method: 'dump', ...defined({container: login.value})})
-    if (path !== undefined && isIdle && engine !== 'other') return ok({...named, method: 'files'})
+    const login = await withSession(database, dumper, {host, writers}, ({containerName}) => okAsync(containerName))
+    if (login.isOk()) return ok({...named, method: 'dump', ...defined({container: login.value})})
+    if (path !== undefined && isIdle) return ok({...named, method: 'files'})
     const interruption = path === undefined ? undefined : interruptionOf(service, writers)
     if (interruption !== undefined) return ok({...named, method: interruption.consistency})
     // If no database server uses this data directory, it belongs to a stopped server or is an old copy. Its files can
     // then be backed up as they are, unless another process has them open.
-    const isStopped = path !== undefined && dumper !== undefined && writers.length === 0
+    const isStopped = path !== undefined && writers.length === 0
     if (isStopped && (await checkClosed([database], host)).isOk()) return ok({...named, method: 'files'})
-    const obstacle = login?.isErr() === true ? login.error : undefined
     return ok({
       ...named,
       method: 'files',
-      problem:
-        obstacle === undefined
-          ? 'no consistent dump of the database could be made'
-          : `the database cannot be dumped: ${obstacle.message}`,
-      remedy: remedyFor(service, writers, obstacle),
+      problem: `the database cannot be dumped: ${login.error.message}`,
+      remedy: remedyFor(service, writers, login.error),
       ...(path !== undefined && needsConsistency(service, writers) && {needsConsistency: true}),
     })
   })

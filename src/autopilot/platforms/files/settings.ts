@@ -9,10 +9,7 @@ import {checkPaths, withLinkTargets} from './paths.js'
 import type {Fields, Missing} from '../service-kind.js'
 
 const database = z.strictObject({
-  engine: described(
-    z.enum(ENGINE_NAMES),
-    'The database engine. `mysql` includes MariaDB. The engines `mongodb` and `other` cannot be dumped, so they require the `consistency` setting.',
-  ),
+  engine: described(z.enum(ENGINE_NAMES), 'The database engine. `mysql` includes MariaDB.'),
   path: optional(
     path,
     'Data directory or file of the database on the host of the service. Set either `path` or `server`.',
@@ -61,7 +58,7 @@ export const fileSettings = {
   ),
   consistency: optional(
     z.enum(CONSISTENCIES),
-    'How to get a consistent copy of a database that cannot be dumped: `pause` or `stop` its containers or systemd unit while its files are copied. A service without a known database is paused or stopped while all of its files are read.',
+    'How to get a consistent copy of a database that cannot be dumped, or of other files that keep changing: `pause` or `stop` the containers or systemd unit while the files are copied. A service without a known database is paused or stopped while all of its files are read.',
   ),
   exclude: optional(
     z.array(text),

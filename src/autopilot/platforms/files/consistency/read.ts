@@ -8,7 +8,7 @@ import type {Programs} from '../../../core/programs/program.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {writableMounts, writersOf} from '../../databases/containers.js'
-import {whileInterrupted} from '../../databases/interruption.js'
+import {interruptionOf, whileInterrupted, type Interruption} from '../../databases/interruption.js'
 import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
@@ -42,7 +42,7 @@ export interface BusyFiles {
   readonly payload: Payload
   /** A folder on the host for copies. It is created if needed, and removed afterwards. */
   readonly folder: string
-  /** Returns the IDs of the containers that belong to the service. No others are paused. Absent without Docker. */
+  /** Returns the IDs of the containers that belong to the service. Absent without Docker. */
   readonly containers: (() => Async<readonly string[]>) | undefined
   readonly programs: Programs
 }
@@ -187,17 +187,17 @@ class ConsistentReader {
       if (budget < 0) this.#tooLarge.add(path)
     }
 
-    const targets = yield* this.#writers()
-    if (targets.length === 0) {
+    const interruption = yield* this.#interruption()
+    if (interruption === undefined) {
       let instant = yield* this.#copy(before, programs)
       for (let attempt = 1; attempt < MAX_ATTEMPTS && instant.torn.length > 0; attempt++)
         instant = yield* this.#copy(instant.listing, programs)
       return ok(instant)
     }
 
-    const healthy = yield* host.run(HEALTHY)
-    for (const id of targets) if (healthy.includes(id)) this.#healthy.add(id)
-    const pause = {consistency: 'pause', kind: 'containers', targets, limitSeconds: PAUSE_SECONDS} as const
+    const healthy = interruption.kind === 'containers' ? yield* host.run(HEALTHY) : ''
+    for (const id of interruption.targets) if (healthy.includes(id)) this.#healthy.add(id)
+    const pause = {...interruption, limitSeconds: PAUSE_SECONDS}
     const onNotResumed = (failed: Failure): void => void (this.#cleanupFailure = failed)
     const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.#copy(before, limited))
     return await whileInterrupted(pause, host, onNotResumed, () => new ResultAsync(copy()))
@@ -223,15 +223,20 @@ class ConsistentReader {
     return [...this.#changing].filter((path) => !this.#tooLarge.has(path))
   }
 
-  /** Returns the IDs of the service's running containers that can write to a path with changing files. */
-  #writers(): Async<string[]> {
+  /**
+   * Finds the containers that can write to a path with changing files. Without the `consistency` setting, only the
+   * service's own containers may be paused, and no systemd unit.
+   */
+  #interruption(): Async<Interruption | undefined> {
     const {containers, selection, service} = this.files
-    if (containers === undefined || service.autoPause === false) return okAsync([])
+    const isAutomatic = service.consistency === undefined
+    if (isAutomatic && (containers === undefined || service.autoPause === false)) return okAsync(undefined)
     const changing = this.#toCopy()
     const hasChanges = (folder: string) => changing.some((path) => isWithin(path, toBytes(folder)))
     const roots = selection.paths.filter((root) => hasChanges(root))
     const writers = ResultAsync.combine(roots.map((root) => writersOf(root, this.#host)))
-    return ResultAsync.combine([containers(), writers, writableMounts(this.#host)]).map(([own, found, mounts]) => {
+    const ownIds = containers?.() ?? okAsync<readonly string[]>([])
+    return ResultAsync.combine([ownIds, writers, writableMounts(this.#host)]).map(([own, found, mounts]) => {
       // A container that mounts only other parts of a project's folder, such as its database, keeps running.
       const running = found
         .flat()
@@ -239,8 +244,8 @@ class ConsistentReader {
           ({id, path}) =>
             path !== undefined || mounts.some(({container, Source}) => container.id === id && hasChanges(Source)),
         )
-        .filter(({id, isPaused}) => !isPaused && own.includes(id) && !isThisContainer(id))
-      return [...new Set(running.map(({id}) => id))]
+        .filter(({id}) => (!isAutomatic || own.includes(id)) && !isThisContainer(id))
+      return interruptionOf(isAutomatic ? {consistency: 'pause'} : service, running)
     })
   }
 }

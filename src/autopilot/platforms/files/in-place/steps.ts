@@ -87,11 +87,7 @@ export function whileStopped<T>(
   })
 }
 
-/**
- * Fails with `refused` if a running program is using a database in the paths to be restored.
- * @param directories known database directories, which are checked even if their contents no longer look like a
- * database
- */
+/** Runs `checkNotInUse` on the paths to be restored. */
 export function checkDatabasesClosed(site: RestoreSite, directories: readonly ByteString[]): Async<void> {
   const {exclude, host, programs, protectedPaths, roots} = site
   const search = {
@@ -99,7 +95,7 @@ export function checkDatabasesClosed(site: RestoreSite, directories: readonly By
     paths: roots.map(({path}) => toText(path)),
     exclude,
     excludedPaths: protectedPaths.map((path) => toText(path)),
-    declared: directories.map((directory) => ({engine: 'other' as const, path: toText(directory)})),
   }
-  return checkNotInUse(search, programs)
+  const known = directories.map((directory) => toText(directory))
+  return checkNotInUse(search, programs, known)
 }

@@ -18,8 +18,9 @@ describe('databases among the files of a service', () => {
   })
   afterEach(() => lab.remove())
 
-  function writeMongo(): void {
-    for (const name of ['WiredTiger', 'WiredTiger.wt', 'collection-1.wt']) lab.write(`mongo/${name}`, 'first')
+  /** Writes the data directory of a server that cannot be dumped. */
+  function writeServer(): void {
+    for (const name of ['PG_VERSION', 'global/pg_control', 'table']) lab.write(`db/${name}`, 'first')
     lab.write('notes.txt', 'notes')
   }
 
@@ -44,14 +45,15 @@ describe('databases among the files of a service', () => {
   /** A tar that runs a shell command just before the files are read. */
   const tarAfter = (command: string): string =>
     `case "$*" in *--file=-*) ${command}; echo read >>${lab.at('log')};; esac; exec "$real" "$@"`
-  const writingTar = (): string => tarAfter(`echo second >${lab.source}/mongo/collection-1.wt`)
+  const writingTar = (): string => tarAfter(`echo second >${lab.source}/db/table`)
 
   function docker(failing = 'nothing'): string {
-    const mounts = [{Source: `${lab.source}/mongo`, Destination: '/data/db', RW: true}]
-    const container = {id: 'abc', name: '/mongo', image: 'sha256:1', isPaused: false, isDisposable: false, mounts}
+    const mounts = [{Source: `${lab.source}/db`, Destination: '/data/db', RW: true}]
+    const container = {id: 'abc', name: '/db', image: 'sha256:1', isPaused: false, isDisposable: false, mounts}
     return `case $1 in
 ps) echo abc ;;
 inspect) echo '${JSON.stringify(container)}' ;;
+exec) echo 'the login failed' >&2; exit 1 ;;
 ${failing}) echo 'the daemon is gone' >&2; exit 1 ;;
 *) echo "$1" >>${lab.at('log')} ;;
 esac`
@@ -65,14 +67,13 @@ esac`
       .map(({message, nextStep}) => `${message}. ${nextStep}`.replaceAll(lab.source, ''))
 
   it('recognizes databases by their contents, whatever they are named', async () => {
-    writeMongo()
+    writeServer()
     lab.write("odd name's ==> <==", sqliteFile())
     lab.write('cut-off.db', sqliteFile(700))
     lab.write('not-a-database.sqlite', Buffer.alloc(1024))
-    lab.write('mongo/inside', sqliteFile())
+    lab.write('db/inside', sqliteFile())
     lab.write('docs/PG_VERSION', '15')
-    lab.write('docs/WiredTiger', 'a file about it')
-    expect(await detected()).to.deep.equal(['sqlite cut-off.db', 'mongodb mongo', "sqlite odd name's ==> <=="])
+    expect(await detected()).to.deep.equal(['sqlite cut-off.db', 'postgresql db', "sqlite odd name's ==> <=="])
   })
 
   it('recognizes an SQLite database with a line break in its name', async () => {
@@ -81,11 +82,11 @@ esac`
   })
 
   it('ignores databases that are excluded, or that a restore has moved aside', async () => {
-    writeMongo()
+    writeServer()
     lab.write('cache/deep/index', sqliteFile())
     lab.write('.homelab-displaced/1/app.db', sqliteFile())
     lab.write('app.db', sqliteFile())
-    expect(await detected(['cache', `${lab.source}/mongo`])).to.deep.equal(['sqlite app.db'])
+    expect(await detected(['cache', `${lab.source}/db`])).to.deep.equal(['sqlite app.db'])
   })
 
   it('keeps a known SQLite database that has lost its header, but not one behind a link', async () => {
@@ -109,18 +110,18 @@ esac`
   })
 
   it('accepts the files of a database that does not change during the backup', async () => {
-    writeMongo()
+    writeServer()
     await succeeded(lab.backUp())
     expect(problems()).to.deep.equal([])
   })
 
   it('reports a database that changed while its files were copied, and names the setting that helps', async () => {
-    writeMongo()
+    writeServer()
     stub({tar: writingTar(), docker: docker()})
     await lab.backUp()
-    expect(problems()).to.include(
-      'MongoDB in /mongo is not protected: the database changed while its files were copied. Set "consistency: pause" for photos in the config file. Then run: homelab autopilot backup run photos',
-    )
+    expect(problems()[0])
+      .to.contain('PostgreSQL in /db is not protected: the database changed while its files were copied')
+      .and.contain('Set "consistency: pause" for photos in the config file')
   })
 
   for (const [consistency, steps] of [
@@ -128,19 +129,19 @@ esac`
     ['stop', ['stop', 'start']],
   ] as const) {
     it(`with consistency: ${consistency}, resumes the container before the other files are read`, async () => {
-      writeMongo()
+      writeServer()
       stub({tar: writingTar(), docker: docker()})
       lab.service = {...lab.service, consistency}
       const {backup} = await succeeded(lab.backUp())
       expect(log()).to.deep.equal([...steps, 'read'])
       expect(problems()).to.deep.equal([])
       const restored = await succeeded(lab.extract(backup))
-      expect(fs.readFileSync(`${restored}${lab.source}/mongo/collection-1.wt`, 'utf8')).to.equal('first')
+      expect(fs.readFileSync(`${restored}${lab.source}/db/table`, 'utf8')).to.equal('first')
     })
   }
 
   it('interrupts a service without a known database while all of its files are read', async () => {
-    lab.write('mongo/collection-1.wt', 'first')
+    lab.write('db/table', 'first')
     stub({tar: tarAfter('true'), docker: docker()})
     lab.service = {...lab.service, consistency: 'pause'}
     await succeeded(lab.backUp())
@@ -148,7 +149,7 @@ esac`
   })
 
   it('stores the backup and reports a problem if the container cannot be paused', async () => {
-    writeMongo()
+    writeServer()
     stub({docker: docker('pause')})
     lab.service = {...lab.service, consistency: 'pause'}
     await lab.backUp()
@@ -159,18 +160,20 @@ esac`
   })
 
   it('fails if the container stays paused', async () => {
-    writeMongo()
+    writeServer()
     stub({docker: docker('unpause')})
     lab.service = {...lab.service, consistency: 'pause'}
     expect((await lab.backUp())._unsafeUnwrapErr().message).to.contain('was backed up, but may still be stopped')
   })
 
   it('reports a data directory that holds no database any more', async () => {
-    writeMongo()
+    writeServer()
+    stub({docker: docker()})
+    lab.service = {...lab.service, consistency: 'pause'}
     await succeeded(lab.backUp())
-    for (const name of fs.readdirSync(`${lab.source}/mongo`)) fs.rmSync(`${lab.source}/mongo/${name}`)
+    for (const name of fs.readdirSync(`${lab.source}/db`)) fs.rmSync(`${lab.source}/db/${name}`, {recursive: true})
     await lab.backUp()
-    expect(problems().join()).to.contain('MongoDB in /mongo is missing from the backup')
+    expect(problems().join()).to.contain('PostgreSQL in /db is missing from the backup')
   })
 
   it('lets a data directory whose server has never run be deleted without a problem', async () => {
@@ -213,7 +216,7 @@ esac`
   })
 
   it('backs up the files of a host that cannot search for databases, and reports that', async () => {
-    writeMongo()
+    writeServer()
     stub({awk: 'exit 127'})
     await lab.backUp()
     expect(await succeeded(lab.list())).to.have.length(1)

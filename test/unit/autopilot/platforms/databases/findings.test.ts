@@ -55,8 +55,8 @@ describe('findings about databases', () => {
   })
 
   it('judges a server without dumps by its files', () => {
-    const database = {engine: 'mongodb', method: 'pause'}
-    service.components = [{name: '/srv'}, {name: 'MongoDB in /srv/db', paths: [DUMP, '/srv/db'], database}]
+    const database = {engine: 'postgresql', method: 'pause'}
+    service.components = [{name: '/srv'}, {name: 'PostgreSQL in /srv/db', paths: [DUMP, '/srv/db'], database}]
     service.fill('/srv/db', 100)
     service.backUp()
     service.remove(service.below('/srv/db'))
@@ -88,15 +88,14 @@ describe('findings about databases', () => {
 })
 
 describe('the databases setting', () => {
-  const problemsOf = (database: object, more = {}): string[] =>
-    checkService({name: 'app', type: 'generic', databases: [database], ...more}).map(
+  const problemsOf = (database: object): string[] =>
+    checkService({name: 'app', type: 'generic', databases: [database]}).map(
       ({message, path}) => `${path.join('.')} ${message}`,
     )
 
   it('accepts a server without backup_paths, and a login for a data directory', () => {
     expect(problemsOf({engine: 'postgresql', server: 'db.lan', database: 'app', password: 'secret'})).to.deep.equal([])
     expect(problemsOf({engine: 'mysql', path: '/srv/db', user: 'backup'})).to.deep.equal([])
-    expect(problemsOf({engine: 'other', path: '/srv/db'}, {consistency: 'stop'})).to.deep.equal([])
   })
 
   it('names each key that is missing or has no effect', () => {
@@ -106,9 +105,6 @@ describe('the databases setting', () => {
     ])
     expect(problemsOf({engine: 'postgresql', server: 'db.lan', path: '/srv/db'})).to.deep.equal([
       'databases.0.path this setting cannot be combined with "server"',
-    ])
-    expect(problemsOf({engine: 'mongodb', path: '/srv/db'})).to.deep.equal([
-      'databases.0.engine mongodb databases cannot be dumped',
     ])
   })
 })

@@ -84,8 +84,8 @@ esac`
   }
 
   /** @param changes what the application does at the start of each upload */
-  async function backUp(form: string, changes: readonly (() => void)[], hasContainers = true) {
-    const service = fileService([data])
+  async function backUp(form: string, changes: readonly (() => void)[], hasContainers = true, settings = {}) {
+    const service = fileService([data], settings)
     const selection = {...service, excludedPaths: [], backupFolders: [], markedFolders: [], keys: [], linkTargets: []}
     const overlay = {folder: `${home}/stage`, paths: ['/_homelab'], omitted: []}
     const {packed, payload} = payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(file))
@@ -179,6 +179,17 @@ esac`
     expect(await backUp('stream', changes, false)).to.deep.include({value: {dump: 'rows', index: '2'}, warnings: []})
     expect(isDirect).to.deep.equal([true, true, false])
     expect(calls()).to.deep.equal([])
+  })
+
+  it('pauses a systemd unit for the copy only if the consistency setting allows it', async () => {
+    installDocker('true', `${home}/stage`)
+    fs.writeFileSync(`${home}/bin/systemctl`, `#!/bin/sh\n[ $1 != kill ] || echo $2 $4 >>${home}/calls`, {mode: 0o755})
+    write('index', '0')
+    const changes = ['1', '2'].map((text) => () => write('index', text))
+    await backUp('stream', changes, false, {unit: 'app'})
+    expect(calls()).to.deep.equal([])
+    await backUp('stream', changes, false, {unit: 'app', consistency: 'pause'})
+    expect(calls()).to.deep.equal(['--signal=STOP app', '--signal=CONT app'])
   })
 
   it('copies a store although a download beside it is too large, and names only the download', async () => {

@@ -75,7 +75,8 @@ describe('backups of other hosts', () => {
     // The node sees these folders as its own.
     const mounts = `mount --bind ${at('etc')} /etc && mount --bind ${at('lib')} /var/lib`
     const unshare = `unshare ${process.getuid?.() === 0 ? '' : '--map-root-user '}--mount`
-    lab.wrap('ssh', `for command; do :; done\nexec ${unshare} sh -c '${mounts} && eval "$0"' "$command"`)
+    const heartbeat = `echo >>${at('etc/pve/lrm_status')}`
+    lab.wrap('ssh', `for command; do :; done\n${heartbeat}\nexec ${unshare} sh -c '${mounts} && eval "$0"' "$command"`)
     lab.service = {
       name: 'pve1',
       type: 'host',
@@ -84,7 +85,8 @@ describe('backups of other hosts', () => {
       exclude: [],
       host: {destination: 'root@pve1'},
     }
-    const {backup, run} = await succeeded(lab.backUp())
+    const {backup, run, warnings} = await succeeded(lab.backUp())
+    expect(warnings).to.equal(undefined)
     await succeeded(lab.restore(backup, at('restored')))
     const copy = at('restored/var/lib/pve-cluster/config.db')
     expect(execFileSync('sqlite3', [copy, 'select name from tree'], {encoding: 'utf8'})).to.equal('1\n')

@@ -43,8 +43,11 @@ function isModified(before: ListedFile, after: ListedFile): boolean {
   if (before.fingerprint === after.fingerprint) return false
   const state = stateOf(after)
   const earlier = stateOf(before)
-  if (state.inode !== earlier.inode || state.isDirectory !== earlier.isDirectory) return true
-  return !state.isDirectory && !(LOG.test(after.path) && after.sizeBytes > before.sizeBytes)
+  if (state.isDirectory || earlier.isDirectory) return state.isDirectory !== earlier.isDirectory
+  // FAT, SMB and FUSE filesystems may give an unchanged file a new inode number.
+  if (state.inode !== earlier.inode)
+    return state.changedAt !== earlier.changedAt || after.sizeBytes !== before.sizeBytes
+  return !(LOG.test(after.path) && after.sizeBytes > before.sizeBytes)
 }
 
 /**

@@ -25,6 +25,8 @@ const MAX_NAMED_FILES = 5
 const MAX_LISTING_BYTES = 2 ** 28
 /** The approximate memory that a listed file takes in addition to its path. */
 const LISTED_FILE_BYTES = 400
+/** Proxmox VE rewrites status files here every few seconds. The database behind this folder is copied consistently. */
+const CLUSTER_FILES = '/etc/pve'
 
 const FREE_BYTES = 'echo $(($(stat -f -c "%a * %S" "$1")))'
 const HEALTHY = 'docker ps --quiet --no-trunc --filter health=healthy'
@@ -91,7 +93,7 @@ class ConsistentReader {
     const {programs, selection, service} = files
     this.#host = new Shell(programs, service.host, undefined)
     const roots = selection.paths.map((root) => ({name: toBytes(root), path: toBytes(root)}))
-    const isVolatile = excludedBy(service.volatile ?? [], roots)
+    const isVolatile = excludedBy([CLUSTER_FILES, ...(service.volatile ?? [])], roots)
     this.#isWatched = (path) => !isMedia(path) && !isVolatile(path)
   }
 

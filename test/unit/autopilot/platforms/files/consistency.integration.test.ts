@@ -9,7 +9,7 @@ import type {Chunks} from '../../../../../src/autopilot/core/programs/streams.js
 import {readEntries, type Take, type TarEntry} from '../../../../../src/autopilot/core/programs/tar-entries.js'
 import {whileInterrupted} from '../../../../../src/autopilot/platforms/databases/interruption.js'
 import {Shell} from '../../../../../src/autopilot/platforms/databases/shell.js'
-import {RECENT_BYTES} from '../../../../../src/autopilot/platforms/files/consistency/changes.js'
+import {changedPaths, RECENT_BYTES} from '../../../../../src/autopilot/platforms/files/consistency/changes.js'
 import {readConsistently} from '../../../../../src/autopilot/platforms/files/consistency/read.js'
 import {payloadOf} from '../../../../../src/autopilot/platforms/files/packing.js'
 import {listedFiles} from '../../../../../src/autopilot/platforms/files/settings.js'
@@ -190,6 +190,13 @@ esac`
     expect(calls()).to.deep.equal([])
     await backUp('stream', changes, false, {unit: 'app', consistency: 'pause'})
     expect(calls()).to.deep.equal(['--signal=STOP app', '--signal=CONT app'])
+  })
+
+  it('counts a new inode number as a change only if the change time is new too', () => {
+    const listing = (inode: number, ctime: number) =>
+      new Map([['/a', {path: '/a', sizeBytes: 1, fingerprint: `${inode} 1 81a4 0 0 5.5 ${ctime}`}]])
+    expect(changedPaths(listing(1, 5.5), listing(2, 5.5), () => true)).to.deep.equal([])
+    expect(changedPaths(listing(1, 5.5), listing(2, 6.5), () => true)).to.deep.equal(['/a'])
   })
 
   it('copies a store although a download beside it is too large, and names only the download', async () => {

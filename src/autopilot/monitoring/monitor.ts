@@ -13,7 +13,7 @@ import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from 
 import type {ProblemEvent} from '../core/settings/notification.js'
 import {isInCluster, primaryTarget} from '../core/settings/target.js'
 import {isNameUnknown} from '../core/settings/known-guest.js'
-import {guestSelector, type ServiceChecks, type ServiceSettings} from '../core/settings/settings.js'
+import {guestSelector, type ServiceChecks} from '../core/settings/settings.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
@@ -160,7 +160,7 @@ export class Monitor {
   private rules(): HealthRules {
     const {settings, timing} = this.autopilot
     const {maintenance, ...thresholds} = settings.monitoring
-    const interruptible = settings.services.filter((service) => mayBeInterrupted(service)).map(({name}) => name)
+    const interruptible = settings.services.filter(({consistency}) => consistency !== undefined).map(({name}) => name)
     const updating = {services: [...this.autopilot.state.updating(interruptible)]}
     const windows = [...maintenance.filter((window) => isOpen(window, timing.now(), settings.timeZone)), updating]
     return {
@@ -462,9 +462,4 @@ function guestState(
           : {dependsOn: nameless.map(({node}) => monitored('node', node)), problem: `the state of ${name} is unknown`}
       },
     )
-}
-
-/** True if a backup may pause or stop the service. */
-function mayBeInterrupted({autoPause = true, compose, consistency, container}: ServiceSettings): boolean {
-  return consistency !== undefined || (autoPause && (compose ?? container) !== undefined)
 }

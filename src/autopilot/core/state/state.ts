@@ -12,6 +12,11 @@ import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {Messages} from './messages.js'
 import type {ValueStore} from './stored-value.js'
 
+/** The phase that a backup adds to its step before it pauses a service. */
+export const PAUSE_PHASE = 'copying changing files during a pause, then uploading'
+/** Covers the pause, and the time until Docker's next health check calls the containers healthy again. */
+const PAUSE_QUIET_MS = 6 * 60_000
+
 /** The part of a job run that handles one service or node, with its progress. */
 export interface Step<Kind extends RunKind = RunKind> {
   readonly service: string
@@ -354,7 +359,7 @@ export class AutopilotState implements ValueStore {
 
   /**
    * Returns the services that may be down on purpose, because of a running update, rollback, upgrade or in-place
-   * restore.
+   * restore, or because their backup has just paused them.
    * @param interruptible the services that may also be down during their backup
    */
   updating(interruptible: readonly string[] = []): Set<string> {
@@ -362,8 +367,12 @@ export class AutopilotState implements ValueStore {
       `select locks.service, holder from locks join runs on locks.run = id
         left join steps on steps.run = id and steps.service = locks.service
         where kind in ('rollback', 'update', 'upgrade') or (kind = 'restore' and iif(json_valid(result), result, '{}') ->> 'inPlace')
-          or (kind = 'backup' and locks.service in (select value from json_each(?)))`,
+          or (kind = 'backup' and locks.service in (select value from json_each(?)))
+          or exists (select 1 from json_each(iif(json_valid(phases), phases, '[]'))
+            where value ->> 'text' = ? and value ->> 'time' > ?)`,
       JSON.stringify(interruptible),
+      PAUSE_PHASE,
+      this.now() - PAUSE_QUIET_MS,
     )
     return new Set(rows.filter((row) => isAlive(String(row['holder']))).map((row) => String(row['service'])))
   }

@@ -7,6 +7,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {PAUSE_PHASE} from '../../core/state/state.js'
 import {readConsistently, type ConsistentRead} from './consistency/read.js'
 import {databasePlans, withDatabases} from './databases.js'
 import {missingTools} from './file-set/file-set.js'
@@ -54,7 +55,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
         components: databases,
         value: read,
         ...cleanup
-      } = yield* withDatabases(sources, {previous, run}, (overlay) => offer(selection, overlay, use, unreadable))
+      } = yield* withDatabases(sources, {previous, run}, (overlay) => offer(run, selection, overlay, use, unreadable))
       const warnings = (await files.warnings?.(service, programs)) ?? []
       return ok({
         ...read,
@@ -85,6 +86,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
    * @param unreadable collects the files that could not be read
    */
   function offer<T>(
+    run: string,
     selection: Selection,
     overlay: Overlay,
     use: Use<T>,
@@ -103,6 +105,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       programs,
       folder: `${overlay.folder}.changes`,
       containers: containers && (() => containers(service, programs)),
+      onPause: () => autopilot.state.addPhase(run, service.name, PAUSE_PHASE),
     }
     return safeTry(async function* () {
       const used = await (packed.paths.length === 0 ? readOnce() : readConsistently(busy, use))

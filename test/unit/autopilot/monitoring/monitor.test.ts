@@ -9,7 +9,7 @@ import type {
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
-import {AutopilotState} from '../../../../src/autopilot/core/state/state.js'
+import {AutopilotState, PAUSE_PHASE} from '../../../../src/autopilot/core/state/state.js'
 import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {fileService} from '../../../helpers/file-capture.js'
 import {upgradeTarget} from '../../../../src/autopilot/updates/nodes/runs.js'
@@ -78,7 +78,11 @@ class Lab {
 
   static async open(): Promise<Lab> {
     const database = await memoryDatabase()
-    return new Lab(new AutopilotState(database, () => 0, process.pid), new HealthRecords(database))
+    const lab: Lab = new Lab(
+      new AutopilotState(database, () => lab.timing.now(), process.pid),
+      new HealthRecords(database),
+    )
+    return lab
   }
 
   monitor(): Monitor {
@@ -326,15 +330,15 @@ describe('monitoring', () => {
     expect(await lab.check(service('web'), service('db'))).to.deep.equal({web: 'maintenance', db: 'down'})
   })
 
-  it('keeps quiet during the backup of a Docker service, unless it is never paused', async () => {
-    lab.backedUp = [
-      fileService([], {name: 'web', container: 'web'}),
-      fileService([], {name: 'db', container: 'db', autoPause: false}),
-    ]
+  it('keeps quiet during the backup of a Docker service only for some minutes after a pause', async () => {
+    lab.backedUp = ['web', 'db'].map((name) => fileService([], {name, container: name}))
     lab.state.addRun('a', 'backup', ['web', 'db'])
     for (const name of ['web', 'db']) lab.state.startStep('a', name)
+    lab.state.addPhase('a', 'web', PAUSE_PHASE)
     lab.broken.add('web').add('db')
     expect(await lab.check(service('web'), service('db'))).to.deep.equal({web: 'maintenance', db: 'down'})
+    lab.timing.advance(10 * 60_000)
+    expect(await lab.check(service('web'), service('db'))).to.deep.equal({web: 'down', db: 'down'})
   })
 
   it('keeps quiet while a service is restored in place, but not while a copy of it is', async () => {

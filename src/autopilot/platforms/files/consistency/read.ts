@@ -46,6 +46,8 @@ export interface BusyFiles {
   readonly folder: string
   /** Returns the IDs of the containers that belong to the service. Absent without Docker. */
   readonly containers: (() => Async<readonly string[]>) | undefined
+  /** Called before each pause, so that monitoring does not report it. */
+  readonly onPause: () => void
   readonly programs: Programs
 }
 
@@ -199,6 +201,7 @@ class ConsistentReader {
 
     const healthy = interruption.kind === 'containers' ? yield* host.run(HEALTHY) : ''
     for (const id of interruption.targets) if (healthy.includes(id)) this.#healthy.add(id)
+    this.files.onPause()
     const pause = {...interruption, limitSeconds: PAUSE_SECONDS}
     const onNotResumed = (failed: Failure): void => void (this.#cleanupFailure = failed)
     const copy = () => programs.within(PAUSE_SECONDS * 1000, (limited) => this.#copy(before, limited))

@@ -1,7 +1,10 @@
 import {expect} from 'chai'
+import {spawn} from 'node:child_process'
+import {once} from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {setTimeout as sleep} from 'node:timers/promises'
 import {okAsync} from 'neverthrow'
 import type {Async, Payload} from '../../../../../src/autopilot/core/drivers/payload.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
@@ -25,6 +28,7 @@ describe('reading files that keep changing', function () {
   let programs: Programs
   /** For each upload, whether restic could have read the files directly. */
   let isDirect: boolean[]
+  let announcedPauses: number
 
   const write = (name: string, text: string): void => fs.writeFileSync(`${data}/${name}`, text)
   const calls = (): string[] => fs.readFileSync(`${home}/calls`, 'utf8').split('\n').slice(0, -1)
@@ -91,9 +95,11 @@ esac`
     const {packed, payload} = payloadOf(service, listedFiles, selection, overlay, programs, (file) => expect.fail(file))
     const folder = `${home}/copies`
     const containers = hasContainers ? () => okAsync(['own']) : undefined
-    const files = {service, selection: packed, payload, programs, folder, containers}
+    const onPause = () => void announcedPauses++
+    const files = {service, selection: packed, payload, programs, folder, containers, onPause}
     let uploads = 0
     isDirect = []
+    announcedPauses = 0
     const read = await succeeded(
       readConsistently(files, (offered) => {
         isDirect.push(offered.tree !== undefined)
@@ -120,6 +126,7 @@ esac`
         warnings: [],
         uploads: 2,
       })
+      expect(announcedPauses).to.equal(1)
       expect(calls()).to.deep.equal(['pause own', 'unpause own'])
     })
 
@@ -238,6 +245,21 @@ esac`
     const {value, warnings} = await backUp('stream', [() => write('index', '1'), () => write('index', '22')])
     expect(value).to.include({index: '22'})
     expect(warnings.join('\n')).to.include('no freezer').and.include(`${data}/index`)
+  })
+
+  it("resumes the containers if the autopilot's whole process group is killed", async () => {
+    const sources = new URL('../../../../../src/autopilot', import.meta.url).href
+    const script = `import {Programs} from '${sources}/core/programs/program.js'
+import {whileInterrupted} from '${sources}/platforms/databases/interruption.js'
+import {Shell} from '${sources}/platforms/databases/shell.js'
+const pause = {consistency: 'pause', kind: 'containers', targets: ['own']}
+await whileInterrupted(pause, new Shell(new Programs(process.env)), () => {}, () => process.kill(0, 'SIGKILL'))`
+    const env = {...process.env, PATH: `${home}/bin:${process.env['PATH']}`}
+    const args = ['--import=tsx', '--input-type=module', '--eval', script]
+    const autopilot = spawn(process.execPath, args, {detached: true, env, stdio: 'ignore'})
+    expect(await once(autopilot, 'exit')).to.deep.equal([null, 'SIGKILL'])
+    while (calls().length < 2) await sleep(50)
+    expect(calls()).to.deep.equal(['pause own', 'unpause own'])
   })
 
   it('resumes the containers at the time limit, although the copy has not ended', async () => {

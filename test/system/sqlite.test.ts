@@ -59,7 +59,8 @@ describe('SQLite databases', () => {
 
   function useOnly(programs: string): void {
     fs.mkdirSync(lab.at('bin'))
-    const links = 'for name; do ln -s "$(PATH=/usr/bin:/bin command -v "$name")" "$0/$name"; done'
+    const links =
+      'for name; do ln -s "$(PATH=/usr/bin:/bin command -v "$name")" "$0/$name"; done; ln -s /usr/bin/printf "$0"'
     execFileSync('sh', ['-c', links, lab.at('bin'), ...programs.split(' ')])
     lab.programs = new Programs({PATH: lab.at('bin')})
   }

@@ -1,7 +1,7 @@
 import {pipeline} from 'node:stream/promises'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {Async} from '../../../core/drivers/payload.js'
+import {withCleanup, type Async} from '../../../core/drivers/payload.js'
 import {failureOfProgram, type Programs, type RemoteHost} from '../../../core/programs/program.js'
 import {splitRecords, type Chunks} from '../../../core/programs/streams.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
@@ -83,6 +83,33 @@ export function runScript(
 export function queryScript(host: Host, action: string, commands: Iterable<ByteString>): Async<ByteString[]> {
   const records: ByteString[] = []
   return runScript(host, action, commands, (record) => records.push(record)).map(() => records)
+}
+
+/**
+ * Runs shell commands that enter a directory, and passes `use` a path that leads to this directory even if someone
+ * renames it or replaces a parent with a link. Fails like `runCommand` and `use`.
+ */
+export function withOpenDirectory(
+  {host, programs}: Host,
+  commands: readonly ByteString[],
+  use: (path: string) => Async<void>,
+): Async<void> {
+  const program = {command: 'sh', args: ['-e'], host}
+  const {ended, process} = programs.start(program)
+  // Ignore a broken pipe. The exit code gives the reason.
+  process.stdin.on('error', () => {})
+  process.stdin.write(`{ ${commands.join('\n')}\nprintf '%s\\0' $$\n}\n`, 'latin1')
+  async function run(): Promise<Result<void, Failure>> {
+    for await (const pid of splitRecords(process.stdout as Chunks, '\0'))
+      if (/^\d+$/.test(pid)) return await use(`/proc/${pid}/cwd`)
+    const failed = failureOfProgram(program, await ended)
+    return failed === undefined ? fail('task-failed', 'cannot open a folder for the restore') : err(failed)
+  }
+
+  return withCleanup(new ResultAsync(run()), () => {
+    process.stdin.end()
+    return ended
+  })
 }
 
 function* batches(texts: Iterable<ByteString>): Generator<Buffer> {

@@ -11,11 +11,11 @@ import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {absoluteName, unpackingProgram} from '../../../core/programs/tar.js'
 import type {Changes} from './compare.js'
 import {encodeEntry, extractFrom, type BackupSource} from './contents.js'
-import {queryScript, quote, runScript} from './host.js'
+import {queryScript, quote, runScript, withOpenDirectory} from './host.js'
 import type {Placement} from './roots.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {OPEN_STORE, displacedFolderIn} from './swap.js'
-import {copyString, parentOf, rebase, type Tree} from './tree.js'
+import {copyString, parentOf, rebase, upwardsFrom, type Tree} from './tree.js'
 
 const BLOCK_BYTES = 4096
 
@@ -37,6 +37,11 @@ const DISCARD = `discard() {
     cd ..
     rmdir ${DISPLACED_FOLDER} 2>/dev/null || :
   fi
+}`
+
+/** Shell function that prints its first argument if the user is root, and another account can write to any argument. */
+const EXPOSED = String.raw`exposed() {
+  [ "$(id -u)" != 0 ] || [ -z "$(find "$@" -maxdepth 0 '(' ! -uid 0 -o -perm /022 ! -perm -1000 ')')" ] || printf '%s\0' "$1"
 }`
 
 /**
@@ -125,18 +130,26 @@ export function stage(
     return extracted.endsWith(path.slice(path.lastIndexOf('/'))) ? extracted : `${folderOf(path)}/_renamed${path}`
   }
 
-  async function* changedEntries(bytes: Chunks): Chunks {
+  /** Extracts the files of some bases from the archive. `folder` is the path at which tar finds the directory `top`. */
+  function unpack(bases: readonly ByteString[], top: ByteString, folder: string): Async<void> {
+    const convert = (bytes: Chunks): Chunks => changedEntries(bytes, bases, top)
+    return extractFrom(source.stream, convert, unpackingProgram(folder, site.host), site)
+  }
+
+  async function* changedEntries(bytes: Chunks, bases: readonly ByteString[], top: ByteString): Chunks {
+    const entryPath = (path: ByteString): ByteString => rebase(extractedPath(path), top, '/')
     const written = new Set<ByteString>()
     for await (const {entry, take} of readEntries(bytes)) {
       const path = pathOf(entry.path) ?? ''
       const wanted = tree.get(path)
       if (wanted === undefined || wanted.state === 'same' || written.has(path)) continue
+      if (!bases.includes(displacementBase(path, site.roots, changes))) continue
       if (entry.type === 'link') {
         const target = pathOf(absoluteName(entry.link!)) ?? ''
         if (!written.has(target)) throw new Error(`${toText(path)} is a hard link to a file that is not restored`)
-        yield* encodeEntry({...entry, path: extractedPath(path), link: `.${extractedPath(target)}`}, take)
+        yield* encodeEntry({...entry, path: entryPath(path), link: `.${entryPath(target)}`}, take)
       } else if (entry.type === wanted.type) {
-        yield* encodeEntry({...entry, path: extractedPath(path)}, take)
+        yield* encodeEntry({...entry, path: entryPath(path)}, take)
       } else continue
       written.add(copyString(path))
     }
@@ -157,21 +170,34 @@ export function stage(
     }
   }
 
+  const byBase = groupBy(changes.incoming, (path) => displacementBase(path, site.roots, changes))
+  function extract(base: ByteString, folder: string): Async<void> {
+    if (source.snapshot === undefined) return unpack([base], displacedFolderIn(base, name), folder)
+    // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list is
+    // split across several extract commands.
+    const groups = groupBy(byBase.get(base)!, (path) => tree.get(path)!.linkGroup ?? path)
+    const names = [...groups.values()].flat().map((path) => toText(storedPath(path)))
+    const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
+    return source.snapshot.extract(folder, chosen)
+  }
+
   return safeTry(async function* () {
-    const byBase = groupBy(changes.incoming, (path) => displacementBase(path, site.roots, changes))
-    const commands = [...byBase.keys()].map((base) => `open_store ${quote(base)}; mkdir ${quote(name)}`)
-    yield* runScript(site, 'create a folder for the restored files', [ENTER, OPEN_STORE, ...commands])
-    if (source.snapshot === undefined) {
-      yield* extractFrom(source.stream, changedEntries, unpackingProgram('/', site.host), site)
-    } else {
-      for (const [base, paths] of byBase) {
-        // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list
-        // is split across several extract commands.
-        const groups = groupBy(paths, (path) => tree.get(path)!.linkGroup ?? path)
-        const names = [...groups.values()].flat().map((path) => toText(storedPath(path)))
-        const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
-        yield* source.snapshot.extract(toText(displacedFolderIn(base, name)), chosen)
-      }
+    const bases = [...byBase.keys()]
+    const commands = bases.flatMap((base) => [
+      `open_store ${quote(base)}; mkdir ${quote(name)}`,
+      `exposed ${[...upwardsFrom(base)].map((folder) => quote(folder)).join(' ')}`,
+    ])
+    const action = 'create a folder for the restored files'
+    const exposed = yield* queryScript(site, action, [ENTER, OPEN_STORE, EXPOSED, ...commands])
+    const safe = bases.filter((base) => !exposed.includes(base))
+    // Each pass over an archive reads all of it, so the safe bases share one.
+    if (source.snapshot === undefined && safe.length > 0) yield* unpack(safe, '/', '/')
+    for (const base of bases) {
+      if (exposed.includes(base)) {
+        // The other account could have replaced the folder, so create it again in a store that stays open.
+        const open = [ENTER, OPEN_STORE, `open_store ${quote(base)}; rmdir ${quote(name)}; mkdir ${quote(name)}`]
+        yield* withOpenDirectory(site, open, (store) => extract(base, `${store}/${name}`))
+      } else if (source.snapshot !== undefined) yield* extract(base, toText(displacedFolderIn(base, name)))
     }
 
     const remaining = [...completions()]

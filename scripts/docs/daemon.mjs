@@ -155,8 +155,8 @@ export function httpApiPage() {
       'sh',
       'TOKEN=$(homelab autopilot token create my-script --scope view)\ncurl -H "Authorization: Bearer $TOKEN" http://127.0.0.1:8417/api/v1/services',
     ),
-    'Send a [token](../guides/dashboard-access.md) in the `Authorization` header of each request. `/metrics` needs the scope `metrics`, other `GET` requests need `view`, and `POST` requests need `act`. Each scope includes the previous ones.',
-    'On a network address, the daemon uses [HTTPS](../guides/dashboard-access.md#use-https). To reach the daemon by a host name, allow that name with `homelab autopilot serve --host`.',
+    'Send a [token](../guides/monitoring/dashboard.md) in the `Authorization` header of each request. `/metrics` needs the scope `metrics`, other `GET` requests need `view`, and `POST` requests need `act`. Each scope includes the previous ones.',
+    'On a network address, the daemon uses [HTTPS](../guides/monitoring/dashboard.md#use-https). To reach the daemon by a host name, allow that name with `homelab autopilot serve --host`.',
     table(
       ['Request', 'Description'],
       ROUTES.map(({route, summary}) => [`[${code(route)}](${anchor(route)})`, summary]),
@@ -182,7 +182,7 @@ export function metricsPage() {
   ])
   return [
     '# Metrics',
-    '`homelab autopilot serve` exposes Prometheus metrics at `/metrics`. Create a token for Prometheus with `homelab autopilot token create prometheus --scope metrics`. On a network address, Prometheus also needs the [certificate](../guides/dashboard-access.md#use-https).',
+    '`homelab autopilot serve` exposes Prometheus metrics at `/metrics`. Create a token for Prometheus with `homelab autopilot token create prometheus --scope metrics`. On a network address, Prometheus also needs the [certificate](../guides/monitoring/dashboard.md#use-https).',
     codeBlock('yaml', SCRAPE_CONFIG),
     'All `homelab_*` Prometheus metrics are gauges. The daemon omits a Prometheus sample when it has no value, such as the backup size of a service that was never backed up.',
     table(['Metric', 'Labels', 'Description'], rows),

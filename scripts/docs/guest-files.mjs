@@ -102,7 +102,7 @@ export function guestFilesPage() {
   const {lxc, vm} = guestJsonSchemas()
   return [
     '# Guest file keys',
-    'A guest file describes one VM or container, or a list of them, in YAML or JSON. Pass a guest file to `homelab proxmox vm create -f` or `homelab proxmox lxc create -f`. See the [guide to guest files](../guides/guest-files.md) for an introduction.',
+    'A guest file describes one VM or container, or a list of them, in YAML or JSON. Pass a guest file to `homelab proxmox vm create -f` or `homelab proxmox lxc create -f`. See the [guide to guest files](../guides/cluster/create-guests.md) for an introduction.',
     [
       '- Flags override the keys of a guest file.',
       '- A key omitted from a guest file takes its value from the machine class or the `defaults` in [config.yaml](configuration.md). The defaults in the tables below apply only if neither the machine class nor `config.yaml` sets a value. A cloned guest keeps the hardware of its template.',

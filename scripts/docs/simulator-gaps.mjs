@@ -1,4 +1,4 @@
-/** Updates the list of unsimulated API methods in docs/guides/simulator.md: node --import tsx scripts/docs/simulator-gaps.mjs */
+/** Updates the list of unsimulated API methods in docs/guides/automation/simulator.md: node --import tsx scripts/docs/simulator-gaps.mjs */
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
@@ -8,7 +8,7 @@ const {loadSchema} = await import('../../src/schema/schema.ts')
 const {routes} = await import('../../src/simulator/api/routes.ts')
 const {methodGaps} = await import('../../src/simulator/kernel/method-gaps.ts')
 
-const file = path.join(root, 'docs/guides/simulator.md')
+const file = path.join(root, 'docs/guides/automation/simulator.md')
 const table = methodGaps(routes, [loadSchema('8.4'), loadSchema('9.2')])
 const text = fs.readFileSync(file, 'utf8')
 fs.writeFileSync(file, text.replace(/(<!-- gaps -->\n)[\s\S]*?(<!-- \/gaps -->)/, `$1\n${table}\n$2`))

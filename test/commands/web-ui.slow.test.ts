@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {playScene, setStage} from '../helpers/transcript.js'
 
-const page = fs.readFileSync(new URL('../../docs/guides/from-the-web-ui.md', import.meta.url), 'utf8')
+const page = fs.readFileSync(new URL('../../docs/guides/cluster/from-the-web-ui.md', import.meta.url), 'utf8')
 /** Menu, task and command of each row. */
 const tasks = [...page.matchAll(/^\| (.+?) +\| (.+?) +\| `(homelab .+?)` +\|$/gm)].map(([, menu, task, command]) => ({
   title: `${menu}: ${task}`,

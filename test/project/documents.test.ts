@@ -33,9 +33,7 @@ describe('documents', () => {
   })
 
   it('the documented plugins match their source', () => {
-    const page = ['plugins.md', 'qemu-plugin.md']
-      .map((name) => readFileSync(path.join(ROOT, 'docs/guides', name), 'utf8'))
-      .join('')
+    const page = readFileSync(path.join(ROOT, 'docs/guides/automation/plugins.md'), 'utf8')
     const plugins = filesIn('docs/plugins').filter(
       (file) => !page.includes(`\n${readFileSync(path.join(ROOT, file), 'utf8')}\`\`\``),
     )

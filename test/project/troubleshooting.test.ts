@@ -8,7 +8,7 @@ it('the troubleshooting pages quote only error messages that exist in the source
     .filter((name) => /\.tsx?$/.test(name))
     .map((name) => fs.readFileSync(path.join('src', name), 'utf8'))
     .join('\n')
-  const pages = ['docs/troubleshooting.md', 'docs/guides/troubleshoot-applications.md']
+  const pages = ['docs/troubleshooting.md', 'docs/guides/backup/docker.md']
   const headings = pages.flatMap((page) => [...fs.readFileSync(page, 'utf8').matchAll(/^### `(.+)`$/gm)])
   // An ellipsis stands for a variable part of the message.
   const fragments = headings.flatMap(([, message = '']) => message.split('…').map((text) => text.trim()))

@@ -21,7 +21,7 @@ const BAD_ONES = Object.keys(BAD).map((name) => {
   return {name, type: 'plugin', plugin: name, timeout}
 })
 
-/** Runs the example plugins of docs/guides/plugins.md together with faulty ones. */
+/** Runs the example plugins of docs/guides/automation/plugins.md together with faulty ones. */
 describe('plugins of the autopilot', () => {
   let folder: ConfigFolder
   let now: number

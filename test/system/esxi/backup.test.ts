@@ -58,7 +58,7 @@ describe('backups of ESXi VMs', () => {
     expectSameDisk(image, `${folder}/scsi0-0-000002.vmdk`)
     expect(allocatedBytes(`${folder}/scsi0-0-flat.vmdk`)).to.be.below(MIB)
 
-    const guide = fs.readFileSync(new URL('../../../docs/guides/restore-esxi-vms.md', import.meta.url), 'utf8')
+    const guide = fs.readFileSync(new URL('../../../docs/guides/backup/esxi.md', import.meta.url), 'utf8')
     const script = /```sh\n(tar -xf [^`]*)```/.exec(guide)![1]!.replace(/\/mnt\S+/, lab.archives[0]!)
     fs.mkdirSync(lab.at('by-hand'))
     execFileSync('sh', ['-ec', script], {cwd: lab.at('by-hand')})

@@ -9,7 +9,7 @@ describe('the methods of the API', () => {
   const schemas = [loadSchema('8.4'), loadSchema('9.2')]
 
   it('every API method is simulated or documented as a gap (node --import tsx scripts/docs/simulator-gaps.mjs)', () => {
-    const text = readFileSync(new URL('../../../docs/guides/simulator.md', import.meta.url), 'utf8')
+    const text = readFileSync(new URL('../../../docs/guides/automation/simulator.md', import.meta.url), 'utf8')
     const [, documented] = /<!-- gaps -->\n([\s\S]*?)<!-- \/gaps -->/.exec(text) ?? []
     expect(documented?.trim()).to.equal(methodGaps(routes, schemas).trim())
   })

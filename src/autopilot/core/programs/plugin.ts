@@ -10,7 +10,7 @@ import type {Ended, Programs, Running} from './program.js'
 
 /**
  * A user-supplied program that handles an action for a service or a notification channel. The protocol is in
- * docs/guides/plugins.md.
+ * docs/guides/automation/plugins.md.
  */
 export interface Plugin {
   readonly name: string

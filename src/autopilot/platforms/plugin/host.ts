@@ -13,7 +13,7 @@ const component = z.strictObject({name: text, leftOut: z.optional(text), remedy:
 
 /**
  * The fields that a plugin's response has for each action. The protocol is described in
- * docs/guides/hypervisor-plugins.md.
+ * docs/guides/automation/plugins.md.
  */
 const RESPONSES = {
   capabilities: {actions: z.array(z.string())},

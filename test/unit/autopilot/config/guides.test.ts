@@ -41,12 +41,13 @@ describe('autopilot configuration examples', () => {
   }
 
   const guides = fs
-    .readdirSync(GUIDES)
+    .readdirSync(GUIDES, {recursive: true, encoding: 'utf8'})
+    .filter((name) => name.endsWith('.md'))
     .map((name) => ({name, examples: [...fs.readFileSync(path.join(GUIDES, name), 'utf8').matchAll(EXAMPLE)]}))
     .filter(({examples}) => examples.length > 0)
 
   it('the setup guide has autopilot configuration examples', () => {
-    expect(guides.map(({name}) => name)).to.include('autopilot-setup.md')
+    expect(guides.map(({name}) => name)).to.include(path.join('backup', 'setup.md'))
   })
 
   for (const {name, examples} of guides) {

@@ -194,6 +194,24 @@ describe('pages of the dashboard', () => {
     expect(await buttonsOf('db')).to.include.members(['secondary Test a restore', 'danger Restore in place'])
   })
 
+  it('the page of a folder shows its paths and its host', async () => {
+    const folder = {type: 'generic', backup: true, paths: ['/srv/<b>', '/srv/scans'], exclude: []}
+    start({...SETTINGS, services: [{...folder, name: 'photos', host: {destination: 'ann@attic'}}]})
+    const text = (await get('/services/photos')).replaceAll(/(?:<[^>]+>| )+/g, ' ')
+    expect(text).to.contain('Folders /srv/&lt;b&gt; /srv/scans Host attic')
+  })
+
+  it('an available update has an Update button on the overview and on the page of a running service', async () => {
+    const update = {strategy: 'apt'} as never
+    start({...SETTINGS, services: SETTINGS.services.map((service) => ({...service, update}))})
+    expect(await get('/')).not.to.contain('/do/update')
+    for (const {name} of GUESTS) autopilot.state.putUpdates(name, [{name: 'curl'}])
+    expect((await get('/')).match(/[\w/]+\/do\/update/g)).to.deep.equal(['/services/db/do/update'])
+    expect((await buttonsOf('db'))[0]).to.equal('primary Update')
+    saved = SETTINGS
+    expect(await get('/')).not.to.contain('/do/update')
+  })
+
   it('a service page offers Start right after a stop, although the cached guest list is older', async () => {
     await get('/')
     recordRun('stop', NOW)

@@ -2,11 +2,13 @@ import {counted} from '../../../../domain/text/lines.js'
 import type {ClusterNode} from '../../../../domain/node/node.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
 import type {PageClock} from '../data/page-clock.js'
+import {hasInstallableUpdate} from '../data/service-actions.js'
 import type {ServiceView} from '../data/service-views.js'
 import {UptimeStrip} from './charts.js'
+import {canAct} from './form.js'
 import {Icon} from './indicators.js'
 import {nodeLoad} from './infrastructure.js'
-import {servicePath} from './links.js'
+import {actionUrl, servicePath} from './links.js'
 import {
   BackupState,
   CopyState,
@@ -143,7 +145,7 @@ function ServiceRows({clock, columns, destinations, explained, hoursOf, offline,
 }
 
 function Badges({service}: {readonly service: ServiceView}) {
-  const {held, leftOut = [], mutedUntil, type, updates = 0} = service
+  const {held, leftOut = [], mutedUntil, name, type, updates = 0} = service
   const badges = [
     mutedUntil !== undefined && 'muted',
     held.size > 0 && 'held backup',
@@ -153,6 +155,11 @@ function Badges({service}: {readonly service: ServiceView}) {
   return (
     <>
       <small>{type}</small> {badges.map((badge) => badge !== false && <span class="badge">{badge}</span>)}
+      {canAct() && hasInstallableUpdate(service) && (
+        <a class="badge" href={actionUrl(name, 'update')} aria-label={`Update ${name}`}>
+          Update
+        </a>
+      )}
     </>
   )
 }

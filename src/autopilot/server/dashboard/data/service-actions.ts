@@ -19,7 +19,8 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   const offered = Object.entries(actions).filter(([name, action]) => action.fits(service) && (applies[name] ?? true))
   // If data loss is suspected, the warning about it has its own highlighted restore button. Do not highlight a second
   // button.
-  const preferred = view.held.size > 0 ? [] : view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
+  const usual = view.power === 'stopped' ? ['start', 'backup'] : ['backup', 'restore']
+  const preferred = view.held.size > 0 ? [] : hasInstallableUpdate(view) ? ['update'] : usual
   const primary = preferred.find((name) => offered.some(([other]) => other === name))
   const buttons = offered.map(([name, action]): OfferedAction => {
     const label = action.labelFor?.(service) ?? action.label
@@ -31,14 +32,23 @@ export function offeredActions(autopilot: Autopilot, actions: Site['actions'], v
   return buttons.sort((a, b) => order.indexOf(a.style) - order.indexOf(b.style))
 }
 
+/** True if the last check found an update, and the service is ready to install it. */
+export function hasInstallableUpdate(view: ServiceView): boolean {
+  return (view.updates ?? 0) > 0 && isReady(view) && view.power !== 'stopped'
+}
+
+function isReady({backup, isNodeOffline, run}: ServiceView): boolean {
+  return run === undefined && !isNodeOffline && backup !== 'gone'
+}
+
 /**
  * Returns whether each dashboard action, such as a backup or restore, is possible for a service right now. Actions that
  * are not in the result are always possible.
  */
 function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<string, boolean>> {
-  const {backupTime, copies = [], isNodeOffline, name, power, run, updates} = view
+  const {backupTime, copies = [], name, power, run, updates} = view
   const isIdle = run === undefined
-  const isAvailable = isIdle && !isNodeOffline && view.backup !== 'gone'
+  const isAvailable = isReady(view)
   const hasBackup = backupTime !== undefined || copies.some(({time}) => time !== undefined)
   const lastUpdate = state.lastStep(name, 'update')
   return {

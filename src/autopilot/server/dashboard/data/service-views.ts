@@ -22,6 +22,8 @@ export interface ServiceContext {
   /** The node or host that runs the service. Undefined if the service's guest was not found in the cluster. */
   readonly node: string | undefined
   readonly isNodeOffline: boolean
+  /** The backed-up folders that the config file names. */
+  readonly paths: readonly string[]
   /**
    * The Proxmox VE guest that runs the service. Undefined if it was not found, or the service is outside the cluster.
    */
@@ -79,6 +81,9 @@ export function serviceViews<Row extends ServiceRow>(
         nextSteps: finding.nextSteps.map((step) => withConfigFile(step, installation.customFile)),
       })),
       node,
+      paths: service.paths,
+      // The result of the last update check stays recorded after updates are turned off.
+      ...(service.update === undefined && {updates: 0}),
       isNodeOffline: cluster.facts?.nodes.some((other) => other.node === node && other.status === 'offline') === true,
       clusterGuest,
       power: powerOf(autopilot, row, clusterGuest, cluster.readAt ?? 0),

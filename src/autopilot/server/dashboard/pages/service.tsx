@@ -144,10 +144,18 @@ function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
   )
 }
 
-function Placement({addresses, service: {clusterGuest: guest, isNodeOffline, node, power, type}}: ServiceProps) {
+function Placement({addresses, service: {clusterGuest: guest, isNodeOffline, node, paths, power, type}}: ServiceProps) {
   return (
     <dl class="facts">
-      <Fact label={guest === undefined ? 'Runs on' : 'Node'}>
+      {paths.length > 0 && (
+        <div class="paths">
+          <dt>{paths.length === 1 ? 'Folder' : 'Folders'}</dt>
+          {paths.map((path) => (
+            <dd>{path}</dd>
+          ))}
+        </div>
+      )}
+      <Fact label={guest === undefined ? 'Host' : 'Node'}>
         {node ?? 'unknown'}
         {isNodeOffline && ' (offline)'}
         <small>{guest === undefined ? type : `${guestNoun(guest.type)} ${guest.vmid}`}</small>

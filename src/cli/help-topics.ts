@@ -42,6 +42,17 @@ export const CI_VARIABLES = [
 /** Headings for the help of large topics, by topic ID. Each lists subtopics and commands, the most used first. */
 export const TOPIC_GROUPS = new Map<string, Readonly<Record<string, readonly string[]>>>([
   [
+    'autopilot',
+    {
+      'EVERYDAY COMMANDS': ['status', 'backup', 'restore', 'dashboard'],
+      'SET UP AND CHANGE': ['init', 'add', 'schedule', 'edit', 'validate', 'estimate'],
+      'RUN IN THE BACKGROUND': ['install', 'deploy', 'serve', 'logs', 'runs', 'resume'],
+      'PREPARE FOR A DISASTER, AND RECOVER': ['recovery-kit', 'restore-test', 'drill', 'recover'],
+      'MONITORING AND ALERTS': ['check', 'ack', 'ignore', 'mute', 'unmute', 'notify'],
+      'UPDATE AND CONTROL SERVICES': ['update', 'rollback', 'upgrade-nodes', 'start', 'stop'],
+    },
+  ],
+  [
     'proxmox',
     {
       'EVERYDAY COMMANDS': ['vm', 'lxc', 'snapshot', 'backup', 'cluster', 'node', 'task'],
@@ -60,7 +71,7 @@ export const TOPICS: ReadonlyMap<string, string> = new Map(
     auth: 'Log in to a cluster, log out and check your privileges.',
     autopilot: 'Automate backups, restore tests, updates and monitoring.',
     'autopilot add': 'Add folders, projects, copies, alerts and checks.',
-    'autopilot backup': 'Back up services, and verify or restore backups.',
+    'autopilot backup': 'Make, list, copy and verify backups.',
     'autopilot token': 'Manage tokens for the dashboard, API and metrics.',
     completion: 'Set up tab completion for your shell.',
     config: 'Show, validate and approve config files.',

@@ -57,15 +57,10 @@ export class ProgramHelp extends Help {
     this.log(`${sections.join('\n\n')}\n`)
   }
 
-  /** The autopilot has about 30 commands, so its help ends with the ones for everyday tasks. */
   protected override async showTopicHelp(topic: Interfaces.Topic): Promise<void> {
     const groups = TOPIC_GROUPS.get(topic.name)
     if (groups === undefined) await super.showTopicHelp(topic)
     else this.#showGroups(topic, groups)
-    if (topic.name !== 'autopilot') return
-    const rows: readonly (readonly [string, string])[] = FIRST_STEPS['AUTOMATE BACKUPS, UPDATES AND MONITORING']
-    const width = Math.max(...rows.map(([task]) => task.length))
-    this.log(`${this.#taskSection('COMMON TASKS', rows, width)}\n`)
   }
 
   /** Lists the subtopics and commands of a topic by group. Those without a group come last. */

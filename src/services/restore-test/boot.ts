@@ -11,6 +11,8 @@ import {AgentService} from '../shell/agent.js'
 import {ConsoleService} from '../shell/console.js'
 
 const CONSOLE_LINES = 20
+/** A known init system shows itself within seconds, so waiting longer than this for one is pointless. */
+const UNKNOWN_INIT_MS = 60_000
 
 /** Why the last probe found no evidence. */
 type Obstacle = Pick<Failure, 'hint' | 'message'>
@@ -40,6 +42,7 @@ export class BootService extends Service {
     const screen = {text: '', press: async (_key: Uint8Array): Promise<void> => {}}
     const isVm = guest.type === 'qemu'
     const session = isVm ? this.read(guest, screen, end.signal) : undefined
+    const startedAt = this.clock.now()
     let initState = ''
     let isInitBusy = false
     let obstacle: Obstacle | undefined
@@ -61,7 +64,8 @@ export class BootService extends Service {
       if (state === 'failed') return fail('check-failed', detail)
       isInitBusy = state === 'starting'
       obstacle = {message: detail}
-      return undefined
+      const isHopeless = state === 'unknown' && this.clock.now() - startedAt >= UNKNOWN_INIT_MS
+      return isHopeless ? noEvidence(guest, UNKNOWN_INIT_MS, obstacle) : undefined
     }
     const watched: WatchedGuest = {
       probe: isVm ? askAgent : askInit,

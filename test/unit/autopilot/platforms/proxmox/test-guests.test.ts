@@ -188,7 +188,7 @@ describe('test guests', () => {
   for (const [output, hasFailed, seconds] of [
     ['systemd maintenance', true, 0],
     ['systemd starting', true, 600],
-    ['', false, 600],
+    ['', false, 60],
   ] as const) {
     it(`a container whose init says "${output}" ${hasFailed ? 'fails' : 'is not testable'}`, async () => {
       const {pve} = setUp()

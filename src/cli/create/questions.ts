@@ -16,6 +16,7 @@ import {asPercent} from '../output/human.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Answers, Choice, Question} from '../terminal/questions.js'
+import {hardwareQuestions} from './hardware-questions.js'
 import type {WizardContext} from './wizard-context.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
@@ -160,6 +161,7 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
       choices: async (answers) =>
         (await wizard.bridges(nodeOf(answers))).map((bridge) => ({value: bridge, text: bridge})),
     },
+    ...(type === 'qemu' ? hardwareQuestions(wizard, (answers) => usual(answers).storage) : []),
     ...accessQuestions(wizard),
     yesNo('--start', `Start the ${noun} when it is ready?`),
     {

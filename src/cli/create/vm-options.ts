@@ -2,6 +2,7 @@ import {Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
 import * as z from 'zod/mini'
 import {balloonValue, machineValue, OS_TYPES, SCSI_CONTROLLERS} from '../../domain/create/vm-hardware.js'
+import {DISK_FORMATS} from '../../domain/device/disk-spec.js'
 import {textsFlag} from '../flags.js'
 import {keyOption} from './access-flags.js'
 import {cloudInitFlags, cloudInitOptions} from './cloud-init-flags.js'
@@ -59,6 +60,14 @@ export const vmOptions = {
       send: balloonValue,
     }),
     'disk-size': disk('Size of the boot disk, e.g. 40GiB. Default: 32GiB.'),
+    'disk-format': option(
+      Flags.string({
+        description: 'Format of the disks on a file-based storage. Default: qcow2, or that of the template.',
+        options: DISK_FORMATS,
+      }),
+      z.optional(z.enum(DISK_FORMATS)),
+      {},
+    ),
     disk: list(
       'Add a disk, e.g. local-lvm:32GiB,ssd,discard,iothread. Other disk options include bus=sata, slot=scsi3 and import=VOLUME. Use "none" to create the VM without a disk',
       'DISK',
@@ -73,9 +82,11 @@ export const vmOptions = {
       },
     ),
     bridge: text('Default bridge for the network interfaces.', 'BRIDGE'),
+    'nic-model': text('Model of the first network interface, e.g. virtio or e1000.', 'MODEL'),
+    mac: text('MAC address of the first network interface. Default: a random one.', 'ADDRESS'),
     boot: option(
       Flags.custom<string[]>({parse: async (keys) => keys.split(/[,;\s]+/)})({
-        description: 'Boot order, e.g. scsi0,net0.',
+        description: 'Boot order, e.g. scsi0,net0. The words disk, cdrom and net name the first device of a kind.',
         helpValue: 'DEVICE,…',
       }),
       specField.list,

@@ -1,12 +1,13 @@
 import {err, ok, Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {parseDiskSpec} from '../../domain/device/disk-spec.js'
-import {parseNetSpec} from '../../domain/device/net-spec.js'
+import {parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseChecksum, parseImage, type Checksum} from '../../domain/file/image.js'
 import {windowsOn} from '../../domain/create/windows.js'
 import {wireValue} from '../../domain/guest-config/config.js'
 import {configKind, isSecretKey, unknownKey} from '../../domain/guest-config/keys.js'
+import {formatPropertyString} from '../../domain/text/property-string.js'
 import {readPairs} from '../guest-config/pairs.js'
 import {readCloudInit} from './cloud-init-flags.js'
 import {guestRequest, mergeOptions, type InputEnvironment} from './description.js'
@@ -68,6 +69,7 @@ function sourceOf(ask: VmOptions, machineClass: MachineClass | undefined): Resul
   const onlyFor = (flag: string, what: string): Result<never, Failure> =>
     fail('usage', `${flag} needs ${what}`, {hint: 'Leave it out', details: {field: flag}})
   if (linked && from.template === undefined) return onlyFor('--linked', 'a template')
+  if (linked && ask.diskFormat !== undefined) return onlyFor('--disk-format', 'a full clone')
   if ((checksum !== undefined || imageStorage !== undefined) && from.image === undefined)
     return onlyFor(checksum === undefined ? '--image-storage' : '--checksum', '--image')
   if (from.template !== undefined) return ok({kind: 'template', template: from.template, linked})
@@ -96,21 +98,27 @@ function isoOf(volume: string): Result<VmSourceRequest, Failure> {
 }
 
 function hardwareOf(ask: VmOptions, set: Readonly<Record<string, string>>): Result<VmHardware, Failure> {
-  const {boot, disks = [], firmware, nets = [], secureBoot, serial, tpm} = ask
+  const {boot, diskFormat, disks = [], firmware, nets = [], secureBoot, serial, tpm} = ask
   const none = (values: readonly string[]): boolean => values.length === 1 && values[0] === 'none'
   return Result.combine([
     none(disks) ? ok([]) : Result.combine(disks.map((spec) => parseDiskSpec(spec, 'qemu'))),
     none(nets) ? ok([]) : Result.combine(nets.map((spec) => parseNetSpec(spec, 'qemu'))),
     sentOptions(vmOptions, {osType: windowsOn(ask.iso ?? ''), ...ask}),
     othersOf({...ask.options, ...set}),
-  ]).map(([diskSpecs, netSpecs, options, others]) => ({
+    firstNicOf(ask),
+  ]).map(([diskSpecs, netSpecs, options, others, firstNic]) => ({
     disks: diskSpecs,
     nets: netSpecs,
     options: {...options, ...others},
     ...(none(disks) && {diskless: true}),
     ...(none(nets) && {netless: true}),
-    ...defined({boot, firmware, secureBoot, serial, tpm}),
+    ...defined({boot, diskFormat, firmware, firstNic, secureBoot, serial, tpm}),
   }))
+}
+
+function firstNicOf({mac, nicModel}: VmOptions): Result<NetSpec | undefined, Failure> {
+  const parts = Object.entries(defined({model: nicModel, mac}))
+  return parts.length === 0 ? ok(undefined) : parseNetSpec(formatPropertyString(parts), 'qemu')
 }
 
 /** Converts the options given by `--set`, for which there are no separate flags. Options that identify the VM are refused. */

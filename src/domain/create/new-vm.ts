@@ -47,8 +47,18 @@ export interface NewVmInput {
 
 type StorageQuestion = Pick<NewVmInput, 'cloudInit' | 'creation' | 'hardware' | 'source'>
 
+/** The disks of the VM, with the requested format. */
+function disksOf(vm: StorageQuestion): DiskSpec[] {
+  const {diskFormat} = vm.hardware
+  return requestedDisks(vm).map((disk) =>
+    diskFormat === undefined || disk.source.kind === 'volume'
+      ? disk
+      : {...disk, options: new Map([['format', diskFormat], ...disk.options])},
+  )
+}
+
 /** The requested disks in their order, or the default disk. */
-function disksOf({creation, hardware, source}: StorageQuestion): DiskSpec[] {
+function requestedDisks({creation, hardware, source}: StorageQuestion): DiskSpec[] {
   const {disks, diskless} = hardware
   const usual = new Map([
     ['discard', 'on'],
@@ -70,8 +80,9 @@ function firmwareOf(hardware: VmHardware): {readonly uefi: boolean; readonly tpm
 }
 
 /** The requested NICs, or the default one. */
-function netsOf({hardware: {nets, netless}}: Pick<NewVmInput, 'hardware'>): readonly NetSpec[] {
-  return nets.length > 0 || netless === true ? nets : [new Map()]
+function netsOf({hardware: {firstNic = new Map(), nets, netless}}: Pick<NewVmInput, 'hardware'>): readonly NetSpec[] {
+  const [first = [], ...others] = nets
+  return netless === true ? [] : [new Map([...first, ...firstNic]), ...others]
 }
 
 /** The bridges of the VM's NICs. */
@@ -155,8 +166,9 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   if (placed.isErr()) return err(placed.error)
   add(Object.fromEntries(placed.value))
 
-  const desired = hardware.boot ?? defaultBootOrder(source, disks.value[0]?.[0], cdrom, placed.value[0]?.[0])
-  const boot = desired.length === 0 ? ok(undefined) : bootOrder(desired, keys)
+  const first = {disk: disks.value[0]?.[0], cdrom, net: placed.value[0]?.[0]}
+  const desired = hardware.boot ?? defaultBootOrder(source, first)
+  const boot = desired.length === 0 ? ok(undefined) : bootOrder(desired, keys, first)
   return boot.map((order) => ({
     name,
     ...plainOptions(withDefaults(vm), {
@@ -183,12 +195,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
 }
 
 /** The default boot order: the disk, then the ISO image, or the network for a VM without an installation medium. */
-function defaultBootOrder(
-  source: NewVmSource,
-  disk: string | undefined,
-  cdrom: string | undefined,
-  net: string | undefined,
-): string[] {
+function defaultBootOrder(source: NewVmSource, {cdrom, disk, net}: Record<string, string | undefined>): string[] {
   const keys = source.kind === 'empty' ? [disk, net] : source.kind === 'iso' ? [disk, cdrom] : [disk]
   return keys.filter((key) => key !== undefined)
 }

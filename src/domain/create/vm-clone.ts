@@ -1,5 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {bootDisk, readDisk, storageOf, withBridge} from '../device/disks.js'
+import type {NetSpec} from '../device/net-spec.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {bootOrder, cdromSlot, placeDisks, placeNets} from '../device/slots.js'
 import {fail, type Failure} from '../failure.js'
@@ -62,6 +63,8 @@ export function cloneOptions(
   if (disks.isErr()) return err(disks.error)
   add(Object.fromEntries(disks.value))
   const net0 = typeof config['net0'] === 'string' ? config['net0'] : undefined
+  if (hardware.firstNic !== undefined && net0 === undefined)
+    return fail('usage', 'the template has no NIC for --mac or --nic-model', {hint: 'Add one: --net model=…,mac=…'})
   const bridge = creation.bridge ?? parsePropertyString(net0 ?? '').get('bridge') ?? 'vmbr0'
   const nets = placeNets(hardware.nets, keys, {bridge, model: 'virtio'})
   if (nets.isErr()) return err(nets.error)
@@ -76,16 +79,27 @@ export function cloneOptions(
     add({[slot.value]: `${storage}:cloudinit`})
   }
 
-  const order = hardware.boot === undefined ? ok(undefined) : bootOrder(hardware.boot, keys)
+  const order = hardware.boot === undefined ? ok(undefined) : bootOrder(hardware.boot, keys, {disk: boot, net: 'net0'})
   return order.map((text) => ({
     ...plainOptions(hardware.options, creation),
     ...(hardware.serial === true && {serial0: 'socket'}),
-    ...(creation.bridge !== undefined && net0 !== undefined && {net0: withBridge(net0, creation.bridge)}),
+    ...(net0 !== undefined && changedNic(net0, creation.bridge, hardware.firstNic)),
     ...devices,
     ...(text !== undefined && {boot: text}),
     ...values.value,
     ...(password !== undefined && {cipassword: password}),
   }))
+}
+
+/** Returns a new `net0` if anything of it is to be changed. Its other options are kept. */
+function changedNic(net0: string, bridge: string | undefined, nic: NetSpec | undefined): GuestOptions {
+  if (bridge === undefined && nic === undefined) return {}
+  // Proxmox VE stores the model and the MAC address first, as in `virtio=BC:24:11:00:00:01`.
+  const changed = net0.replace(
+    /^([^=,]+)=([\dA-F:]{17})/i,
+    (_, model: string, mac: string) => `${nic?.get('model') ?? model}=${nic?.get('macaddr') ?? mac}`,
+  )
+  return {net0: bridge === undefined ? changed : withBridge(changed, bridge)}
 }
 
 function hasCloudInitDrive(config: Readonly<Record<string, unknown>>): boolean {

@@ -21,16 +21,20 @@ export interface VmHardware {
   readonly disks: readonly DiskSpec[]
   /** Create no disk, not even the default one. */
   readonly diskless?: boolean
+  /** Format of the new or copied disks that name none: `raw`, `qcow2` or `vmdk`. */
+  readonly diskFormat?: string
   /** Slot, storage and options of the disk that an image is copied to, instead of the defaults. */
   readonly imageDisk?: Omit<DiskSpec, 'source'>
   /** True if the caller adds the cloud-init drive, or has put it into `options`. */
   readonly hasCloudInitDrive?: boolean
   readonly nets: readonly NetSpec[]
+  /** The `model` and `macaddr` of the first NIC, which a clone inherits from its template. */
+  readonly firstNic?: NetSpec
   /** ISO image with the VirtIO drivers, for a second CD-ROM drive: Windows does not include them. */
   readonly drivers?: string
   /** Create no NIC, not even the default one. */
   readonly netless?: boolean
-  /** Boot order: keys of devices, e.g. `scsi0`, `net0`. */
+  /** Boot order: keys of devices such as `scsi0`, or `disk`, `cdrom` and `net` for the first of a kind. */
   readonly boot?: readonly string[]
   /** Simple options by their names in the API: `ostype`, `cpu`, `onboot`. */
   readonly options: GuestOptions

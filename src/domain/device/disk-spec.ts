@@ -24,6 +24,8 @@ export interface DiskSpec {
   readonly options: ReadonlyMap<string, string>
 }
 
+export const DISK_FORMATS = ['raw', 'qcow2', 'vmdk'] as const
+
 const number = /^\d+(?:\.\d+)?$/
 const integer = /^\d+$/
 const action = ['ignore', 'report', 'stop'] as const
@@ -35,7 +37,7 @@ const VM_DISK: OptionGrammar = {
   cache: ['none', 'writethrough', 'writeback', 'unsafe', 'directsync'],
   detect_zeroes: 'flag',
   discard: {on: 'on', off: 'ignore'},
-  format: ['raw', 'qcow2', 'vmdk'],
+  format: DISK_FORMATS,
   iops: integer,
   iops_rd: integer,
   iops_wr: integer,

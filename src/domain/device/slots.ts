@@ -79,10 +79,17 @@ export function cdromSlot(taken: ReadonlySet<string>): Result<string, Failure> {
 
 /**
  * The value of `boot`, e.g. `order=scsi0;ide2`. Fails with `usage` if the VM lacks one of the devices.
+ * @param firstOfKind the keys that names such as `disk` stand for
  * @param desired keys of devices, in boot order
  * @param keys keys of all devices of the VM
  */
-export function bootOrder(desired: readonly string[], keys: ReadonlySet<string>): Result<string, Failure> {
+export function bootOrder(
+  names: readonly string[],
+  keys: ReadonlySet<string>,
+  firstOfKind: Readonly<Record<string, string | undefined>> = {},
+): Result<string, Failure> {
+  const known = new Map(Object.entries(firstOfKind))
+  const desired = names.map((name) => known.get(name) ?? name)
   const bootable = [...keys].filter((key) => /^(?:ide|sata|scsi|virtio|net|hostpci|usb)\d+$/.test(key))
   const missing = desired.find((key) => !bootable.includes(key))
   return missing === undefined

@@ -31,7 +31,7 @@ export class GuestCloneMaker<R extends GuestCreateRequest> extends Service imple
     const {recipe} = this
     const source = recipe.sourceOf(request)
     if (source === undefined) return failAsync('unexpected', 'a clone needs a template')
-    const {description, linked, template} = source
+    const {description, format, linked, template} = source
     const options = this.optionsIn(resources)
     return recipe
       .check(request)
@@ -41,7 +41,7 @@ export class GuestCloneMaker<R extends GuestCreateRequest> extends Service imple
       .asyncAndThen((copies) => okAsync(copies))
       .orElse((failed) => this.pve.service(Visibility).explain<readonly Guest[]>(failed, resources.guests.length))
       .map((copies) => {
-        const order = {request, copies, recipe: {...recipe, options}, linked, ...defined({description})}
+        const order = {request, copies, recipe: {...recipe, options}, linked, ...defined({description, format})}
         return new PreparedClones(order, this.pve)
       })
   }

@@ -45,6 +45,8 @@ interface TemplateSource {
   readonly template: string
   readonly linked: boolean
   readonly description: string | undefined
+  /** Format of the copied disks; VMs only. */
+  readonly format?: string | undefined
 }
 
 /** Settings for clones that are not changed after copying. */
@@ -62,7 +64,7 @@ export function optionSteps(options: GuestOptions): string[] {
     if (value instanceof Secret) return `set ${key}`
     const text = String(value)
     const bridge = key === 'net0' ? /(?:^|,)bridge=([^,]*)/.exec(text)?.[1] : undefined
-    if (bridge !== undefined) return `put net0 on ${bridge}`
+    if (bridge !== undefined) return `configure net0 on ${bridge}`
     if (key === 'memory') return `set memory to ${formatSize(Number(value) * 2 ** 20)}`
     if (key === 'tags') return `set tags ${text.replaceAll(';', ', ')}`
     if (key === 'sshkeys') return 'set sshkeys'
@@ -75,7 +77,9 @@ export function optionSteps(options: GuestOptions): string[] {
 export const vmClones: TemplateRecipe<VmCreateRequest> = {
   type: 'qemu',
   sourceOf: ({hardware, source}) =>
-    source.kind === 'template' ? {...source, description: descriptionIn(hardware)} : undefined,
+    source.kind === 'template'
+      ? {...source, description: descriptionIn(hardware), format: hardware.diskFormat}
+      : undefined,
   check: (request) => checkClone(vmChangesOn(undefined, request)),
   options: (request, node, config): Result<GuestOptions, Failure> => cloneOptions(vmChangesOn(node, request), config),
   storages: ({hardware}, fallback) => namedNeeds(hardware.disks, 'images', fallback),

@@ -42,7 +42,7 @@ export class VmCreation extends Service implements GuestCreation<VmCreateRequest
 
   addresses({cloudInit, hardware}: VmCreateRequest): string[] {
     const fixed = [...(cloudInit.ip ?? []), ...(cloudInit.ip6 ?? [])].filter((address) => address.includes('/'))
-    return [...fixed, ...hardware.nets.flatMap((net) => net.get('macaddr') ?? [])]
+    return [...fixed, ...[hardware.firstNic, ...hardware.nets].flatMap((net) => net?.get('macaddr') ?? [])]
   }
 
   storages({hardware, source}: VmCreateRequest): string[] {

@@ -103,6 +103,7 @@ describe('the prompts for a new guest', () => {
       ...start,
       'template',
       ...common,
+      '?hardware',
       '?cloud-init',
       '--start',
       '?end',
@@ -112,6 +113,7 @@ describe('the prompts for a new guest', () => {
       '--os-type',
       ...common,
       '--bridge',
+      '?hardware',
       '--start',
       '?end',
     ])
@@ -123,6 +125,7 @@ describe('the prompts for a new guest', () => {
       '--image',
       ...common,
       '--bridge',
+      '?hardware',
       '?cloud-init',
       '--user',
       '--ssh-key',
@@ -132,6 +135,22 @@ describe('the prompts for a new guest', () => {
       '?end',
     ])
     expect(keysFor(all, {...image, '--ip': ['dhcp']})).to.not.include('--gateway')
+  })
+
+  it('the hardware step asks for a disk format only on a storage with files', () => {
+    const step = (answers: Answers) =>
+      keysFor(all, {'?source': ['empty'], '?hardware': ['yes'], ...answers}).slice(10, -2)
+    expect(step({'--storage': ['fast']})).to.deep.equal([
+      '?hardware',
+      '--sockets',
+      '--cpu',
+      '--disk-format',
+      '--nic-model',
+      '--mac',
+      '--boot',
+    ])
+    expect(step({'--storage': ['local-lvm']})).not.to.include('--disk-format')
+    expect(questionFor(all, '--mac').check?.('01:00:00:00:00:01', {})).to.contain('unicast')
   })
 
   it('the name prompt rejects taken and invalid names', () => {

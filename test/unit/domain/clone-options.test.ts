@@ -42,6 +42,20 @@ describe('the changes in a clone', () => {
     })
   })
 
+  it('a model or MAC address changes the first NIC of a clone, and keeps its other settings', () => {
+    const net0 = (nic: string) =>
+      cloneOptions(changes({hardware: hardware({firstNic: net(nic)})}), template)._unsafeUnwrap()['net0']
+    expect(net0('model=e1000')).to.equal('e1000=BC:24:11:00:00:01,bridge=vmbr5,tag=3')
+    expect(net0('mac=BC:24:11:00:00:07')).to.equal('virtio=BC:24:11:00:00:07,bridge=vmbr5,tag=3')
+    const refused = cloneOptions(changes({hardware: hardware({firstNic: net('model=e1000')})}), {})
+    expect(refused._unsafeUnwrapErr().message).to.contain('the template has no NIC')
+  })
+
+  it('the boot order of a clone can name devices by their kind', () => {
+    const made = cloneOptions(changes({hardware: hardware({boot: ['net', 'disk']})}), template)
+    expect(made._unsafeUnwrap()).to.deep.equal({boot: 'order=net0;virtio0'})
+  })
+
   it('a new bridge changes the first NIC, and keeps its other settings', () => {
     expect(cloneOptions(changes({creation: {bridge: 'vmbr1'}}), template)._unsafeUnwrap()).to.deep.equal({
       net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=3',

@@ -33,6 +33,16 @@ const hardware = (more: Partial<NewVmInput['hardware']>) => ({disks: [], nets: [
 const options = (parts: Partial<NewVmInput> = {}) => newVmOptions(vm(parts))._unsafeUnwrap()
 
 describe('the options of a new VM', () => {
+  it('a disk format, NIC model, MAC address and boot order change only those defaults', () => {
+    const firstNic = net('model=e1000,mac=BC:24:11:00:00:07')
+    const requested = hardware({diskFormat: 'raw', firstNic, boot: ['cdrom', 'net', 'disk']})
+    expect(options({hardware: requested, source: {kind: 'iso', volume: 'local:iso/a.iso'}})).to.include({
+      scsi0: 'local-lvm:32,format=raw,discard=on,ssd=1,iothread=1',
+      net0: 'e1000=BC:24:11:00:00:07,bridge=vmbr0',
+      boot: 'order=ide2;net0;scsi0',
+    })
+  })
+
   it('a new VM has the settings of a modern Linux guest by default', () => {
     expect(options()).to.deep.equal({
       name: 'web',

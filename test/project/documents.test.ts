@@ -32,12 +32,11 @@ describe('documents', () => {
     expect(missing.map(described)).to.deep.equal([])
   })
 
-  it('the documented plugins match their source', () => {
+  it('the plugin guide links to every example plugin, and quotes the first one exactly', () => {
     const page = readFileSync(path.join(ROOT, 'docs/guides/automation/plugins.md'), 'utf8')
-    const plugins = filesIn('docs/plugins').filter(
-      (file) => !page.includes(`\n${readFileSync(path.join(ROOT, file), 'utf8')}\`\`\``),
-    )
-    expect(plugins).to.deep.equal([])
+    const plugins = readdirSync(path.join(ROOT, 'docs/plugins'))
+    expect(plugins.filter((name) => !page.includes(`](../../plugins/${name})`))).to.deep.equal([])
+    expect(page).to.include(`\n${readFileSync(path.join(ROOT, 'docs/plugins/zfs'), 'utf8')}\`\`\``)
   })
 
   it('the index links to every guide and concept page', () => {

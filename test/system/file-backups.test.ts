@@ -15,6 +15,7 @@ import {Secret} from '../../src/domain/text/secret.js'
 import {systemClock} from '../../src/domain/time/clock.js'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
+import {missingFilesContract} from '../helpers/autopilot/missing-files.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
 import {memoryDatabase} from '../helpers/memory-database.js'
 import {repairRepository} from '../helpers/autopilot/restic-repair.js'
@@ -70,6 +71,16 @@ function flipBit(file: string): void {
   fs.writeFileSync(file, data)
 }
 
+function useRestic(lab: FileLab): void {
+  lab.backup = {backend: 'restic'}
+  putQuickRepository(lab.at('backups/restic'))
+  fs.writeFileSync(lab.at('backups/restic.password'), QUICK_PASSWORD)
+}
+
+describe('restores of missing files from a restic repository', () => {
+  missingFilesContract(useRestic)
+})
+
 describe('file backups', () => {
   let lab: FileLab
   beforeEach(async () => {
@@ -87,16 +98,10 @@ describe('file backups', () => {
     RESTIC_PASSWORD: QUICK_PASSWORD,
   })
 
-  function useRestic(): void {
-    lab.backup = {backend: 'restic'}
-    putQuickRepository(lab.at('backups/restic'))
-    fs.writeFileSync(lab.at('backups/restic.password'), QUICK_PASSWORD)
-  }
-
   for (const backend of ['files', 'restic'] as const) {
     describe(`with the backend ${backend}`, () => {
       beforeEach(() => {
-        if (backend === 'restic') useRestic()
+        if (backend === 'restic') useRestic(lab)
       })
 
       it('a restore brings back owners, modes, ACLs, attributes, links, holes and odd names', async () => {
@@ -349,7 +354,7 @@ describe('file backups', () => {
   describe('in a restic repository', () => {
     const kept = randomBytes(2 * MIB)
     beforeEach(() => {
-      useRestic()
+      useRestic(lab)
       lab.write('kept', kept)
     })
 

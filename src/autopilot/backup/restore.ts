@@ -63,7 +63,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
   preview(service: ServiceSettings, order: RestoreJob, isNamed: boolean): Async<RestorePlan> {
     const isResumed = this.begun(service, order) !== undefined
     const request = this.request(service, order, {isNamed, isResumed})
-    const supported = order.part === undefined ? ok() : this.checkPartInPlace(service)
+    const supported = (order.part ?? order.missing) === undefined ? ok() : this.checkPartInPlace(service)
     return supported.asyncAndThen(() => this.autopilot.drivers.source(service).planRestore(request))
   }
 
@@ -144,7 +144,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
     const {drivers, state} = this.autopilot
     if (order?.inPlace === undefined) return fail('not-found', `run ${run} has no record of what to restore`)
     const request = this.request(service, order, {isNamed: true, isResumed: order.hasBegun !== undefined})
-    const idle = order.inPlace ? this.checkIdle(service) : ok()
+    const idle = order.inPlace || order.missing !== undefined ? this.checkIdle(service) : ok()
     let recorded: RecordedOrder = order
     const record = (progress: Partial<RecordedOrder>): void => {
       recorded = {...recorded, ...progress}
@@ -201,11 +201,11 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
 
   private request(
     service: ServiceSettings,
-    {as, from: backup, inPlace, part, recovery, target, undo}: RestoreJob,
+    {as, from: backup, inPlace, missing, part, recovery, target, undo}: RestoreJob,
     flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
   ): RestoreRequest {
     const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
-    return {backup, open, inPlace, ...defined({as, part, recovery, target, undo}), ...flags}
+    return {backup, open, inPlace, ...defined({as, missing, part, recovery, target, undo}), ...flags}
   }
 
   private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {
@@ -234,17 +234,16 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
  * Returns the backup without its bulky metadata, such as notes and warnings. A restore does not need it, and it would
  * clutter the output of `autopilot runs`.
  */
-function withoutSummary({from: backup, inPlace}: RestoreJob): Backup {
+function withoutSummary({from: backup, inPlace, missing}: RestoreJob): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
-  // Keep the list of backed-up paths (`components`) only for an in-place restore, which needs it.
-  return inPlace && components !== undefined ? {...needed, components} : needed
+  // Keep the list of backed-up paths (`components`) only for a restore to the original paths, which needs it.
+  return (inPlace || missing !== undefined) && components !== undefined ? {...needed, components} : needed
 }
 
 function isSame(a: RestoreJob, b: RestoreJob): boolean {
   const isSameTarget = a.inPlace === b.inPlace && a.target === b.target && a.as === b.as && a.undo === b.undo
-  return (
-    a.from.id === b.from.id && a.part?.path === b.part?.path && a.recovery?.vmid === b.recovery?.vmid && isSameTarget
-  )
+  const isSameScope = a.part?.path === b.part?.path && a.missing?.join('\0') === b.missing?.join('\0')
+  return a.from.id === b.from.id && isSameScope && a.recovery?.vmid === b.recovery?.vmid && isSameTarget
 }
 
 /**

@@ -82,15 +82,16 @@ function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: st
 /**
  * Chooses the backup to restore, and explains the choice. If that backup lacks requested data, the command will exit
  * with `partial`. If a notice reports lost data, also offers the user the backup from before the loss.
- * @param mayAsk false to print a warning about such a notice instead of asking
+ * @param onNotice `warn` prints a warning about such a notice instead of asking
  */
-export async function backupToRestore(context: RestoreCommand, mayAsk: boolean): Promise<Backup> {
+export async function backupToRestore(context: RestoreCommand, onNotice: 'ask' | 'ignore' | 'warn'): Promise<Backup> {
   const {autopilot, command, flags, service} = context
   const choose = (request: ReturnType<typeof requestOf>) =>
     command.unwrap(chooseForRestore(autopilot, service, {...request, ...defined({path: flags.path})}))
   let choice = await choose(requestOf(context))
   const isExplicit = flags.backup !== undefined || flags.before !== undefined
-  const held = isExplicit ? undefined : await acceptedHeld(context, choice.backup, mayAsk)
+  const held =
+    isExplicit || onNotice === 'ignore' ? undefined : await acceptedHeld(context, choice.backup, onNotice === 'ask')
   // With `--from`, look up the held backup by its time, because its ID differs from one destination to the next.
   if (held !== undefined)
     choice = await choose(flags.from === undefined ? {id: held.id} : {before: held.time, from: flags.from})
@@ -231,7 +232,7 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
 }
 
 /** Ends the command with a usage error if the restore flags do not fit the kind of service. */
-export function checkRestoreFlags({autopilot, command, flags, service}: RestoreCommand, inPlace: boolean): void {
+export function checkRestoreFlags({autopilot, command, flags, service}: RestoreCommand): void {
   const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
   if (flags.as !== undefined && !asNewGuest)
     command.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
@@ -240,5 +241,6 @@ export function checkRestoreFlags({autopilot, command, flags, service}: RestoreC
     command.fail('usage', `--to and --path are for files, but ${service.name} is a VM or container`, {
       hint: 'Use --as NAME',
     })
-  if (flags.path !== undefined && inPlace) command.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
+  if (flags.path !== undefined && flags.to === undefined)
+    command.unwrap(autopilot.part(RestoreRuns).checkPartInPlace(service))
 }

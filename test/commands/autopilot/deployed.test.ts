@@ -117,8 +117,7 @@ describe('a deployed autopilot', () => {
       ['serve'],
       ['install'],
       [...restore, '--to', 'out'],
-      [...restore, '--path', 'a'],
-      ['restore', 'dns', '--path', 'a'],
+      ['restore', 'dns', '--path', 'a', '--to', '.'],
     ]) {
       const {error} = (await run([...words, '--json'])).json()
       expect(error.code, words.join(' ')).to.equal('refused')

@@ -115,6 +115,26 @@ describe('autopilot findings', () => {
     expect([named.stderr, restored('held')]).to.deep.equal(['', PHOTOS])
   })
 
+  it('restore without flags puts back lost files, although the newest backup lacks them', async () => {
+    const {held} = await losePhotos()
+    fs.writeFileSync(at('photos/a.jpg'), 'edited')
+    const {exitCode, stderr, stdout} = await run('restore', 'photos')
+    expect([exitCode, fs.readdirSync(at('photos')).sort()]).to.deep.equal([0, PHOTOS])
+    expect(stderr).to.contain(`Using ${held.backup}`)
+    expect(stdout)
+      .to.contain(`put back ${PHOTOS.length - 1} missing files`)
+      .and.contain('left alone: 1 existing file')
+    expect(fs.readFileSync(at('photos/a.jpg'), 'utf8')).to.equal('edited')
+  })
+
+  it('restore exits with 9 if a held backup has more of the lost files', async () => {
+    const {held} = await losePhotos()
+    fs.rmSync(at('photos/a.jpg'))
+    const {exitCode, stderr} = await run('restore', 'photos')
+    expect([exitCode, fs.readdirSync(at('photos'))]).to.deep.equal([EXIT_CODES.partial, ['a.jpg']])
+    expect(stderr).to.contain(`restore photos --backup ${held.backup}`)
+  })
+
   it('restore on a terminal asks whether to use the held backup, unless --yes is given', async () => {
     const {held, newest} = await losePhotos()
     const cluster = await startCluster()

@@ -7,7 +7,7 @@ import type {Autopilot} from '../../../src/autopilot/core/autopilot.js'
 import {planPathRestore} from '../../../src/autopilot/restore/browse/chosen-files.js'
 import {findPart} from '../../../src/autopilot/restore/browse/listing.js'
 import type {Async} from '../../../src/autopilot/core/drivers/payload.js'
-import type {RestoreResult} from '../../../src/autopilot/core/drivers/restorer.js'
+import type {MissingFiles, RestoreResult} from '../../../src/autopilot/core/drivers/restorer.js'
 import {BuiltInDrivers} from '../../../src/autopilot/destinations/drivers.js'
 import {BackupRuns, type ServiceResult} from '../../../src/autopilot/backup/backup.js'
 import {chooseBackup, listBackups} from '../../../src/autopilot/backup/lookup.js'
@@ -100,6 +100,17 @@ export class FileLab {
     return chooseBackup(autopilot, this.service, {id}).andThen(
       (from) => new ResultAsync(autopilot.part(RestoreRuns).restore(this.service, {from, ...place})),
     )
+  }
+
+  /** Puts back the missing files of the newest backup. The paths are relative to the source folder. */
+  putBack(...names: readonly string[]): Async<MissingFiles> {
+    const autopilot = this.open()
+    const missing = names.length === 0 ? ['/'] : names.map((name) => path.join(this.source, name))
+    return chooseBackup(autopilot, this.service)
+      .andThen(
+        (from) => new ResultAsync(autopilot.part(RestoreRuns).restore(this.service, {from, inPlace: false, missing})),
+      )
+      .map((restored) => restored.missing!)
   }
 
   /** Undoes the latest restore in place. */

@@ -59,7 +59,7 @@ export function isLocal({flags, id}: TypedCommand): boolean {
  * Returns the name of a flag, such as `--to`, that makes the command read or write a path on this machine. Undefined if
  * there is none.
  */
-export function localPathFlag({definitions, flags, id}: TypedCommand): string | undefined {
+export function localPathFlag({definitions, flags}: TypedCommand): string | undefined {
   const named = Object.entries(definitions).find(
     ([name, flag]) =>
       flag.type === 'option' &&
@@ -67,10 +67,7 @@ export function localPathFlag({definitions, flags, id}: TypedCommand): string | 
       !SELECTORS.has(name) &&
       flags[name] !== undefined,
   )
-  if (named !== undefined) return `--${named[0]}`
-  // Without --to, single files are restored to the current folder.
-  const usesCurrentFolder = id === 'autopilot:backup:restore' && flags['path'] !== undefined && !flags['in-place']
-  return usesCurrentFolder ? '--path' : undefined
+  return named && `--${named[0]}`
 }
 
 /** Returns the arguments for running the same command in the deployed container. */

@@ -49,7 +49,7 @@ export interface RestoreCapabilities {
 }
 
 /**
- * Where a backup is restored. If neither `inPlace` nor `target` is set, it is restored as a new guest. These field
+ * Where a backup is restored. Without `inPlace`, `missing` and `target`, it is restored as a new guest. These field
  * names are stored in the run history, so do not rename them.
  */
 export interface RestoreTarget {
@@ -64,6 +64,11 @@ export interface RestoreTarget {
   readonly as?: string
   /** Limits an in-place restore to this file or folder. */
   readonly part?: BackupPart
+  /**
+   * Puts back the missing files at or below these absolute paths of the backup, and changes nothing that exists. `['/']`
+   * selects the whole backup. Needs the capability `partInPlace`, and `inPlace` must be false.
+   */
+  readonly missing?: readonly string[]
   /** The ID of an earlier in-place restore to undo. If this is set, no backup is read. */
   readonly undo?: string
   /** Set when a guest is restored to a rebuilt cluster after a disaster. `inPlace` must then be false. */
@@ -96,6 +101,24 @@ export interface BackupPart extends Subtree {
   readonly sizeBytes: number
 }
 
+/** The files that a restore with `missing` would put back, or has put back. */
+export interface MissingFiles {
+  /** Number of files, not counting directories. */
+  readonly files: number
+  /** Where the files belong, largest group first. */
+  readonly folders: readonly MissingFolder[]
+  /** Number of existing files whose size, modification time or type differs from the backup. */
+  readonly differing: number
+  /** Describes the requested data that is missing but does not come back, such as a database. */
+  readonly problems: readonly string[]
+}
+
+export interface MissingFolder {
+  /** Absolute path in the backup. It is the path of a file if nothing around that file was requested. */
+  readonly path: string
+  readonly files: number
+}
+
 /** A backup and a function that opens its data. */
 export interface BackupData {
   readonly backup: Backup
@@ -122,6 +145,8 @@ export interface RestorePlan {
   /** The steps of the restore, as text to display. */
   readonly text: string
   readonly warnings: readonly string[]
+  /** Set if the request has `missing`. */
+  readonly missing?: MissingFiles
   /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
   readonly confirmation?: {readonly question: string; readonly name?: string}
 }
@@ -190,6 +215,8 @@ export interface RestoreResult {
    */
   readonly target?: string
   readonly path?: string
+  /** The files that came back, if the request had `missing`. */
+  readonly missing?: MissingFiles
   readonly undoCommand?: string
   /** ID of the in-place restore that this one has undone. */
   readonly undone?: string

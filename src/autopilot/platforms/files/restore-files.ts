@@ -16,6 +16,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {unpackingProgram} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
 import {withPreview} from './in-place/preview.js'
 import {reportOf, type Outcome, type Report} from './in-place/report.js'
 import {restoreFiles} from './in-place/restore.js'
@@ -36,9 +37,9 @@ export interface RestoredFiles extends Report {
   readonly from?: string
   /**
    * Where the files were restored to. For an in-place restore, this is the path of the restored file or folder, or `/`
-   * if everything was restored.
+   * if everything was restored. Absent if only missing files were put back.
    */
-  readonly target: string
+  readonly target?: string
   /**
    * The path of the restored file or folder, if the restore was limited to one. `files` and `sizeBytes` then count only
    * that path.
@@ -71,7 +72,11 @@ export function fileRestorer(service: ServiceSettings, files: ServiceFiles, auto
       ...(files.prepareRestore !== undefined && {startsService: true}),
     },
     planRestore: (request) =>
-      checkRequest(context, request).andThen(() => withPreview(planOf(context, request), context, request)),
+      checkRequest(context, request).andThen(() =>
+        request.missing === undefined
+          ? withPreview(planOf(context, request), context, request)
+          : planMissing(context, request),
+      ),
     ...(files.putBack === undefined && {lastRestore: () => lastRestore(context)}),
     restore: (request) =>
       restore(context, request).mapErr((failed) =>
@@ -125,6 +130,15 @@ function planOf({files, service}: Context, request: RestoreRequest): RestorePlan
   }
 }
 
+function planMissing(context: Context, request: RestoreRequest): Async<RestorePlan> {
+  return findMissing(context, request).map(({missing}) => ({
+    preview: {...resultOf(context.service, request), missing},
+    text: missingText(missing, request.backup, 'would put back'),
+    warnings: missing.problems,
+    missing,
+  }))
+}
+
 function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFiles {
   const {
     backup: {from, id, time},
@@ -137,15 +151,15 @@ function resultOf({name}: ServiceSettings, request: RestoreRequest): RestoredFil
     backup: id,
     time: new Date(time).toISOString(),
     ...defined({from, path: part?.path}),
-    target: target ?? part?.path ?? '/',
+    ...(request.missing === undefined && {target: target ?? part?.path ?? '/'}),
     ...defined({files: part?.files, sizeBytes: part?.sizeBytes, undone: undo}),
   }
 }
 
 function checkRequest(context: Context, request: RestoreRequest): Async<void> {
-  const {inPlace, isResumed, target} = request
+  const {inPlace, isResumed, missing, target} = request
   return safeTry(async function* () {
-    if (target === undefined && !inPlace)
+    if (target === undefined && !inPlace && missing === undefined)
       return fail('usage', 'missing target for the restore', {
         hint: 'Use --to DIR to restore to a folder, or --in-place to overwrite the originals',
       })
@@ -156,14 +170,20 @@ function checkRequest(context: Context, request: RestoreRequest): Async<void> {
   })
 }
 
-function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest): Async<void> {
+function checkInPlace(context: Context, {backup, isNamed, missing, part}: RestoreRequest): Async<void> {
   const {autopilot, files, service} = context
   const {programs} = autopilot
   return safeTry(async function* () {
     if (files.checkInPlace !== undefined) yield* await files.checkInPlace(service, programs)
     const roots = await restorableOf(context).unwrapOr([])
     yield* checkDisks(service.host, roots, programs)
-    if (part !== undefined) yield* checkPart(context, part.path, yield* restorableOf(context))
+    const chosen = missing ?? (part === undefined ? [] : [part.path])
+    if (chosen.length > 0) {
+      const hint = `To restore all of ${service.name}, use --in-place without --path`
+      const current = yield* restorableOf(context).mapErr((failed) => ({...failed, hint}))
+      for (const file of chosen) if (file !== '/') yield* checkPart(context, file, current)
+    }
+
     const {from, id, isUnauthenticated} = backup
     if (isNamed || (from === undefined && !isUnauthenticated)) return ok()
     return fail(
@@ -172,7 +192,7 @@ function checkInPlace(context: Context, {backup, isNamed, part}: RestoreRequest)
         ? `${id} ${UNSIGNED}`
         : `the only backups of ${service.name} came from ${from}, so they may belong to a different service`,
       {
-        hint: `To overwrite the files with the newest of those backups: --in-place --backup ${shellWord(id)}`,
+        hint: `To use the newest of those backups: ${missing === undefined ? '--in-place ' : ''}--backup ${shellWord(id)}`,
       },
     )
   })
@@ -207,6 +227,12 @@ function restore(context: Context, request: RestoreRequest): Async<RestoreResult
   return safeTry(async function* () {
     // Validate the restore request again, because a queued or resumed restore may run long after it was planned.
     yield* checkRequest(context, request)
+    if (request.missing !== undefined) {
+      const missing = yield* restoreMissing(context, request)
+      const summary = `${service.name}: ${missingText(missing, backup, 'put back')}`
+      return ok({...result, missing, summary, warnings: missing.problems})
+    }
+
     if (target === undefined) {
       const outcome = yield* restoreInPlace(context, request)
       const {lines = [], ...details} = outcome === undefined ? {} : reportOf(outcome, service)

@@ -1,8 +1,15 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
-import {ResultAsync, type Result} from 'neverthrow'
+import {err, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {openBackup, readFileList} from '../../backup/lookup.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {FileQuery} from '../../core/drivers/destination.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {absoluteName} from '../../core/programs/tar.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Backup, FileEntry} from '../../core/state/catalog-records.js'
 import {sinkFailure, withCleanup, type Async, type Payload, type Stream} from '../../core/drivers/payload.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -10,10 +17,46 @@ import {subtreeOf} from '../../core/programs/tar-subtree.js'
 import {freeBytes} from '../../core/backup-folder.js'
 import type {AutopilotState} from '../../core/state/state.js'
 import {discardFolder, processFolder, TEMPORARY} from './temporary.js'
-import {tarOf, tryFiles} from './unpack.js'
+import {filesInTar, tarOf, tryFiles} from './unpack.js'
 
 /** An upper estimate for the headers and padding of one file in a tar archive. */
 const OVERHEAD_BYTES = 4096
+
+/** Lists the files in a file backup or a container backup. Fails with `not-supported` for disk images. */
+export function listFiles(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  backup: Backup,
+  query: FileQuery,
+): Async<readonly FileEntry[]> {
+  return safeTry(async function* () {
+    const indexed = await readFileList(autopilot, service, backup, query)
+    if (indexed.isOk() || indexed.error.kind !== 'not-supported') return indexed
+
+    // A container backup is stored without a file list, so read the list from its tar archive.
+    const {stream} = yield* openBackup(autopilot, service, backup)
+    return stream?.format === 'tar' ? filesInTar((sink) => stream.read(sink), query) : err(indexed.error)
+  })
+}
+
+/** Describes a file or folder for a restore, given a file list that has everything in it. */
+export function partOf(root: string, listed: readonly FileEntry[]): BackupPart {
+  const files = listed.filter((file) => file.type !== 'directory' && isWithin(file.path, root))
+  const links = new Map<string, string>()
+  for (const {link = '', path: file, type} of files) {
+    // Skip hard links whose name is not valid UTF-8. Such names are garbled in the file list, so the link would be
+    // restored under a wrong name.
+    if (type !== 'link' || file.includes('\uFFFD')) continue
+    if (!isWithin(absoluteName(link), root)) links.set(absoluteName(link), file)
+  }
+
+  return {
+    path: root,
+    files: files.length,
+    sizeBytes: files.reduce((sum, file) => sum + (file.sizeBytes ?? 0), 0),
+    ...(links.size > 0 && {outsideLinks: [...links].map(([stored, link]) => ({stored, link}))}),
+  }
+}
 
 /**
  * Returns a backup, or one file or folder in it, as a tar stream. Fails with `not-supported` if the backup is in

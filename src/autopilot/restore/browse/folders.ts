@@ -6,8 +6,8 @@ import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {parentsOf} from '../../platforms/files/restore-part.js'
-import {listFiles, withoutChecksum} from './listing.js'
+import {listFiles, parentsOf} from '../../platforms/files/restore-part.js'
+import {withoutChecksum} from './listing.js'
 
 export interface FolderEntry {
   readonly name: string

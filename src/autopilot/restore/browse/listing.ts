@@ -1,41 +1,22 @@
 import path from 'node:path'
-import {err, ok, safeTry} from 'neverthrow'
+import {ok} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {FileQuery} from '../../core/drivers/destination.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
 import type {BackupPart} from '../../core/drivers/restorer.js'
 import {shortBackupId} from '../../backup/catalog/selection.js'
-import {openBackup, readFileList} from '../../backup/lookup.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {filesInTar} from '../../platforms/files/unpack.js'
+import {listFiles, partOf} from '../../platforms/files/restore-part.js'
 
 export interface WantedPath {
   /** The path to look up in the backup. It may be relative to one of the service's folders. */
   readonly wanted: string
   /** True to look up `wanted` only as an absolute path, without also searching for it inside the service's folders. */
   readonly isExact?: boolean
-}
-
-/** Lists the files in a file backup or a container backup. Fails with `not-supported` for disk images. */
-export function listFiles(
-  autopilot: Autopilot,
-  service: ServiceSettings,
-  backup: Backup,
-  query: FileQuery,
-): Async<readonly FileEntry[]> {
-  return safeTry(async function* () {
-    const indexed = await readFileList(autopilot, service, backup, query)
-    if (indexed.isOk() || indexed.error.kind !== 'not-supported') return indexed
-
-    // A container backup is stored without a file list, so read the list from its tar archive.
-    const {stream} = yield* openBackup(autopilot, service, backup)
-    return stream?.format === 'tar' ? filesInTar((sink) => stream.read(sink), query) : err(indexed.error)
-  })
 }
 
 /** Finds a file or folder in a backup, and lists everything in it except for directories. Fails with `not-found`. */
@@ -85,22 +66,7 @@ export function findPart(
   backup: Backup,
   wanted: WantedPath,
 ): Async<BackupPart> {
-  return findPath(autopilot, service, backup, wanted).map(({files, path: found}) => {
-    const links = new Map<string, string>()
-    for (const {link = '', path: file, type} of files) {
-      // Skip hard links whose name is not valid UTF-8. Such names are garbled in the file list, so the link would be
-      // restored under a wrong name.
-      if (type !== 'link' || file.includes('\uFFFD')) continue
-      if (!isWithin(absoluteName(link), found)) links.set(absoluteName(link), file)
-    }
-
-    return {
-      path: found,
-      files: files.length,
-      sizeBytes: files.reduce((sum, file) => sum + (file.sizeBytes ?? 0), 0),
-      ...(links.size > 0 && {outsideLinks: [...links].map(([stored, link]) => ({stored, link}))}),
-    }
-  })
+  return findPath(autopilot, service, backup, wanted).map(({files, path: found}) => partOf(found, files))
 }
 
 /**

@@ -19,6 +19,7 @@ import {
 } from '../../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../../autopilot/cli/command.js'
 import {withDate} from '../../../autopilot/cli/held-backups.js'
+import {putBackMissing} from '../../../autopilot/cli/missing-files.js'
 import {RestoreRuns, type RestoreJob} from '../../../autopilot/backup/restore.js'
 import {clearFolder, isEmptyOrNew} from '../../../autopilot/platforms/files/restore-files.js'
 import {runChange} from '../../../cli/change.js'
@@ -31,15 +32,15 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   static override aliases = ['autopilot:restore']
   static override summary = 'Restore a service from a backup.'
   static override description = [
-    'Restores the newest backup that has no problem and contains the requested path, and says if it skipped a newer one. To choose another backup, use --before or --backup. If only backups with a problem have the data, the newest of them is restored, and the exit code is 9.',
-    'If files were lost or changed and an earlier backup is held for that reason, the command offers that backup. Without a terminal, or with --yes or --json, it only prints a warning.',
-    'Files are restored to the empty folder that you pass to --to. A VM or container is restored as a new guest with its network disconnected. To restore over the original files or guest, use --in-place.',
-    'After an in-place restore, the folders of the service match the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
-    'With --path, only one file or folder is restored: to the current folder, to the folder that you pass to --to, or with --in-place to its original location. The service is not stopped.',
+    'For files, puts back what is missing and changes nothing that exists. The service keeps running. Databases come back only with --in-place. With --to, the files are restored to another folder instead.',
+    'With --in-place, the folders of the service return to the exact state of the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
+    'Uses the newest backup that has no problem and contains the requested path, and says if it skipped a newer one. If a loss of files was reported, it also considers the backup from before the loss. To choose another backup, use --before or --backup. The exit code is 9 if some of the requested data did not come back.',
+    'A VM or container is restored as a new guest with its network disconnected. To overwrite the original, use --in-place.',
     'A deleted VM or container is restored with its original VMID and settings.',
   ].join('\n\n')
   static override examples = [
-    '<%= config.bin %> <%= command.id %> photos --to /tmp/photos',
+    '<%= config.bin %> <%= command.id %> photos',
+    '<%= config.bin %> <%= command.id %> photos --path trip --before 2d',
     '<%= config.bin %> <%= command.id %> photos --path trip/2.jpg --to .',
     '<%= config.bin %> <%= command.id %> photos --path trip --in-place',
     '<%= config.bin %> <%= command.id %> photos --undo',
@@ -73,8 +74,10 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
     const [service] = await this.storedServices([args.service])
     const context = {command: this, autopilot: await this.open(), service: service!, flags}
     if (flags.undo) return undoRestore(context)
-    checkRestoreFlags(context, flags['in-place'])
-    const backup = await backupToRestore(context, !flags.yes && this.format !== 'json')
+    checkRestoreFlags(context)
+    const {asNewGuest, partInPlace} = context.autopilot.drivers.source(context.service).capabilities
+    if (partInPlace && !asNewGuest && flags.to === undefined && !flags['in-place']) return putBackMissing(context)
+    const backup = await backupToRestore(context, flags.yes || this.format === 'json' ? 'warn' : 'ask')
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
     return this.restore(context, backup, {inPlace: flags['in-place'], ...defined({as: flags.as, target: folder})})

@@ -16,6 +16,8 @@ export interface Changes extends Survey {
   readonly displaced: readonly ByteString[]
   /** The paths that the restore has to extract from the backup. */
   readonly incoming: readonly ByteString[]
+  /** The paths to extract with all their contents, if some contents of `incoming` must stay in the backup. */
+  readonly extracted?: readonly ByteString[]
   readonly warnings: readonly string[]
 }
 

@@ -4,6 +4,7 @@ import {
   sinkFailure,
   withCleanup,
   type Async,
+  type Payload,
   type Snapshot,
   type SnapshotEntry,
   type Stream,
@@ -22,9 +23,12 @@ import {
 } from '../../../core/programs/tar-entries.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import {absoluteName} from '../../../core/programs/tar.js'
+import {tarOfPart, withLocalCopy} from '../restore-part.js'
 import {TEMPORARY} from '../temporary.js'
 import {foreignFile, pipeInto} from '../unpack.js'
 import {queryScript, quote, runScript, type Host} from './host.js'
+import type {Request} from './scope.js'
+import type {Context} from './steps.js'
 import {
   copyString,
   isPlainPath,
@@ -52,6 +56,23 @@ export interface BackupSource {
    * which loses hard links, FIFOs and exact timestamps.
    */
   readonly snapshot: Snapshot['files']
+}
+
+/** Passes the requested data of a backup to `use`, which may read it twice. Also fails like `tarOfPart`. */
+export function withSource<T>(
+  {autopilot, service}: Context,
+  payload: Payload,
+  {backup, part}: Request,
+  use: (source: BackupSource) => Async<T>,
+): Async<T> {
+  // Let restic extract the files directly only if the service is on this machine, because restic cannot write to a
+  // remote host.
+  const snapshot = service.host === undefined ? payload.snapshot?.files : undefined
+  return tarOfPart(payload, backup.id, part).asyncAndThen((stream) => {
+    const source = {path: part?.path ?? '/', stream, snapshot}
+    if (part === undefined || snapshot !== undefined) return use(source)
+    return withLocalCopy(stream, part, autopilot, (copy) => use({...source, stream: copy}))
+  })
 }
 
 /**

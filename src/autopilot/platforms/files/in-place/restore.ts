@@ -5,8 +5,7 @@ import {prepareDatabases, type LoadedDatabases} from '../../databases/restore.js
 import {inPhase} from '../../../core/programs/progress.js'
 import {toBytes, type ByteString} from '../../../core/programs/tar-format.js'
 import {newRunId} from '../../../core/settings/run.js'
-import {tarOfPart, withLocalCopy} from '../restore-part.js'
-import {readContents, withHostFolder, type BackupSource} from './contents.js'
+import {readContents, withHostFolder, withSource, type BackupSource} from './contents.js'
 import {checkRestore, restoreExactly} from './exact.js'
 import {Journal} from './journal.js'
 import {planLoading} from './loading.js'
@@ -22,18 +21,12 @@ const NO_DATABASES: LoadedDatabases = {passed: [], warnings: []}
  */
 export function restoreFiles(context: Context, payload: Payload, request: Request): Async<Outcome> {
   const {autopilot, service} = context
-  const {backup, part} = request
   const host = {host: service.host, programs: autopilot.programs}
-  // Let restic extract the files directly only if the service is on this machine, because restic cannot write to a
-  // remote host.
-  const snapshot = service.host === undefined ? payload.snapshot?.files : undefined
-  return tarOfPart(payload, backup.id, part).asyncAndThen((stream) => {
-    const source = {path: part?.path ?? '/', stream, snapshot}
-    if (part === undefined)
-      return withHostFolder(host, service.name, (folder) => restore(context, source, request, folder))
-    if (snapshot !== undefined) return restore(context, source, request)
-    return withLocalCopy(stream, part, autopilot, (copy) => restore(context, {...source, stream: copy}, request))
-  })
+  return withSource(context, payload, request, (source) =>
+    request.part === undefined
+      ? withHostFolder(host, service.name, (folder) => restore(context, source, request, folder))
+      : restore(context, source, request),
+  )
 }
 
 /**

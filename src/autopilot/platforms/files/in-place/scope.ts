@@ -14,7 +14,7 @@ import type {Context} from './steps.js'
 import type {RestoreSite} from './survey.js'
 import {innermost, isPlainPath, rebase, upwardsFrom, type Tree} from './tree.js'
 
-export type Request = Pick<RestoreRequest, 'backup' | 'part'>
+export type Request = Pick<RestoreRequest, 'backup' | 'missing' | 'part'>
 
 export function isIncluded({leftOut}: Component): boolean {
   return leftOut === undefined
@@ -89,7 +89,7 @@ export function siteOf(
     const {pathOf, roots, tree} = placement
     if (roots.length === 0)
       return fail('not-found', `the backup contains none of the current folders of ${name}`, {
-        hint: 'To inspect the backup, restore it with --to DIR',
+        hint: 'Use --to DIR to inspect the backup, or --in-place to load its databases',
       })
 
     const loaded = dataDirectories.flatMap((path) => pathOf(path) ?? [])
@@ -119,7 +119,7 @@ export function siteOf(
       dataDirectories: loaded,
     }
     const skipped =
-      part === undefined
+      part === undefined || request.missing !== undefined
         ? []
         : unloaded.map(
             (path) => `the database in ${toText(path)} was not restored; to load its dump, restore without --path`,
@@ -129,7 +129,8 @@ export function siteOf(
   })
 }
 
-function pathsOf(components: readonly Component[]): ByteString[] {
+/** Returns the paths that components have on the host, as the backup recorded them. */
+export function pathsOf(components: readonly Component[]): ByteString[] {
   const paths = components.flatMap(({name, paths: own = []}) => [name, ...own])
   return paths.filter((path) => path.startsWith('/') && !isWithin(path, METADATA_FOLDER)).map((path) => toBytes(path))
 }

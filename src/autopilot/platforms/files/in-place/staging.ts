@@ -15,7 +15,7 @@ import {queryScript, quote, runScript, withOpenDirectory} from './host.js'
 import type {Placement} from './roots.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {OPEN_STORE, displacedFolderIn} from './swap.js'
-import {copyString, parentOf, rebase, upwardsFrom, type Tree} from './tree.js'
+import {copyString, parentOf, rebase, storedPath, upwardsFrom, type Tree} from './tree.js'
 
 const BLOCK_BYTES = 4096
 
@@ -115,12 +115,8 @@ export function stage(
   const name = stagingName(site)
   const folderOf = (path: ByteString): ByteString =>
     displacedFolderIn(displacementBase(path, site.roots, changes), name)
-  function storedPath(path: ByteString): ByteString {
-    const root = site.roots.find((candidate) => isWithin(path, candidate.path))!
-    return rebase(path, root.path, root.stored)
-  }
-
-  const extractedPath = (path: ByteString): ByteString => folderOf(path) + (source.snapshot ? storedPath(path) : path)
+  const extractedPath = (path: ByteString): ByteString =>
+    folderOf(path) + (source.snapshot ? storedPath(path, site.roots) : path)
   /**
    * Returns the temporary path at which an extracted file waits until the restore moves it into place. restic extracts
    * a file under its path in the backup, which can differ from its path on the host.
@@ -170,13 +166,13 @@ export function stage(
     }
   }
 
-  const byBase = groupBy(changes.incoming, (path) => displacementBase(path, site.roots, changes))
+  const byBase = groupBy(changes.extracted ?? changes.incoming, (path) => displacementBase(path, site.roots, changes))
   function extract(base: ByteString, folder: string): Async<void> {
     if (source.snapshot === undefined) return unpack([base], displacedFolderIn(base, name), folder)
     // Keep all hard links of the same file adjacent in the list, so that they are extracted together. A long list is
     // split across several extract commands.
     const groups = groupBy(byBase.get(base)!, (path) => tree.get(path)!.linkGroup ?? path)
-    const names = [...groups.values()].flat().map((path) => toText(storedPath(path)))
+    const names = [...groups.values()].flat().map((path) => toText(storedPath(path, site.roots)))
     const chosen = names.map((stored) => (isWithin(source.path, stored) ? source.path : stored))
     return source.snapshot.extract(folder, chosen)
   }

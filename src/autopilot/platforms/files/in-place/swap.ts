@@ -1,10 +1,11 @@
+import {posix} from 'node:path'
 import {okAsync} from 'neverthrow'
 import {groupBy} from '../../../../domain/group-by.js'
 import {DISPLACED_FOLDER} from '../../../core/drivers/metadata.js'
 import type {Async} from '../../../core/drivers/payload.js'
 import {ENTER, isWithin} from '../../../core/programs/paths.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
-import {quote, runScript} from './host.js'
+import {queryScript, quote, runScript} from './host.js'
 import {displacementBase, type RestoreSite, type Survey} from './survey.js'
 import {parentOf, rebase} from './tree.js'
 
@@ -16,19 +17,19 @@ const MAX_NAMES = 200
  * during the move, and restore the permissions afterwards. Root opens the target first and moves the files
  * through that descriptor, because the owner of a parent folder could replace the target with a link.
  */
-const MOVE = `uid=$(id -u)
+const MOVE = `uid=$(id -u) options=
 unlock() {
   [ ! -d "$1" ] || [ -L "$1" ] || [ -w "$1" ] || chmod u+w "$1"
 }
 move() {
   target=$1; shift
   for name; do unlock "$name"; done
-  [ "$uid" = 0 ] || { mv -t "$target" -- "$@"; return; }
+  [ "$uid" = 0 ] || { mv $options -t "$target" -- "$@"; return; }
   exec 3<.
   enter "$target"
   exec 4<.
   cd -P /proc/self/fd/3
-  mv -t /proc/self/fd/4/ -- "$@"
+  mv $options -t /proc/self/fd/4/ -- "$@"
 }
 displace() {
   target=$1; shift
@@ -104,7 +105,6 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
   // New files may have appeared since the restore began. To avoid overwriting them, check every target path again and
   // move any existing file aside.
   const byDirectory = groupBy(new Set([...displaced, ...incoming.keys()]), parentOf)
-  const nameOf = (path: ByteString): string => quote(`.${path.slice(path.lastIndexOf('/'))}`)
   function commandFor(directory: ByteString, paths: readonly ByteString[]): string {
     const lines = [`[ -d ${quote(directory)} ] || mkdir -p ${quote(directory)}`, `enter ${quote(directory)}`]
     if (site.roots.some((root) => isWithin(directory, root.path))) lines.push('unlock .')
@@ -137,4 +137,32 @@ export function swap(site: RestoreSite, found: Survey, {displaced, id, incoming}
     `replace the files of ${site.service}`,
     commands(),
   )
+}
+
+/**
+ * Renames restored files into place, but never over an existing path. Returns the paths that have been taken in the
+ * meantime, or the failures of `runCommand`.
+ * @param incoming see `Moves`
+ */
+export function moveIntoGaps(site: RestoreSite, incoming: Moves['incoming']): Async<ByteString[]> {
+  function* commands(): Generator<ByteString> {
+    yield* [ENTER, MOVE, 'options=--no-clobber']
+    for (const [source, paths] of groupBy(incoming.keys(), (path) => parentOf(incoming.get(path)!))) {
+      const directory = quote(parentOf(paths[0]!))
+      yield `[ -d ${directory} ] || mkdir -p ${directory}; enter ${directory}`
+      for (let start = 0; start < paths.length; start += MAX_NAMES) {
+        const names = paths.slice(start, start + MAX_NAMES).map((path) => nameOf(path))
+        yield `enter ${quote(source)}; unlock .; set -- ${names.join(' ')}; move ${directory} "$@"`
+        yield String.raw`for name; do if [ -e "$name" ] || [ -L "$name" ]; then printf '%s\0' ${directory}"/$name"; fi; done`
+      }
+    }
+  }
+
+  const lasting = {...site, programs: site.programs.uninterruptible()}
+  const left = queryScript(lasting, `put back the files of ${site.service}`, commands())
+  return left.map((paths) => paths.map((path) => posix.normalize(path)))
+}
+
+function nameOf(path: ByteString): string {
+  return quote(`.${path.slice(path.lastIndexOf('/'))}`)
 }

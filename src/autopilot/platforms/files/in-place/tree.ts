@@ -1,4 +1,5 @@
 import {createHash} from 'node:crypto'
+import {isWithin} from '../../../core/programs/paths.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
 
@@ -97,6 +98,12 @@ export function rebase(path: ByteString, from: ByteString, to: ByteString): Byte
   if (from === to) return path
   if (path === from) return to
   return (to === '/' ? '' : to) + path.slice(from === '/' ? 0 : from.length)
+}
+
+/** Returns the path in the backup for a path on the host, which must be in one of the roots. */
+export function storedPath(path: ByteString, roots: readonly Root[]): ByteString {
+  const root = roots.find((candidate) => isWithin(path, candidate.path))!
+  return rebase(path, root.path, root.stored)
 }
 
 /** True for an absolute path that has no empty, `.` or `..` segments. */

@@ -1,0 +1,112 @@
+import {okAsync} from 'neverthrow'
+import {runChange} from '../../cli/change.js'
+import {EXIT_CODES} from '../../domain/failure.js'
+import {counted} from '../../domain/text/lines.js'
+import {shellLine} from '../../domain/text/shell-words.js'
+import {makePlan} from '../../services/operation/plan.js'
+import {pathOfSubject} from '../backup/changes/wording.js'
+import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
+import type {Async} from '../core/drivers/payload.js'
+import type {MissingFiles, RestorePlan} from '../core/drivers/restorer.js'
+import {isWithin} from '../core/programs/paths.js'
+import type {Backup} from '../core/state/catalog-records.js'
+import {findPath} from '../restore/browse/listing.js'
+import {backupToRestore, performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
+import {datedId, heldBefore, heldWarning, withDate} from './held-backups.js'
+
+interface Planned {
+  readonly order: RestoreJob
+  readonly plan: RestorePlan
+  readonly missing: MissingFiles
+}
+
+/**
+ * Puts back the missing files of a service. If the chosen backup has none, uses the backup from before a reported loss.
+ * The command exits with `partial` if requested data is still missing afterwards.
+ */
+export async function putBackMissing(context: RestoreCommand): Promise<object> {
+  const {autopilot, command, flags, service} = context
+  const chosen = await backupToRestore(context, 'ignore')
+  const planFrom = (backup: Backup): Async<Planned> => {
+    const {path: wanted} = flags
+    const found: Async<{path: string}> =
+      wanted === undefined ? okAsync({path: '/'}) : findPath(autopilot, service, backup, {wanted})
+    return found.andThen(({path}) => planMissing(context, backup, path, flags.backup !== undefined))
+  }
+  const first = await command.unwrap(withCopies(context, chosen, planFrom))
+  const scope = first.order.missing![0]!
+  const isExplicit = (flags.backup ?? flags.before) !== undefined
+  const lostFiles = async () => (isExplicit ? undefined : findLostFiles(context, chosen, scope))
+  const held = isEmpty(first.missing) ? await lostFiles() : undefined
+  if (held !== undefined)
+    await command.warning(`the newest backup was made after files were lost. Using ${datedId(held.order.from)}`)
+  // Other notices are about files that still exist, but were overwritten.
+  else if (isEmpty(first.missing) && !isExplicit)
+    for (const hold of heldBefore(autopilot, service, chosen)) await command.warning(heldWarning(hold))
+
+  const {missing, order, plan} = held ?? first
+  const withHint = (text: string, files: MissingFiles): string => {
+    const lines = [withDate(text, order.from)]
+    if (isEmpty(files) && files.differing > 0) lines.push('to get their backed-up versions, add --to DIR')
+    if (isEmpty(files) && !isExplicit) lines.push('to look for files that were deleted earlier, add --before 2d')
+    return lines.join('\n')
+  }
+  let summary = ''
+  const apply = (): Async<object> =>
+    withCopies(context, order.from, (from) => performRestore(context, {...order, from}, plan.warnings)).map(
+      async ({summary: text, ...result}) => {
+        summary = withHint(text, result.missing!)
+        const lost = isEmpty(missing) ? undefined : await lostFiles()
+        if (lost !== undefined) await command.warning(lostWarning(service.name, lost))
+        if (lost !== undefined || result.missing!.problems.length > 0) command.endWith(EXIT_CODES.partial)
+        return result
+      },
+    )
+  // Nothing can be lost, so scripts need no --yes. A user can still decline files that were deleted on purpose.
+  const asks = command.prompt.possible && missing.folders.length > 0
+  return runChange(command, makePlan({preview: plan.preview, warnings: plan.warnings, apply}), flags, {
+    planned: () => withHint(plan.text, missing),
+    done: () => summary,
+    progress: 'put back missing files',
+    nameKey: 'service',
+    ...(asks && {question: 'Put these files back?'}),
+  })
+}
+
+/** Plans to put back the missing files at or below an absolute path. Returns the failures of `RestoreRuns.preview`. */
+export function planMissing(
+  {autopilot, service}: Pick<RestoreCommand, 'autopilot' | 'service'>,
+  from: Backup,
+  path: string,
+  isNamed = false,
+): Async<Planned> {
+  const order = {from, inPlace: false, missing: [path]}
+  const planned = autopilot.part(RestoreRuns).preview(service, order, isNamed)
+  return planned.map((plan) => ({order, plan, missing: plan.missing!}))
+}
+
+/** Plans the restore from the newest held backup whose lost files within `scope` are still missing, if there is one. */
+async function findLostFiles(context: RestoreCommand, chosen: Backup, scope: string): Promise<Planned | undefined> {
+  for (const {backup, finding} of heldBefore(context.autopilot, context.service, chosen).toReversed()) {
+    const tree = pathOfSubject(finding.subject)
+    if (finding.kind !== 'files-lost' || !(isWithin(tree, scope) || isWithin(scope, tree))) continue
+    const planned = await withCopies(context, backup, (from) =>
+      planMissing(context, from, isWithin(tree, scope) ? tree : scope),
+    )
+    if (planned.isOk() && !isEmpty(planned.value.missing)) return planned.value
+    if (planned.isErr() && planned.error.kind !== 'not-found')
+      await context.command.warning(`cannot search ${datedId(backup)} for lost files: ${planned.error.message}`)
+  }
+
+  return undefined
+}
+
+function isEmpty({folders, problems}: MissingFiles): boolean {
+  return folders.length + problems.length === 0
+}
+
+function lostWarning(service: string, {missing, order: {from, missing: paths}}: Planned): string {
+  const command = shellLine(['homelab', 'autopilot', 'restore', service, '--backup', from.id, '--path', paths![0]!])
+  const lost = missing.files > 0 ? counted(missing.files, 'more lost file') : 'more lost data'
+  return `the earlier backup ${datedId(from)} has ${lost}. To restore from it: ${command}`
+}

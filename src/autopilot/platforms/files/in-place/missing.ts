@@ -1,0 +1,236 @@
+/** The default restore of files: it puts back what is missing, and changes nothing that exists. */
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../../domain/failure.js'
+import {groupBy} from '../../../../domain/group-by.js'
+import {counted} from '../../../../domain/text/lines.js'
+import {shellLine} from '../../../../domain/text/shell-words.js'
+import {shortBackupId} from '../../../backup/catalog/selection.js'
+import {commonTree} from '../../../backup/changes/paths.js'
+import {quotedPath} from '../../../backup/changes/wording.js'
+import {withCleanup, type Async} from '../../../core/drivers/payload.js'
+import type {MissingFiles, MissingFolder, RestoreRequest} from '../../../core/drivers/restorer.js'
+import {isWithin} from '../../../core/programs/paths.js'
+import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import type {Backup} from '../../../core/state/catalog-records.js'
+import {listFiles, partOf} from '../restore-part.js'
+import {setAttributes} from './attributes.js'
+import {readContents, withSource, type BackupSource} from './contents.js'
+import {queryScript, quote} from './host.js'
+import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
+import type {Placement} from './roots.js'
+import {isIncluded, pathsOf, siteOf, type Request} from './scope.js'
+import {checkSpace, discardStaged, stage} from './staging.js'
+import {restorableOf, type Context} from './steps.js'
+import {survey, type RestoreSite, type Survey} from './survey.js'
+import {moveIntoGaps} from './swap.js'
+import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
+
+/** Shell function that prints its argument if nothing exists at that path, or only an empty directory. */
+const IF_GONE = String.raw`if_gone() {
+  if [ ! -e "$1" ] || { [ -d "$1" ] && [ -r "$1" ] && [ -z "$(ls -A -- "$1")" ]; }; then printf '%s\0' "$1"; fi
+}`
+
+interface Gaps {
+  readonly site: RestoreSite
+  readonly placement: Placement
+  readonly found: Survey
+  /** The missing paths that come back. The missing parents of each path are included. */
+  readonly wanted: ReadonlySet<ByteString>
+  readonly differing: number
+  /** The databases that have missing files. */
+  readonly databases: readonly ByteString[]
+  readonly problems: readonly string[]
+}
+
+/**
+ * Finds the selected files of a backup that are missing on the host, from its file list. Also returns the `part` of the
+ * backup that has them, if any. Returns the failures of `listFiles`, `siteOf` and `survey`.
+ */
+export function findMissing(
+  context: Context,
+  request: Request,
+): Async<{readonly missing: MissingFiles} & Pick<Request, 'part'>> {
+  const {autopilot, service} = context
+  const {backup, missing: selection = []} = request
+  const top = commonTree(selection)
+  return safeTry(async function* () {
+    const listed = yield* listFiles(autopilot, service, backup, top === '/' ? {} : {paths: [top]})
+    const absent = selection.find((chosen) => !listed.some(({path}) => isWithin(path, chosen)))
+    if (absent !== undefined) return fail('not-found', `${shortBackupId(backup.id)} does not contain ${absent}`)
+    const scoped = top === '/' ? request : {...request, part: partOf(top, listed)}
+    const gaps = yield* findGaps(context, scoped, treeOfList(listed))
+    const servers = yield* missingServers(gaps.site, backup, selection)
+    const databases = new Set([...gaps.databases, ...servers])
+    const problems = [
+      ...gaps.problems,
+      ...[...databases].map((path) => databaseProblem(toText(path), service.name, backup)),
+    ]
+
+    const isSelected = (path: string): boolean => selection.some((chosen) => isWithin(path, chosen))
+    const stored = [...gaps.wanted].map((path) => toText(storedPath(path, gaps.site.roots)))
+    // Only the data of the backup shows whether a file with a garbled name is missing.
+    const unknown = listed.filter(({path}) => isGarbled(path)).map(({path}) => path.replace(/\/[^/]*\uFFFD.*/s, ''))
+    const needed = [...stored, ...unknown].filter((path) => isSelected(path))
+    const missing = {...totalsOf(gaps, gaps.wanted), differing: gaps.differing, problems}
+    return ok(needed.length === 0 ? {missing} : {missing, part: partOf(commonTree(needed), listed)})
+  })
+}
+
+/** Puts back the selected files that are missing, and returns those that came back. Fails with a `RestoreFailure`. */
+export function restoreMissing(context: Context, request: RestoreRequest): Async<MissingFiles> {
+  return safeTry(async function* () {
+    const {missing, part} = yield* findMissing(context, request)
+    if (part === undefined) return ok(missing)
+    const scoped = part.path === '/' ? request : {...request, part}
+    const payload = yield* request.open()
+    const {problems, ...totals} = yield* withSource(context, payload, scoped, (source) =>
+      fillGaps(context, scoped, source),
+    )
+    return ok({...missing, ...totals, problems: [...missing.problems, ...problems]})
+  })
+}
+
+/** Describes a planned or completed restore of missing files. */
+export function missingText(
+  {differing, files, folders, problems}: MissingFiles,
+  {id}: Backup,
+  verb: 'put back' | 'would put back',
+): string {
+  const backup = `the backup ${shortBackupId(id)}`
+  const names = folders.map(({files: count, path}) => `${path} (${counted(count, 'file')})`)
+  const nothing = problems.length > 0 ? `no file of ${backup} can be put back` : `no file of ${backup} is missing`
+  const lines = folders.length === 0 ? [nothing] : [`${verb} ${counted(files, 'missing file')} from ${backup}:`]
+  lines.push(...nameLines(names))
+  if (differing > 0)
+    lines.push(`left alone: ${counted(differing, 'existing file')} with another size or time than in the backup`)
+  return lines.join('\n')
+}
+
+function fillGaps(context: Context, request: Request, source: BackupSource): Async<Omit<MissingFiles, 'differing'>> {
+  const {autopilot, service} = context
+  return safeTry(async function* () {
+    const contents = yield* readContents(source, service.name, {host: service.host, programs: autopilot.programs})
+    const gaps = yield* findGaps(context, request, contents)
+    const {found, placement, site, wanted} = gaps
+    const {tree} = placement
+    const incoming = [...wanted].filter((path) => !wanted.has(parentOf(path)))
+    const extracted = markForExtraction(tree, wanted)
+    const changes = {...found, displaced: [], incoming, extracted, warnings: []}
+    const moved = discardStaged(site, found)
+      .andThen(() => checkSpace(site, tree, changes))
+      .andThen(() => stage(site, source, placement, changes))
+      .andThen((staged) => moveIntoGaps(site, staged))
+    const taken = new Set(yield* withCleanup(moved, async () => discardStaged(site, found)))
+
+    const restored = new Set([...wanted].filter((path) => innermost(path, taken) === undefined))
+    // Read-only directories were made writable for the move.
+    const directories = [...tree].filter(([path, {type}]) => type === 'directory' && restored.has(path))
+    if (directories.length > 0) yield* setAttributes(site, new Map(directories), found.isSuperuser)
+    const problems = [...taken]
+      .filter((path) => tree.get(path)!.type === 'directory')
+      .map((path) => `${quotedPath(toText(path))} appeared during the restore. To add its files, run the command again`)
+    return ok({...totalsOf(gaps, restored), problems})
+  })
+}
+
+function findGaps(context: Context, request: Request, contents: Tree): Async<Gaps> {
+  return safeTry(async function* () {
+    const allowed = new Map((yield* restorableOf(context)).map((path) => [toBytes(path), toBytes(path)]))
+    const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
+    const {placement, site, skipped} = yield* siteOf(context, request, read)
+    const {pathOf, tree} = placement
+    for (const file of tree.values()) delete file.isForced
+    const found = yield* survey(site, tree, hasSizeAndTime)
+
+    const selection = new Set((request.missing ?? []).map((path) => toBytes(path)))
+    const components = (request.backup.components ?? []).filter(({database}) => database !== undefined)
+    const known = new Set(pathsOf(components).flatMap((path) => pathOf(path) ?? []))
+    const journaled = [...tree.keys(), ...found.extras].flatMap((path) => databaseOf(path) ?? [])
+    const allDatabases = new Set([...known, ...journaled.filter((path) => tree.get(path)?.type === 'file')])
+    const wanted = new Set<ByteString>()
+    const databases = new Set<ByteString>()
+    const obstacles = new Set<ByteString>()
+    const parents = new Set(Array.from(tree.keys(), (path) => parentOf(path)))
+    let differing = 0
+    for (const [path, {state}] of tree) {
+      if (state === 'same' || innermost(storedPath(path, site.roots), selection) === undefined) continue
+      // A directory with contents comes back only if some of them do.
+      if (parents.has(path)) continue
+      const database = innermost(databaseOf(path) ?? path, allDatabases)
+      if (state === 'different') {
+        if (database === undefined) differing++
+      } else if (database === undefined) {
+        const route = [...upwardsFrom(path)].filter((step) => (tree.get(step)?.state ?? 'same') !== 'same')
+        const obstacle = route.find((step) => tree.get(step)!.state === 'different')
+        if (obstacle === undefined) for (const step of route) wanted.add(step)
+        else obstacles.add(obstacle)
+      } else if (!known.has(databaseOf(path) ?? '')) {
+        // SQLite deletes its journals in normal operation, so only other files count.
+        databases.add(database)
+      }
+    }
+
+    const blocked = [...obstacles].map(
+      (path) => `cannot put back the files in ${quotedPath(toText(path))}: it is no longer a readable folder`,
+    )
+    return ok({
+      site,
+      placement,
+      found,
+      wanted,
+      differing,
+      databases: [...databases],
+      problems: [...skipped, ...blocked],
+    })
+  })
+}
+
+/**
+ * Sets the `state` of each path to what `stage` has to extract, and returns the paths that can be extracted with all
+ * their contents. A hard link needs the other names of its file too, although they are not moved into place.
+ */
+function markForExtraction(tree: Tree, wanted: ReadonlySet<ByteString>): ByteString[] {
+  const groups = new Set([...wanted].flatMap((path) => tree.get(path)!.linkGroup ?? []))
+  const partial = new Set<ByteString>()
+  const needed = new Set<ByteString>()
+  for (const [path, file] of tree) {
+    file.state = wanted.has(path) || groups.has(file.linkGroup ?? '') ? 'missing' : 'same'
+    if (file.state === 'missing') needed.add(path)
+    else if (!partial.has(parentOf(path))) for (const folder of upwardsFrom(parentOf(path))) partial.add(folder)
+  }
+
+  const isWhole = (path: ByteString): boolean => needed.has(path) && !partial.has(path)
+  return [...needed].filter((path) => isWhole(path) && !isWhole(parentOf(path)))
+}
+
+/** Returns the selected data directories that are gone or empty. The backup has a dump instead of their files. */
+function missingServers(site: RestoreSite, backup: Backup, selection: readonly string[]): Async<ByteString[]> {
+  const dumps = (backup.components ?? []).filter((item) => isIncluded(item) && item.database?.method === 'dump')
+  const directories = pathsOf(dumps).filter((path) => selection.some((chosen) => isWithin(toText(path), chosen)))
+  if (directories.length === 0) return okAsync([])
+  return queryScript(site, 'check the databases', [IF_GONE, ...directories.map((path) => `if_gone ${quote(path)}`)])
+}
+
+function databaseProblem(path: string, service: string, {id}: Backup): string {
+  const command = shellLine(['homelab', 'autopilot', 'restore', service, '--in-place', '--backup', id])
+  return `the database ${quotedPath(path)} has missing files, and comes back only as a whole. To return ${service} to this backup: ${command}`
+}
+
+/** Counts files for each missing folder, and for each existing folder that directly lacks some. */
+function totalsOf(
+  {placement: {tree}, site}: Gaps,
+  paths: ReadonlySet<ByteString>,
+): Pick<MissingFiles, 'files' | 'folders'> {
+  const isDirectory = (path: ByteString): boolean => tree.get(path)!.type === 'directory'
+  function folderOf(path: ByteString): ByteString {
+    const top = [...upwardsFrom(path)].findLast((step) => paths.has(step))!
+    return isDirectory(top) || !tree.has(parentOf(top)) ? top : parentOf(top)
+  }
+
+  const folders = [...groupBy(paths, folderOf)].map(([folder, group]): MissingFolder => ({
+    path: toText(storedPath(folder, site.roots)),
+    files: group.filter((path) => !isDirectory(path)).length,
+  }))
+  folders.sort((a, b) => b.files - a.files || a.path.localeCompare(b.path))
+  return {files: folders.reduce((sum, {files}) => sum + files, 0), folders}
+}

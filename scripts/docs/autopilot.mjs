@@ -14,7 +14,7 @@ const {autopilotJsonSchema} = require('../../src/autopilot/config/schema.ts')
 const {IGNORED_KEYS} = require('../../src/autopilot/config/settings.ts')
 const {SERVICES} = require('../../src/autopilot/platforms/service-kinds.ts')
 const {PRESETS} = require('../../src/autopilot/platforms/files/presets.ts')
-const {EVENTS} = require('../../src/autopilot/core/settings/notification.ts')
+const {EVENT_NAMES, isFailureEvent} = require('../../src/autopilot/core/settings/notification.ts')
 
 const EXAMPLE = `guests: all
 backup:
@@ -98,9 +98,9 @@ function serviceSections([service], keyTable) {
 }
 
 function eventTable() {
-  const rows = Object.entries(EVENTS).map(([name, {problem}]) => {
+  const rows = EVENT_NAMES.map((name) => {
     if (!(name in EVENT_MEANINGS)) throw new Error(`Add the event "${name}" to EVENT_MEANINGS.`)
-    return [code(name), code(problem ? 'failure' : 'success'), EVENT_MEANINGS[name]]
+    return [code(name), code(isFailureEvent(name) ? 'failure' : 'success'), EVENT_MEANINGS[name]]
   })
   return table(['Event', 'Group', 'Meaning'], rows)
 }

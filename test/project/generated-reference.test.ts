@@ -12,6 +12,7 @@ import {dashboard} from '../../src/autopilot/server/dashboard/app.js'
 import type {Site} from '../../src/autopilot/server/dashboard/site.js'
 import {checkFile} from '../../src/autopilot/config/validation.js'
 import type {ConfigContext} from '../../src/autopilot/core/config-context.js'
+import {EVENT_GROUPS} from '../../src/autopilot/core/settings/notification.js'
 import {autopilotSchema} from '../../src/autopilot/config/schema.js'
 import {autopilotSettings} from '../../src/autopilot/config/settings.js'
 import {containerSpec} from '../../src/cli/create/container-options.js'
@@ -137,6 +138,16 @@ describe('the generated reference', () => {
     const keys = [...keysIn(configurationSchema), ...keysIn(autopilotSchema)]
     const undescribed = keys.filter(({schema}) => !/^\S.*\.$/.test(metadataOf(schema)?.description ?? ''))
     expect(undescribed.map(({key}) => key)).to.deep.equal([])
+  })
+
+  it('lists each notification event in the group that subscribes a channel to it', () => {
+    const rows = [
+      ...sectionOf(page('autopilot-configuration.md'), 'events', undefined).matchAll(/^\| `(\w+)` \| `(\w+)`/gm),
+    ]
+    for (const group of ['failure', 'success']) {
+      const listed = rows.filter((row) => row[2] === group).map((row) => row[1])
+      expect(listed, group).to.deep.equal(EVENT_GROUPS[group])
+    }
   })
 
   it('shows valid example config files', () => {

@@ -40,8 +40,8 @@ awk -v name="$1" -v line="$2" -v earlier=" $3 " '
  */
 const WRITE_TEMPLATE = `file=$1; shift
 umask 077 && mkdir -p -- "\${file%/*}" && cat >"$file.homelab" && [ "$(wc -c <"$file.homelab")" -eq "$0" ] || exit
-for old; do mv -- "$old" "$old.displaced" || exit; done
-[ ! -e "$file" ] || mv -- "$file" "$file.displaced" || exit
+for old; do mv -- "$old" "$old.replaced" || exit; done
+[ ! -e "$file" ] || mv -- "$file" "$file.replaced" || exit
 mv -- "$file.homelab" "$file"`
 
 const CONTAINER_NAME = /^[A-Za-z\d][\w.-]*$/
@@ -144,7 +144,7 @@ export function writeDefinition({host, programs}: Server, {autostart, template}:
 
     const line = autostart === undefined ? '' : `${name} ${autostart.waitSeconds ?? ''}`.trim()
     yield* query(WRITE_AUTOSTART, ['sh', name, line, autostart?.after.join(' ') ?? ''], host, programs)
-    const displaced = isEqual ? [] : own.map(({file}) => `${TEMPLATES}/${file}.displaced`)
+    const displaced = isEqual ? [] : own.map(({file}) => `${TEMPLATES}/${file}.replaced`)
     return ok(
       displaced.map((path) => `the Unraid template of ${name} differed from the backup, and was moved to ${path}`),
     )

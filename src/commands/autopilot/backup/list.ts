@@ -12,7 +12,7 @@ import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
 export default class AutopilotBackupList extends AutopilotCommand {
   static override summary = 'List backups, newest first.'
   static override description =
-    'The HELD BY column names the findings that exempt a backup from retention. The value "baseline" means that files have started to disappear, so this earlier backup is kept for comparison.'
+    'The HELD BY column names the findings that exempt a backup from retention. The value "comparison" means that files have started to disappear, so this earlier backup is kept for comparison.'
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> photos']
   static override hiddenAliases = ['autopilot:backup:ls']
   static override args = serviceArgs
@@ -69,7 +69,13 @@ export default class AutopilotBackupList extends AutopilotCommand {
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
         {key: 'state'},
         {key: 'place', header: 'COPY IN', whole: true, default: rows.some(({place}) => place !== undefined)},
-        {key: 'heldBy', header: 'HELD BY', whole: true, default: rows.some(({heldBy}) => heldBy !== undefined)},
+        {
+          key: 'heldBy',
+          header: 'HELD BY',
+          whole: true,
+          format: (holders) => String(holders).replace('baseline', 'comparison'),
+          default: rows.some(({heldBy}) => heldBy !== undefined),
+        },
         {key: 'from', default: rows.some(({from}) => from !== undefined)},
         {key: 'id', header: 'BACKUP', whole: true, format: (id) => shortBackupId(String(id))},
         {key: 'run', default: false},

@@ -100,7 +100,7 @@ export function isOutdated(
  */
 function discard({id, name}: Container, {compose}: ApplicationRecord, daemon: Docker): Async<string[]> {
   if (compose !== undefined) return docker(['rm', '--force', id], daemon).map(() => [])
-  const aside = `${name}-displaced-${id.slice(0, 12)}`
+  const aside = `${name}-replaced-${id.slice(0, 12)}`
   return docker(['update', '--restart=no', id], daemon)
     .andThen(() => docker(['rename', id, aside], daemon))
     .map(() => [`the container ${name} differed from the backup, and was renamed. To delete it: docker rm ${aside}`])

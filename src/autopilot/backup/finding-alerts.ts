@@ -112,7 +112,7 @@ function jobOutage({catalog, health, settings}: Autopilot, name: string): string
 function safeCommands({destination, holds = [], service}: Finding): string[] {
   const copying = destination === undefined ? [] : [`copy ${service} --to ${destination}`, `adopt ${destination}`]
   const backups = [`run ${service}`, `list ${service}`, ...copying].map((words) => `backup ${words}`)
-  const restores = holds.flatMap((hold) => [restoreCommand(service, hold), restoreCommand(service, hold, true)])
+  const restores = holds.flatMap((hold) => [restoreCommand(service, hold), restoreCommand(service, hold, false)])
   const others = [...backups, 'add copy', 'deploy', 'estimate', 'status', 'validate --online']
   return [...restores, ...others.map((words) => `homelab autopilot ${words}`)]
 }

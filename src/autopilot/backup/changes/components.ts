@@ -246,7 +246,7 @@ function removedNotice(name: string, before: Hold, {files, service}: ComponentCo
     subject: subjectSince(name, before),
     severity: 'notice',
     message: `${quotedPath(name)} was removed and is no longer backed up`,
-    nextStep: `To restore the missing data, run: ${restoreCommand(service, before, files === undefined)}`,
+    nextStep: `To restore the missing data, run: ${restoreCommand(service, before, files !== undefined)}`,
     holds: [holdOf(before)],
   }
 }

@@ -40,14 +40,28 @@ export function treeNotice(
   if (first.time < before.time && lostEarlier * 10 >= changed) {
     const period = counted(Math.ceil((context.now - began) / DAY_MS), 'day')
     const message = `${quotedPath(path)} lost ${counted(changed + lostEarlier, 'file')} within ${period}, such as ${name}`
-    return lossNotice(path, message, before, [first, backupToHold(path, changes, context)], context)
+    return lossNotice(
+      path,
+      message,
+      before,
+      [first, backupToHold(path, changes, context)],
+      context,
+      deleted === changed,
+    )
   }
 
   const share = `${changed} of ${counted(files, 'file')}`
   const change = deleted === 0 ? 'overwritten' : 'deleted or overwritten'
   const what =
     deleted === changed ? `${quotedPath(path)} lost ${share}` : `${share} in ${quotedPath(path)} were ${change}`
-  const notice = lossNotice(path, `${what}, such as ${name}`, before, [backupToHold(path, changes, context)], context)
+  const notice = lossNotice(
+    path,
+    `${what}, such as ${name}`,
+    before,
+    [backupToHold(path, changes, context)],
+    context,
+    deleted === changed,
+  )
   const similar = context.open.filter(
     ({holds = [], subject}) => holds.length > 0 && withoutNumbers(pathOfSubject(subject)) === withoutNumbers(path),
   )
@@ -110,13 +124,14 @@ function lossNotice(
   before: Hold,
   holds: readonly Hold[],
   context: InspectionContext,
+  areAllDeleted = false,
 ): FindingDraft {
   return {
     kind: 'files-lost',
     subject: subjectSince(path, before),
     severity: 'notice',
     message,
-    nextStep: `To get the files back, run: ${restoreCommand(context.service, holds[0]!)}`,
+    nextStep: `To get the files back, run: ${restoreCommand(context.service, holds[0]!, !areAllDeleted)}`,
     holds: [...new Map(holds.map((hold) => [hold.run, holdOf(hold)])).values()],
     ...defined({ignore: ignoreRule(path, context)}),
   }

@@ -29,7 +29,7 @@ export function inspectIdentity({components, previous, service}: InspectionConte
     subject: subjectSince(service, previous),
     severity: 'notice',
     message: 'The guest has a different UUID or MAC address than in the previous backup, so it may be a new guest',
-    nextStep: `If data is missing, run: ${restoreCommand(service, previous, true)}`,
+    nextStep: `If data is missing, run: ${restoreCommand(service, previous, false)}`,
     holds: [holdOf(previous)],
   }
   return [draft]
@@ -60,7 +60,7 @@ export function inspectSize(
       subject: subjectSince(service, largest),
       severity: 'notice',
       message: `The backup shrank from ${formatSize(largest.sizeBytes)} to ${formatSize(sizeBytes)}`,
-      nextStep: `If data is missing, run: ${restoreCommand(service, largest, true)}`,
+      nextStep: `If data is missing, run: ${restoreCommand(service, largest, false)}`,
       holds: [holdOf(largest)],
     }
     return {findings: [draft], history: {baselines: []}}

@@ -20,12 +20,12 @@ export function quotedPath(path: string): string {
 }
 
 /**
- * Returns the command that restores a backup that was kept because of suspected data loss. The command restores to a
- * new folder or guest, so it overwrites nothing.
+ * Returns the command that restores a backup that was kept because of suspected data loss. The command overwrites nothing.
+ * @param toFolder false to put back missing files, or to restore a guest as a new guest
  */
-export function restoreCommand(service: string, hold: Hold, isGuest = false): string {
+export function restoreCommand(service: string, hold: Hold, toFolder = true): string {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
-  const target = isGuest ? '' : ` --to ./${service}-${nextSecond.split('T')[0]}`
+  const target = toFolder ? ` --to ./${service}-${nextSecond.split('T')[0]}` : ''
   return `homelab autopilot backup restore ${service} --before ${nextSecond}${target}`
 }
 

@@ -59,12 +59,18 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
   /**
    * Validates a restore request and returns its plan, without changing anything.
    * @param isNamed true if the user chose exactly this backup
+   * @param listsChanges see `RestoreRequest`
    */
-  preview(service: ServiceSettings, order: RestoreJob, isNamed: boolean): Async<RestorePlan> {
+  preview(service: ServiceSettings, order: RestoreJob, isNamed: boolean, listsChanges = false): Async<RestorePlan> {
     const isResumed = this.begun(service, order) !== undefined
-    const request = this.request(service, order, {isNamed, isResumed})
+    const source = this.autopilot.drivers.source(service)
+    const hasSingleFiles = source.capabilities.partInPlace === true
+    const request = {
+      ...this.request(service, order, {isNamed, isResumed}),
+      listsChanges: listsChanges && hasSingleFiles,
+    }
     const supported = (order.part ?? order.missing) === undefined ? ok() : this.checkPartInPlace(service)
-    return supported.asyncAndThen(() => this.autopilot.drivers.source(service).planRestore(request))
+    return supported.asyncAndThen(() => source.planRestore(request))
   }
 
   /** Fails with `not-supported` if single files of this service cannot be restored in place. */

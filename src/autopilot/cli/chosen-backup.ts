@@ -1,6 +1,6 @@
 import path from 'node:path'
 import {Flags} from '@oclif/core'
-import {ResultAsync, type Result} from 'neverthrow'
+import {ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
 import {momentFlag, textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
@@ -10,17 +10,19 @@ import {momentAt, type Moment} from '../../domain/time/moment.js'
 import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
+import {findPart, type WantedPath} from '../restore/browse/listing.js'
 import {chooseForRestore} from '../restore/choice.js'
 import type {Async} from '../core/drivers/payload.js'
-import type {RestoreResult} from '../core/drivers/restorer.js'
-import {backupWarnings} from '../backup/catalog/selection.js'
+import type {RestoreResult, RestoreTarget} from '../core/drivers/restorer.js'
+import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
 import {chooseBackup, copiesOf} from '../backup/lookup.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import {Transfers} from '../core/runs/transfers.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
+import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import type {AutopilotCommand} from './command.js'
-import {datedId, heldBefore, heldWarning} from './held-backups.js'
+import {datedId, heldBefore, heldWarning, withDate} from './held-backups.js'
 import type {Backup} from '../core/state/catalog-records.js'
 
 /** Flags that select which backup a command uses. */
@@ -156,6 +158,49 @@ export function withCopies<T>(
     return result
   }
   return new ResultAsync(useInTurn())
+}
+
+/** Restores a backup to a folder, as a new guest or in place, and asks before anything is overwritten. */
+export async function restoreBackup(context: RestoreCommand, chosen: Backup, where: RestoreTarget): Promise<object> {
+  const {autopilot, command, flags, service} = context
+  const {inPlace, target} = where
+  const runs = autopilot.part(RestoreRuns)
+  const orderFor = (from: Backup, wanted: WantedPath | undefined): Async<RestoreJob> =>
+    wanted === undefined
+      ? okAsync({...where, from})
+      : findPart(autopilot, service, from, wanted).map((part) => ({...where, from, part}))
+  const {order, plan} = await command.unwrap(
+    withCopies(context, chosen, (from) =>
+      orderFor(from, flags.path === undefined ? undefined : {wanted: flags.path}).andThen((order) =>
+        runs
+          .preview(service, order, flags.backup !== undefined, flags['dry-run'] || !flags.yes)
+          .map((plan) => ({order, plan})),
+      ),
+    ),
+  )
+  const {from: backup, part} = order
+  const wasEmpty = target !== undefined && isEmptyOrNew(target)
+  let summary = ''
+  const restoreFrom = (from: Backup): Async<object> =>
+    safeTry(async function* () {
+      // Clear the target folder before trying a copy, because the damaged backup may have left incomplete files.
+      if (from !== backup && wasEmpty) yield* clearFolder(target, autopilot.programs)
+      // Look up the confirmed path again in a copy, because the copy may store hard links differently.
+      const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
+      const {summary: text, ...result} = yield* performRestore(context, current, plan.warnings)
+      summary = text
+      return ok(result)
+    })
+
+  const {confirmation, preview, text, warnings} = plan
+  const apply = (): Async<object> => withCopies(context, backup, restoreFrom)
+  return runChange(command, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
+    planned: () => (inPlace ? withDate(text, backup) : text),
+    done: () => summary,
+    progress: `restore ${part?.path ?? shortBackupId(backup.id)}`,
+    ...('target' in preview && {nameKey: 'target'}),
+    ...defined({question: confirmation?.question, answer: confirmation?.name}),
+  })
 }
 
 /** Restores one file or folder to a folder on this machine. */

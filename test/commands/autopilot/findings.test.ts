@@ -135,6 +135,28 @@ describe('autopilot findings', () => {
     expect(stderr).to.contain(`restore photos --backup ${held.backup}`)
   })
 
+  it('restore without arguments lists the services, and points from --file to --path', async () => {
+    const bare = await run('restore')
+    expect([bare.exitCode, bare.stderr.includes('Services: photos')]).to.deep.equal([EXIT_CODES.usage, true])
+    for (const service of [[], ['photos']]) {
+      const {exitCode, stderr} = await run('restore', ...service, '--file', at('photos/a.jpg'))
+      expect(exitCode, stderr).to.equal(EXIT_CODES.usage)
+      expect(stderr).to.contain(`--path ${at('photos/a.jpg')}`)
+    }
+  })
+
+  it('restore without arguments asks for the service, the missing files and the date', async () => {
+    const {held} = await losePhotos()
+    const cluster = await startCluster()
+    try {
+      const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', '', 'y'])
+      expect(stderr).to.contain(`--path ${at('photos')} --backup ${held.backup}`)
+      expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
+    } finally {
+      await cluster.stop()
+    }
+  })
+
   it('restore on a terminal asks whether to use the held backup, unless --yes is given', async () => {
     const {held, newest} = await losePhotos()
     const cluster = await startCluster()

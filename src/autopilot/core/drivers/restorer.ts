@@ -137,6 +137,8 @@ export interface RestoreRequest extends BackupData, RestoreTarget {
   readonly isNamed: boolean
   /** True if an earlier attempt at the same restore did not finish, so that its leftovers may be overwritten. */
   readonly isResumed: boolean
+  /** True if the plan of an in-place restore should name the files that would change, which takes a scan. */
+  readonly listsChanges?: boolean
 }
 
 export interface RestorePlan {

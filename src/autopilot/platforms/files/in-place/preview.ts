@@ -1,35 +1,85 @@
-import {okAsync} from 'neverthrow'
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {counted} from '../../../../domain/text/lines.js'
 import type {Async} from '../../../core/drivers/payload.js'
 import type {RestorePlan, RestoreRequest} from '../../../core/drivers/restorer.js'
-import type {Context} from './steps.js'
+import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
+import {listFiles} from '../restore-part.js'
+import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
+import {siteOf} from './scope.js'
+import {restorableOf, type Context} from './steps.js'
+import {survey} from './survey.js'
+import {copyString, innermost} from './tree.js'
 
 /**
- * Extends the plan of an in-place restore with the containers to stop and the paths to replace. Returns the failures of
+ * Extends the plan of an in-place restore with the containers to stop and the files to replace. Returns the failures of
  * `ServiceFiles.previewRestore`.
  */
-export function withPreview(
-  plan: RestorePlan,
-  {autopilot: {programs}, files, service}: Context,
-  {backup, inPlace, part, undo}: RestoreRequest,
-): Async<RestorePlan> {
-  if (files.previewRestore === undefined || !inPlace || part !== undefined || undo !== undefined) return okAsync(plan)
+export function withPreview(plan: RestorePlan, context: Context, request: RestoreRequest): Async<RestorePlan> {
+  const {autopilot, files, service} = context
+  const {programs} = autopilot
+  const {backup, inPlace, part, undo} = request
+  if (!inPlace || undo !== undefined) return okAsync(plan)
+  if (files.previewRestore === undefined || part !== undefined)
+    return withChangedFiles(plan, context, request, () => restorableOf(context))
   const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
   // Skip dumps of remote database servers. They have no data directory, and a restore does not load them.
   const dumps = (backup.components ?? []).filter(
     ({database, paths = []}) => database?.method === 'dump' && paths.length > 1,
   )
-  return files.previewRestore(service, storedPaths, programs).map(({replaced, stopped, warnings}) => {
+  return files.previewRestore(service, storedPaths, programs).andThen(({replaced, stopped, warnings}) => {
     const steps = [
       ...(stopped.length === 0 ? [] : [`stop ${stopped.join(', ')}`]),
       ...replaced.map((path) => `replace ${path}`),
       ...dumps.map(({name}) => `load the dump of ${name}`),
       `start ${service.name} with the image versions of the backup, and run its health checks`,
     ]
-    return {
+    const extended = {
       ...plan,
       preview: {...plan.preview, stopped, replaced},
       text: [plan.text, ...steps.map((step) => `  ${step}`)].join('\n'),
       warnings: [...plan.warnings, ...warnings],
     }
+    return withChangedFiles(extended, context, request, () => okAsync(replaced))
   })
+}
+
+/** Adds the files that a restore would replace or move aside, judging by their sizes and modification times. */
+function withChangedFiles(
+  plan: RestorePlan,
+  context: Context,
+  request: RestoreRequest,
+  rootsOf: () => Async<readonly string[]>,
+): Async<RestorePlan> {
+  const {autopilot, service} = context
+  const {backup, listsChanges, part} = request
+  if (!listsChanges) return okAsync(plan)
+  return safeTry(async function* () {
+    const allowed = new Map((yield* rootsOf()).map((path) => [toBytes(path), toBytes(path)]))
+    const contents = treeOfList(yield* listFiles(autopilot, service, backup, part ? {paths: [part.path]} : {}))
+    for (const path of contents.keys()) if (innermost(path, allowed) === undefined) contents.delete(path)
+    const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
+    const {placement, site} = yield* siteOf(context, request, read)
+    const {tree} = placement
+    const unknown: ByteString[] = []
+    const {extras} = yield* survey(site, tree, hasSizeAndTime, ({path, type}) => {
+      if (type !== 'directory' && type !== 'protected' && !tree.has(path)) unknown.push(copyString(path))
+    })
+
+    const replaced = [...tree].filter(([, {state}]) => state === 'different').map(([path]) => path)
+    const leaving = new Set([...extras, ...replaced])
+    const changed = replaced.map((path) => toText(path)).sort()
+    const added = unknown
+      .filter((path) => innermost(path, leaving) !== undefined)
+      .map((path) => toText(path))
+      .sort()
+    const lines = [plan.text]
+    if (changed.length > 0)
+      lines.push(`${counted(changed.length, 'changed file')} would be replaced:`, ...nameLines(changed))
+    if (added.length > 0)
+      lines.push(`${counted(added.length, 'file')} that the backup lacks would be moved aside:`, ...nameLines(added))
+    if (lines.length === 1) lines.push('no file has been added, or has changed its size or time, since the backup')
+    return ok({...plan, preview: {...plan.preview, changedFiles: changed, addedFiles: added}, text: lines.join('\n')})
+  }).orElse(({message}) =>
+    ok({...plan, warnings: [...plan.warnings, `cannot list the files that would change: ${message}`]}),
+  )
 }

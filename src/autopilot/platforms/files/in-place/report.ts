@@ -3,7 +3,6 @@ import {defined} from '../../../../domain/defined.js'
 import {counted} from '../../../../domain/text/lines.js'
 import {shellLine} from '../../../../domain/text/shell-words.js'
 import type {Async} from '../../../core/drivers/payload.js'
-import type {RemoteHost} from '../../../core/programs/program.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {queryScript, quote, type Host} from './host.js'
@@ -44,8 +43,6 @@ export function countDisplaced(host: Host, stores: readonly ByteString[]): Async
 export interface Report {
   readonly displaced?: readonly Displaced[]
   readonly undoCommand?: string
-  /** The command that permanently deletes the old files that the restore moved aside. */
-  readonly deleteCommand?: string
   readonly databases?: readonly string[]
   readonly warnings?: readonly string[]
 }
@@ -54,16 +51,14 @@ export interface Report {
 export function reportOf(outcome: Outcome, {host, name}: ServiceSettings): Report & {readonly lines?: string[]} {
   const {canUndo, databases, displaced, warnings} = outcome
   const undo = canUndo ? undoCommand(name) : undefined
-  const remove = displaced.length === 0 ? undefined : deleteCommand(displaced, host)
   const where = host === undefined ? '' : ` on ${host.destination}`
   const lines = databases.map((database) => `loaded ${database}`)
   for (const {files, folder} of displaced)
     lines.push(`moved ${files === 0 ? 'empty folders' : counted(files, 'file')} aside to ${folder}${where}`)
   if (undo !== undefined) lines.push(`to undo the restore: ${undo}`)
-  if (remove !== undefined) lines.push(`to delete the files that were moved aside: ${remove}`)
   return {
     ...(displaced.length > 0 && {displaced}),
-    ...defined({undoCommand: undo, deleteCommand: remove}),
+    ...defined({undoCommand: undo}),
     ...(databases.length > 0 && {databases}),
     ...(warnings.length > 0 && {warnings}),
     lines,
@@ -72,10 +67,4 @@ export function reportOf(outcome: Outcome, {host, name}: ServiceSettings): Repor
 
 export function undoCommand(service: string): string {
   return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--undo'])
-}
-
-function deleteCommand(displaced: readonly Displaced[], host: RemoteHost | undefined): string {
-  const remove = shellLine(['rm', '-rf', ...displaced.map(({folder}) => folder)])
-  if (host === undefined) return remove
-  return shellLine(['ssh', ...(host.port === undefined ? [] : ['-p', String(host.port)]), host.destination, remove])
 }

@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {expect} from 'chai'
+import {RestoreRuns} from '../../../../../../src/autopilot/backup/restore.js'
 import {excludedBy} from '../../../../../../src/autopilot/platforms/files/in-place/exclusions.js'
 import type {RestoredFiles} from '../../../../../../src/autopilot/platforms/files/restore-files.js'
 import {failed, succeeded} from '../../../../../helpers/autopilot/destination-contract.js'
@@ -36,12 +37,29 @@ describe('restores in place', () => {
     const restored = await succeeded(lab.restore(backup))
     const [store] = fs.readdirSync(lab.at('.homelab-displaced'))
     const folder = lab.at('.homelab-displaced', store!)
-    expect(restored).to.deep.include({displaced: [{folder, files: 2}], deleteCommand: `rm -rf ${folder}`})
+    expect(restored).to.deep.include({displaced: [{folder, files: 2}]})
+    expect(JSON.stringify(restored)).not.to.contain('rm -rf')
     expect(restored.summary).to.contain(`moved 2 files aside to ${folder}`).and.to.contain('restore photos --undo')
     expect([inode(), fs.statSync(lab.at('.homelab-displaced')).mode & 0o777]).to.deep.equal([before, 0o700])
 
     fs.rmSync(folder, {recursive: true})
     expect((await failed(lab.undo())).message).to.contain(`${folder} no longer exists`)
+  })
+
+  it('the plan counts and names the files that would be replaced or moved aside', async () => {
+    lab.service = {...lab.service, exclude: ['*.tmp']}
+    await backUp()
+    for (const name of ['cat.jpg', 'new/1.jpg', 'new/2.jpg', 'a.tmp']) lab.write(name, 'edited')
+    const [from] = await succeeded(lab.list())
+    const runs = lab.open().part(RestoreRuns)
+    const {text} = await succeeded(runs.preview(lab.service, {from: from!, inPlace: true}, false, true))
+    expect(text.replaceAll(lab.source, '').split('\n').slice(1)).to.deep.equal([
+      '1 changed file would be replaced:',
+      '  /cat.jpg',
+      '2 files that the backup lacks would be moved aside:',
+      '  /new/1.jpg',
+      '  /new/2.jpg',
+    ])
   })
 
   it('excluded files stay even in a new directory, but the journal of a database does not', async () => {

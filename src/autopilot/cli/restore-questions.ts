@@ -1,0 +1,169 @@
+/** The lists that guide a user through `autopilot restore` without arguments. */
+import {askQuestions, type Answers, type Choice} from '../../cli/terminal/questions.js'
+import {asTime} from '../../cli/output/human.js'
+import {counted} from '../../domain/text/lines.js'
+import {problemOf} from '../backup/catalog/verdict.js'
+import {searchBackups} from '../backup/lookup.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {MissingFiles} from '../core/drivers/restorer.js'
+import {isWithin} from '../core/programs/paths.js'
+import type {ServiceSettings} from '../core/settings/settings.js'
+import type {Backup} from '../core/state/catalog-records.js'
+import type {AutopilotCommand} from './command.js'
+import {planMissing} from './missing-files.js'
+
+/** How many of the newest backups are searched for missing files, in addition to the held ones. */
+const MAX_SEARCHED = 10
+
+/** The flags that the answers stand for. */
+interface ChosenFlags {
+  readonly backup?: string
+  readonly path?: string
+  readonly to?: string
+  readonly 'in-place'?: true
+}
+
+export interface ChosenRestore {
+  readonly service: ServiceSettings
+  readonly chosen: ChosenFlags
+}
+
+interface Candidate {
+  readonly backup: Backup
+  /** Absent if the backup was not searched. */
+  readonly missing?: MissingFiles | undefined
+}
+
+/**
+ * Asks for the service, what to restore, and the date. Ends the command if the user cancels.
+ * @param asksHow false to ask only for the service, because flags already describe the restore
+ */
+export async function askRestore(
+  command: AutopilotCommand,
+  autopilot: Autopilot,
+  services: readonly ServiceSettings[],
+  asksHow: boolean,
+): Promise<ChosenRestore> {
+  const serviceOf = (answers: Answers): ServiceSettings => services.find(({name}) => name === answers['service']![0])!
+  const whatOf = (answers: Answers): string => answers['?what']?.[0] ?? ''
+  let candidates: readonly Candidate[] = []
+  const answers = await askQuestions(
+    [
+      {
+        key: 'service',
+        ask: 'What do you want to restore?',
+        choices: () => services.map(({name, paths, type}) => ({value: name, text: `${name}  ${paths[0] ?? type}`})),
+      },
+      {
+        key: '?what',
+        ask: 'What should come back?',
+        when: () => asksHow,
+        async choices(given) {
+          candidates = await searchCandidates(command, autopilot, serviceOf(given))
+          return [...missingChoices(candidates), ...otherChoices(autopilot, serviceOf(given))]
+        },
+      },
+      {
+        key: '?backup',
+        ask: 'From which date?',
+        when: () => asksHow,
+        choices: (given) => dateChoices(candidates, whatOf(given)),
+      },
+      {key: '?to', ask: 'New folder for the files:', when: (given) => whatOf(given) === 'to', suggested: 'restored'},
+    ],
+    {},
+    command.signal,
+  )
+  if (answers === undefined) return command.fail('interrupted', 'cancelled')
+  const what = whatOf(answers)
+  const [backup] = answers['?backup'] ?? []
+  const [to] = answers['?to'] ?? []
+  const chosen: ChosenFlags = {
+    ...(what.startsWith('/') && what !== '/' && {path: what}),
+    ...(what === 'in-place' && {'in-place': true}),
+    ...(to !== undefined && {to}),
+    ...(backup !== undefined && {backup}),
+  }
+  return {service: serviceOf(answers), chosen}
+}
+
+/** Returns the usable backups of a service, newest first. Ends the command if there are none. */
+async function searchCandidates(
+  command: AutopilotCommand,
+  autopilot: Autopilot,
+  service: ServiceSettings,
+): Promise<Candidate[]> {
+  command.progress.start(`search the backups of ${service.name}`)
+  const {found, newest} = await command.unwrap(searchBackups(autopilot, service, {}))
+  const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
+  const backups = usable.length === 0 ? [newest] : usable
+  const {partInPlace} = autopilot.drivers.source(service).capabilities
+  const candidates: Candidate[] = []
+  const failures = new Set<string>()
+  for (const [index, backup] of backups.entries()) {
+    const isSearched = partInPlace && (index < MAX_SEARCHED || backup.heldBy !== undefined)
+    const planned = isSearched ? await planMissing({autopilot, service}, backup, '/', true) : undefined
+    if (planned?.isErr()) failures.add(planned.error.message)
+    candidates.push({backup, missing: planned?.unwrapOr(undefined)?.missing})
+  }
+
+  command.progress.stop()
+  for (const message of failures) await command.warning(`cannot search for missing files: ${message}`)
+  const searched = candidates.flatMap(({missing}) => missing ?? [])
+  for (const problem of searched[0]?.problems ?? []) await command.warning(problem)
+  if (searched.length > 0 && searched.every(({folders}) => folders.length === 0))
+    command.note(`No file can be put back: searched ${counted(searched.length, 'backup')} for missing files.`)
+  return candidates
+}
+
+/** Lists each folder that lacks files, with the count from the newest backup that has some of them. */
+function missingChoices(candidates: readonly Candidate[]): Choice[] {
+  const choices = new Map<string, Choice>()
+  const details = 'puts back missing files, and changes nothing that exists'
+  for (const {files, path} of candidates.flatMap(({missing}) => missing?.folders ?? []))
+    if (!choices.has(path))
+      choices.set(path, {value: path, text: `${path}  ${counted(files, 'missing file')}`, details})
+  return choices.size > 1
+    ? [...choices.values(), {value: '/', text: 'All missing files', details}]
+    : [...choices.values()]
+}
+
+function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] {
+  if (drivers.source(service).capabilities.asNewGuest) {
+    return [
+      {value: 'guest', text: 'The guest, as a new guest', details: 'the original stays as it is'},
+      {value: 'in-place', text: 'The guest, over the original', details: 'replaces its disks; asks first'},
+    ]
+  }
+
+  return [
+    {
+      value: 'to',
+      text: 'All files, into a new folder',
+      details: 'to get older versions; the originals stay as they are',
+    },
+    {
+      value: 'in-place',
+      text: `All of ${service.name}, exactly as it was`,
+      details: 'includes databases, and moves newer files aside; asks first',
+    },
+  ]
+}
+
+/** Lists the backups. If `what` is a path, lists only those that have missing files in it. */
+function dateChoices(candidates: readonly Candidate[], what: string): Choice[] {
+  return candidates.flatMap(({backup, missing}) => {
+    const folders = (missing?.folders ?? []).filter(({path}) => isWithin(path, what))
+    const isPath = what.startsWith('/')
+    if (isPath && folders.length === 0) return []
+    const files = folders.reduce((sum, folder) => sum + folder.files, 0)
+    const notes = [
+      isPath && counted(files, 'missing file'),
+      backup.from && `from ${backup.from}`,
+      backup.isUnauthenticated && 'not signed',
+      problemOf(backup) && 'has a problem',
+    ]
+    const date = asTime(new Date(backup.time).toISOString())
+    return {value: backup.id, text: `${date}  ${notes.filter(Boolean).join(', ')}`.trimEnd()}
+  })
+}

@@ -1,0 +1,31 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import path from 'node:path'
+
+const MAX_GUIDES = 40
+
+/** Terms of the backup model that users should not need. "Replication" and `.homelab-displaced` are real names. */
+const INTERNAL_TERM = /\b(?:replicas?|receipts?|baselines?|(?<!\.homelab-)displaced)\b/gi
+
+function pagesIn(folder: string): string[] {
+  return fs
+    .readdirSync(folder, {recursive: true, encoding: 'utf8'})
+    .filter((name) => name.endsWith('.md'))
+    .map((name) => path.join(folder, name))
+}
+
+describe('the user documentation', () => {
+  it(`there are at most ${MAX_GUIDES} guides`, () => {
+    expect(pagesIn('docs/guides')).to.have.length.within(1, MAX_GUIDES)
+  })
+
+  it('the guides and the reference avoid the internal terms of the backup model', () => {
+    const folders = ['docs/getting-started', 'docs/guides', 'docs/reference']
+    const pages = ['docs/troubleshooting.md', ...folders.flatMap((folder) => pagesIn(folder))]
+    const found = pages.flatMap((page) => {
+      const terms = fs.readFileSync(page, 'utf8').match(INTERNAL_TERM) ?? []
+      return terms.map((term) => `${page}: ${term}`)
+    })
+    expect(found).to.deep.equal([])
+  })
+})

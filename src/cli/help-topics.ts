@@ -45,8 +45,8 @@ export const TOPIC_GROUPS = new Map<string, Readonly<Record<string, readonly str
     'autopilot',
     {
       'EVERYDAY COMMANDS': ['status', 'backup', 'restore', 'dashboard'],
-      'SET UP AND CHANGE': ['init', 'add', 'schedule', 'edit', 'validate', 'estimate'],
-      'RUN IN THE BACKGROUND': ['install', 'deploy', 'serve', 'logs', 'runs', 'resume'],
+      'SET UP AND CHANGE': ['init', 'add', 'remove', 'rename', 'schedule', 'edit', 'validate', 'estimate'],
+      'RUN IN THE BACKGROUND': ['install', 'uninstall', 'deploy', 'serve', 'logs', 'runs', 'resume'],
       'PREPARE FOR A DISASTER, AND RECOVER': ['recovery-kit', 'restore-test', 'drill', 'recover'],
       'MONITORING AND ALERTS': ['check', 'ack', 'ignore', 'mute', 'unmute', 'notify'],
       'UPDATE AND CONTROL SERVICES': ['update', 'rollback', 'upgrade-nodes', 'start', 'stop'],

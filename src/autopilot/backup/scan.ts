@@ -277,7 +277,8 @@ function originOf(
 ): string | undefined {
   const {computer, configFile, host} = listed.receipt
   if (listed.origin !== undefined) return listed.origin
-  if (host !== undefined && host !== addressOf(service.host)) return `another host (${host.slice(0, MAX_NAME_LENGTH)})`
+  const isOtherHost = host !== undefined && host !== addressOf(service.host)
+  if (isOtherHost && !service.isRemoved) return `another host (${host.slice(0, MAX_NAME_LENGTH)})`
   if (!listed.isAuthentic) {
     const isNamed = computer !== undefined && computer !== os.hostname()
     return isNamed ? `another computer (${computer.slice(0, MAX_NAME_LENGTH)})` : 'an unknown computer'
@@ -327,7 +328,7 @@ function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], 
   const {catalog} = autopilot
   const recorded = new Set(catalog.findings(service.name).map(({id}) => id))
   const opened = findings.filter(({id}) => !recorded.has(id)).map((finding) => ({...finding, service: service.name}))
-  applyFindings(autopilot, {current: opened, opened, resolved: []})
+  applyFindings(autopilot, {current: opened, opened: service.isRemoved ? [] : opened, resolved: []})
   const history = catalog.history(service.name)
   const known = (history?.baselines ?? []).filter(({run}) => !baselines.some((baseline) => baseline.run === run))
   catalog.saveHistory(service.name, {...history, baselines: [...known, ...baselines]})

@@ -109,7 +109,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
           ? err(updater.error)
           : await autopilot.part(RollbackRuns).find(service, updater.value)
         return found.map((point) => {
-          const loss = hasOnlyImages(service.name, point.id) ? '' : '. All data written since then will be lost'
+          const loss = hasOnlyImages(point.id) ? '' : '. All data written since then will be lost'
           return `This will ${rollbackText(service.name, point)}${loss}`
         })
       }),

@@ -279,6 +279,10 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
 /** Ends the command with a usage error if the restore flags do not fit the kind of service. */
 export function checkRestoreFlags({autopilot, command, flags, service}: RestoreCommand): void {
   const {asNewGuest, hasFiles, toFolder} = autopilot.drivers.source(service).capabilities
+  if (service.isRemoved && flags.to === undefined)
+    command.fail('usage', `${service.name} was removed, so its files can only be restored to another folder`, {
+      hint: 'Use --to DIR',
+    })
   if (flags.as !== undefined && !asNewGuest)
     command.fail('usage', '--as cannot be used with a file backup', {hint: 'Use --to DIR'})
   const isPossible = flags.path === undefined ? flags.to === undefined || toFolder : hasFiles

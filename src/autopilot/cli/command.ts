@@ -199,21 +199,21 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   override note(text: string): void {
-    super.note(this.#withFile(text))
+    super.note(this.withFile(text))
   }
 
   override warning(text: string): Promise<void> {
-    return super.warning(this.#withFile(text))
+    return super.warning(this.withFile(text))
   }
 
   protected override async catch(error: Error): Promise<void> {
     if (error instanceof Forwarded) return this.runtime.setExitCode(error.exitCode)
     if (!(error instanceof CommandError) || error.failure.hint === undefined) return super.catch(error)
-    return super.catch(new CommandError({...error.failure, hint: this.#withFile(error.failure.hint)}))
+    return super.catch(new CommandError({...error.failure, hint: this.withFile(error.failure.hint)}))
   }
 
   /** Adds the user's `--file` and `--local` flags to the commands that a hint suggests. */
-  #withFile(text: string): string {
+  protected withFile(text: string): string {
     if (!this.#isParsed) return text
     const {local = false} = this.globals as {readonly local?: boolean}
     return withConfigFile(local ? withLocalFlag(text) : text, this.file)
@@ -431,6 +431,19 @@ export abstract class AutopilotCommand extends BaseCommand {
     return names.includes(CLUSTER_EXPORT) ? this.named(withExport(settings), names) : this.services(names)
   }
 
+  /** Like `storedServices`, but also accepts the name of a removed service that still has backups. */
+  protected async restorableServices(names: readonly string[]): Promise<readonly ServiceSettings[]> {
+    const {findRemoved} = await import('../backup/removed.js')
+    const autopilot = await this.open()
+    const services: ServiceSettings[] = []
+    for (const name of names) {
+      const removed = await findRemoved(autopilot, name)
+      services.push(...(removed === undefined ? await this.storedServices([name]) : [removed]))
+    }
+
+    return services
+  }
+
   /**
    * Returns each combination of a service and a destination that stores its copies. Fails with `not-found` if a
    * requested service or destination has no copies configured.
@@ -480,6 +493,10 @@ export abstract class AutopilotCommand extends BaseCommand {
       }
 
       if (found !== undefined) return found
+      // Alerts and scripts from before a rename still use the original name.
+      const original = all.find(({storedAs}) => kind === 'service' && storedAs === name)
+      const renamed = services.find((service) => service.name === original?.name)
+      if (renamed !== undefined) return renamed
       const known = services.map((service) => service.name)
       return this.fail(
         failure('not-found', `${kind} "${name}" not found in ${file}`, {
@@ -571,7 +588,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     {nothing = '', ...other}: {readonly nothing?: string; readonly more?: object; readonly exitCode?: number} = {},
   ): object {
     const lines = done.map((result) => (result.ok ? textOf(result.value, result.target) : failedLines(result)))
-    return showResults(this, done, requested, {text: this.#withFile(lines.join('\n')) || nothing}, other)
+    return showResults(this, done, requested, {text: this.withFile(lines.join('\n')) || nothing}, other)
   }
 
   /**

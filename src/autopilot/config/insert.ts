@@ -1,10 +1,11 @@
 import {isDeepStrictEqual} from 'node:util'
 import {ok, Result} from 'neverthrow'
-import {isMap, isNode, isScalar, isSeq, parseAllDocuments, type Pair, type YAMLMap, type YAMLSeq} from 'yaml'
+import {isMap, isNode, isPair, isScalar, isSeq, parseAllDocuments, type Pair, type YAMLMap, type YAMLSeq} from 'yaml'
 import {fail, type Failure} from '../../domain/failure.js'
 import {escapeControls, inline} from './draft.js'
 
-type Path = readonly (number | string)[]
+/** The keys that lead to a value in a YAML file. The first one is the index of the YAML document. */
+export type Path = readonly (number | string)[]
 type Container = Record<number | string, unknown>
 
 /** A setting to add to a config file. */
@@ -57,12 +58,81 @@ export function replaceSetting(text: string, keys: readonly string[], value: str
   const before = valuesOf(text)
   const path = [...sectionPath(before, keys[0]!), ...keys]
   if (valueAt(before, path) === undefined) return insertSetting(text, {keys, value})
-  const [start, end] = rangeOf(documentsOf(text)[0]?.getIn(path.slice(1), true))
-  const after = text.slice(0, start) + JSON.stringify(value) + text.slice(end)
-  if (isDeepStrictEqual(valuesOf(after), withValue(before, path, value))) return ok(after)
-  return fail('not-supported', `cannot change ${keys.join('.')}: the edit would also change other settings`, {
+  return replaceAt(text, path, value)
+}
+
+/** Replaces an existing value with a string, or with an empty list. Fails like `replaceSetting`. */
+export function replaceAt(text: string, path: Path, value: string | readonly []): Result<string, Failure> {
+  const node = nodeAt(text, path)
+  const [start] = rangeOf(node)
+  const isPlain = isScalar(node) && node.type === 'PLAIN' && /^[A-Za-z][\w.-]*$/.test(String(value))
+  const after = text.slice(0, start) + (isPlain ? inline(value) : JSON.stringify(value)) + text.slice(contentEnd(node))
+  return checkEdit(after, withReplaced(valuesOf(text), path, value), path)
+}
+
+/**
+ * Removes a key, a list item or a YAML document, and any list or section that it leaves empty. Keeps the comments
+ * around it. Fails like `replaceSetting`.
+ */
+export function removeAt(text: string, path: Path): Result<string, Failure> {
+  const wanted = withReplaced(valuesOf(text), path, undefined)
+  const parentPath = path.slice(0, -1)
+  if (parentPath.length === 0) {
+    const [start, , end] = documentsOf(text)[Number(path[0])]?.range ?? [0, 0, 0]
+    return checkEdit(text.slice(0, start) + text.slice(end), wanted, path)
+  }
+
+  const parent = nodeAt(text, parentPath)
+  if (!isMap(parent) && !isSeq(parent)) return notEditable(path)
+  const index = isSeq(parent) ? Number(path.at(-1)) : parent.items.findIndex(({key}) => String(key) === path.at(-1))
+  if (parent.items[index] === undefined) return notEditable(path)
+  const isLast = parent.items.length === 1
+  if (isLast && (parent.flow || parentPath.length === 1)) return removeAt(text, parentPath)
+  const [start, end] = spanOf(text, parent, index)
+  const after = text.slice(0, start) + text.slice(end)
+  if (!isLast) return checkEdit(after, wanted, path)
+  // Remove the emptied key in a step of its own, so that the comments below it stay.
+  return checkEdit(after, withReplaced(valuesOf(text), parentPath, null), path).andThen(() =>
+    removeAt(after, parentPath),
+  )
+}
+
+/** Returns the text range of a key or list item, including its comma or its dash and line break. */
+function spanOf(text: string, {flow, items}: YAMLMap | YAMLSeq, index: number): readonly [start: number, end: number] {
+  const [previous, item, next] = [items[index - 1], items[index], items[index + 1]]
+  const startOf = (entry: unknown): number => rangeOf(isPair(entry) ? entry.key : entry)[0]
+  if (flow) return next === undefined ? [contentEnd(previous), contentEnd(item)] : [startOf(item), startOf(next)]
+  const first = isPair(item) ? startOf(item) : text.lastIndexOf('-', startOf(item) - 1)
+  const lineStart = first - columnOf(text, first)
+  // The first key of a list item shares its line with the dash, which must stay.
+  if (text.slice(lineStart, first).trim() !== '') return [first, startOf(next)]
+  return [lineStart, text.indexOf('\n', contentEnd(item) - 1) + 1 || text.length]
+}
+
+function checkEdit(after: string, wanted: unknown, path: Path): Result<string, Failure> {
+  // Parsing throws if the edit has removed an anchor that is still in use.
+  const values = Result.fromThrowable(valuesOf)(after).unwrapOr(undefined)
+  return isDeepStrictEqual(values, wanted) ? ok(after) : notEditable(path)
+}
+
+function notEditable(path: Path): Result<never, Failure> {
+  const keys = path.filter((key) => typeof key === 'string').join('.') || 'the entry'
+  return fail('not-supported', `cannot change ${keys}: the edit would also change other settings`, {
     hint: 'Change it by hand: homelab autopilot edit',
   })
+}
+
+function nodeAt(text: string, [index, ...keys]: Path): unknown {
+  return documentsOf(text)[Number(index)]?.getIn(keys, true)
+}
+
+/** Returns a copy of the parsed config with another value at an existing path. `undefined` removes the value. */
+function withReplaced(root: unknown, [key, ...rest]: Path, value: unknown): unknown {
+  if (key === undefined) return value
+  const inner = withReplaced(valueAt(root, [key]), rest, value)
+  if (Array.isArray(root)) return inner === undefined ? root.toSpliced(Number(key), 1) : root.with(Number(key), inner)
+  const {[key]: _, ...others} = root as Container
+  return inner === undefined ? others : {...others, [key]: inner}
 }
 
 function documentsOf(text: string) {
@@ -75,7 +145,8 @@ export function valuesOf(text: string): unknown[] {
   return documents.some(({errors}) => errors.length > 0) ? [] : documents.map((document): unknown => document.toJS())
 }
 
-function valueAt(root: unknown, path: Path): unknown {
+/** Returns the value at a path in parsed YAML, or undefined. */
+export function valueAt(root: unknown, path: Path): unknown {
   return path.reduce((value, key) => (value as Container | null | undefined)?.[key], root)
 }
 
@@ -93,11 +164,12 @@ function withValue(root: unknown, [key, ...rest]: Path, value: unknown): unknown
  * Returns where to write a config key: `[0, 'global']` if it is already in the `global` section, otherwise `[0]`, the
  * root of the first YAML document.
  */
-function sectionPath(documents: readonly unknown[], key: string): Path {
+export function sectionPath(documents: readonly unknown[], key: string): Path {
   return valueAt(documents, [0, 'global', key]) === undefined ? [0] : [0, 'global']
 }
 
-function servicePath(documents: readonly unknown[], name: string): Path | undefined {
+/** Returns the path of a service's entry in a config file or a file in `services.d`, if it has one. */
+export function servicePath(documents: readonly unknown[], name: string): Path | undefined {
   const itemsAt = (path: Path): Path[] => {
     const list = valueAt(documents, path)
     return Array.isArray(list) ? list.map((_, index) => [...path, index]) : []

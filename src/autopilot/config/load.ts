@@ -11,7 +11,7 @@ import {PRESET_NAMES} from '../platforms/files/presets.js'
 import {dependencyProblems} from '../core/settings/health-check.js'
 import type {KnownGuest} from '../core/settings/known-guest.js'
 import {CLUSTER_EXPORT, copyTargets, destinationsOf, storesFiles} from '../core/settings/target.js'
-import type {AutopilotSettings} from '../core/settings/settings.js'
+import {storedName, type AutopilotSettings} from '../core/settings/settings.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
@@ -41,8 +41,8 @@ export interface AutopilotOptions {
   readonly signal: AbortSignal
   /** Text to validate instead of the contents of the config file. */
   readonly text?: string
-  /** Unsaved text for the config files in `services.d`, by path. It is validated instead of the contents on disk. */
-  readonly serviceTexts?: ReadonlyMap<string, string>
+  /** Unsaved text for the config files in `services.d`, by path, to validate instead. Undefined leaves a file out. */
+  readonly serviceTexts?: ReadonlyMap<string, string | undefined>
   /** The cluster's guests, which are needed if the config file has `guests: all`. Absent if they are not known yet. */
   readonly guests?: readonly KnownGuest[]
   /** Called when the config file in the current folder is ignored because the user has not approved it. */
@@ -131,9 +131,10 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const main = parse(checkFile).andThen((raw) =>
     options.text === undefined ? checkSecretPermissions(file.value, raw, environment) : ok(raw),
   )
-  const more = serviceFiles(source.value).map((copy) => {
+  const more = serviceFiles(source.value).map((copy): Result<readonly RawService[], Problem[]> => {
     const original = path.join(path.dirname(file.value), 'services.d', path.basename(copy))
     const replaced = options.serviceTexts?.get(original)
+    if (replaced === undefined && options.serviceTexts?.has(original) === true) return ok([])
     return servicesIn(original, replaced === undefined ? read(original, copy, environment) : ok(replaced))
   })
   const problems = [main, ...more].flatMap((result): Problem[] => (result.isErr() ? result.error : []))
@@ -170,6 +171,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
       message: `there are two services named ${name}`,
       remedy: duplicateNameRemedy(name, options),
     })),
+    ...storedNameProblems(settings),
     ...duplicateDestinations.map((name) => ({
       message: `there are two destinations named ${name}`,
       remedy: 'rename one of them in backup.copies',
@@ -221,6 +223,21 @@ function copyProblems({copies, services, skipped}: AutopilotSettings): string[] 
           ]
     })
   })
+}
+
+/** Finds services that would share their backups with a renamed service, and prune them. */
+function storedNameProblems({services, skipped}: AutopilotSettings): {message: string; remedy: string}[] {
+  const all = [...services, ...skipped]
+  return all.flatMap((renamed) =>
+    all
+      .filter(
+        (other) => other !== renamed && [other.name, other.storedAs ?? other.name].includes(renamed.storedAs ?? ''),
+      )
+      .map((other) => ({
+        message: `the backups of ${renamed.name} are stored under the name ${storedName(renamed)}`,
+        remedy: `choose another name for the service ${other.name}`,
+      })),
+  )
 }
 
 function duplicates(names: readonly string[]): string[] {

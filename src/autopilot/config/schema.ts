@@ -189,7 +189,10 @@ const destinationKeys = {
 
 const copy = z.strictObject({
   name: uniqueName('destination'),
-  services: optional(words, 'Services whose backups are copied to this destination. Default: all services.'),
+  services: optional(
+    z.union([text, z.array(text)]),
+    'Services whose backups are copied to this destination. Default: all services.',
+  ),
   schedule: optional(
     schedule,
     'Schedule on which the daemon copies backups to this destination. Default: after each backup.',
@@ -478,6 +481,10 @@ const commonService = {
   type: described(
     z.enum([...SERVICES.map(({type}) => type), ...PRESET_NAMES]),
     'Service type. The service type determines what is backed up and which additional keys are allowed.',
+  ),
+  stored_as: optional(
+    identifier,
+    'Name under which the backups of the service are stored. `homelab autopilot rename` sets this key, so that the existing backups stay with the service. Default: `name`.',
   ),
   enabled: optional(
     z.boolean(),

@@ -78,7 +78,12 @@ export function autopilotSettings(
     ...withoutPreset(service),
     ...defined({esxi: esxiVmOf(service, esxiHosts ?? [])}),
   }))
-  const listed = own.map((service) => ({name: service.name, type: service.type, ...kindOf(service).read?.(service)}))
+  const listed = own.map((service) => ({
+    name: service.name,
+    type: service.type,
+    ...defined({storedAs: service.stored_as}),
+    ...kindOf(service).read?.(service),
+  }))
   const guests = guestServices(known, listed, raw)
   const services = [
     // Pin each service in the config file to its guest's VMID, so that it still finds the right guest when another one
@@ -348,6 +353,7 @@ function serviceOf(raw: RawService, backup: RawBackup | undefined, reading: Conf
     paths: paths.map((folder) => normalizePath(folder)),
     ...kindOf(raw).read?.(raw),
     ...defined({host: host === undefined ? undefined : hostOf(host), plugin, post, pre, sqlite}),
+    ...defined({storedAs: raw.stored_as}),
     ...defined({consistency: raw.consistency, databases: raw.databases?.map((entry) => databaseOf(entry, reading))}),
     ...(raw.max_age !== undefined && {maxAgeMs: durationMs(raw.max_age, 0)}),
     ...(backup?.command_timeout !== undefined && {commandMs: durationMs(backup.command_timeout, HOUR_MS)}),

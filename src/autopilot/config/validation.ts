@@ -18,6 +18,9 @@ const listOf = (value: unknown): readonly unknown[] => (Array.isArray(value) ? v
 
 const SECRETS = [...new Set(['password', 'repository_password', ...CHANNEL_SECRETS])]
 
+/** The service types whose name is only a label. Other types use it to find their guest or unit, or pass it to a plugin. */
+export const RENAMEABLE_TYPES = ['generic', 'docker', 'host']
+
 /** Checks the config file against rules that involve several keys, which the schema cannot express. */
 export function checkFile(value: unknown): Finding[] {
   const file = fieldsOf(value)
@@ -95,6 +98,12 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
       remedy,
     })),
   ]
+  if ('stored_as' in service && !RENAMEABLE_TYPES.includes(kind.type))
+    findings.push({
+      path: [...at, 'stored_as'],
+      message: `this setting does not apply to ${String(type)} services`,
+      remedy: 'remove it',
+    })
   const noPlugin = {message: 'is missing', remedy: 'add the name of a program in plugins.d'}
   const needsPlugin = 'plugin' in kind.settings
   if (needsPlugin && !('plugin' in service)) findings.push({path: [...at, 'plugin'], ...noPlugin})

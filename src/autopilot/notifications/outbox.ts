@@ -84,9 +84,22 @@ export class Outbox {
 
   /** Closes a problem without a recovery notification, for example because the user has acknowledged it. */
   dismiss({id, topic}: {readonly topic: Topic; readonly id: string}): void {
+    const subject = this.autopilot.state.messages.subject(`${topic} ${id}`)
+    if (subject !== undefined) this.close(subject)
+  }
+
+  /** Closes all matching problems without a recovery notification. */
+  dismissAll(matches: (subject: Subject) => boolean): void {
+    for (const subject of this.autopilot.state.messages.unsettled()) if (matches(subject)) this.close(subject)
+  }
+
+  /** Closes the failures of a notification channel that is being removed. */
+  dismissChannel(channel: Channel): void {
+    this.dismissAll(({name}) => name === nameOf(channel) || name === recipientOf(channel))
+  }
+
+  private close(subject: Subject): void {
     const {settings, state} = this.autopilot
-    const subject = state.messages.subject(`${topic} ${id}`)
-    if (subject === undefined) return
     for (const {name} of settings.channels) {
       const {waiting} = state.messages.about(subject.key, name)
       if (waiting !== undefined) state.messages.withdraw(waiting)

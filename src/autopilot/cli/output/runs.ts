@@ -8,7 +8,7 @@ import type {BackupPreview, ServiceResult} from '../../backup/backup.js'
 import type {CopyResult} from '../../backup/copy.js'
 import {upgradedText, type UpgradedNode} from '../../updates/nodes/runs.js'
 import type {RestoreResult, TestGuest} from '../../core/drivers/restorer.js'
-import {keptImages} from '../../platforms/docker/compose/types.js'
+import {KEPT_IMAGES} from '../../platforms/docker/compose/types.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/runs.js'
 import type {PowerResult} from '../../platforms/power.js'
 import type {Rollback} from '../../updates/rollback.js'
@@ -60,7 +60,7 @@ export const UPDATES: RunTexts<UpdateResult> = {
 export const ROLLBACKS: RunTexts<Rollback> = {
   title: 'roll back services',
   done: ({restored, service, time, wayBack}) => {
-    const headline = hasOnlyImages(service, wayBack)
+    const headline = hasOnlyImages(wayBack)
       ? `${service}: rolled back to its images from ${asTime(time)}`
       : `${service}: rolled back to its state from ${asTime(time)}`
     return restored ? `${headline}\n${restored.summary}` : headline
@@ -139,14 +139,14 @@ function waitingLines(waiting: readonly AvailableUpdate[]): string[] {
 /** Describes a planned rollback, for example `roll back dns to its state from DATE`. */
 export function rollbackText(service: string, {id, time}: RollbackPoint): string {
   const date = asTime(new Date(time).toISOString())
-  return hasOnlyImages(service, id)
+  return hasOnlyImages(id)
     ? `roll back ${service} to its Docker images from ${date}, and keep its data`
     : `roll back ${service} to its state from ${date}`
 }
 
 /** True if a rollback point consists only of Docker images, so that a rollback does not change the service's data. */
-export function hasOnlyImages(service: string, rollbackPoint: string): boolean {
-  return rollbackPoint.startsWith(`${keptImages(service)}/`)
+export function hasOnlyImages(rollbackPoint: string): boolean {
+  return rollbackPoint.startsWith(KEPT_IMAGES)
 }
 
 function withWarnings(text: string, warnings: readonly string[]): string {

@@ -35,7 +35,10 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:schedule': () => true,
   'autopilot:init': () => true,
   'autopilot:recover': () => true,
+  'autopilot:remove': () => true,
+  'autopilot:rename': () => true,
   'autopilot:schema': () => true,
+  'autopilot:uninstall': () => true,
   // Node upgrades always run on this machine. The API token of the autopilot's container cannot migrate guests or
   // reboot nodes, and the container could not reboot the node that it runs on.
   'autopilot:upgrade-nodes': () => true,

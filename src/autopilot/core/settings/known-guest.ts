@@ -34,6 +34,7 @@ export interface KnownGuest extends SelectedGuest {
 /** A service that is listed in the config file. */
 export interface ListedService {
   readonly name: string
+  readonly storedAs?: string
   readonly type: string
   readonly vmid?: number
 }
@@ -167,7 +168,8 @@ function withServiceNames(
     // that config validation reports it.
     return TYPES[other.type] === undefined && !wasGone.has(service)
   }
-  const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listed.map(({name}) => name)])
+  const listedNames = listed.flatMap(({name, storedAs = name}) => [name, storedAs])
+  const taken = new Set([...guests.flatMap(({service}) => service ?? []), ...listedNames])
   const named = guests.map((guest): KnownGuest => {
     const {listedAs: _, ...rest} = guest
     const listedAs = listed.find(({name}) => owners.get(name) === guest)?.name

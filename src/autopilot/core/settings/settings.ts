@@ -26,6 +26,10 @@ export interface ServiceSettings {
   readonly name: string
   readonly type: string
   readonly backup: boolean
+  /** The name that the service had before it was renamed. See `storedName`. */
+  readonly storedAs?: string
+  /** Set for a service that has left the config file, so that only its name and its backups are known. */
+  readonly isRemoved?: true
   /** VMID of the service's guest. If absent, the guest is found by the service name. */
   readonly vmid?: number
   /** The guest's current name, if it was renamed. Only set if the config file has `guests: all`. */
@@ -107,6 +111,14 @@ export interface ServiceSettings {
     /** Checks that run inside the restored guest. Default: the health checks of the service. */
     readonly checks?: readonly HealthCheck[]
   }
+}
+
+/**
+ * Returns the name that a service has outside the config file and the state database, above all in its backups. They are
+ * signed with that name and may be out of reach, so renaming a service does not change it.
+ */
+export function storedName({name, storedAs}: Pick<ServiceSettings, 'name' | 'storedAs'>): string {
+  return storedAs ?? name
 }
 
 /** The health checks of a service. */
@@ -318,7 +330,7 @@ export interface AutopilotSettings {
    */
   readonly clusterExport?: ServiceSettings
   /** The services that the config file disables with `enabled: false`. */
-  readonly skipped: readonly Pick<ServiceSettings, 'name' | 'type' | 'vmid'>[]
+  readonly skipped: readonly Pick<ServiceSettings, 'name' | 'storedAs' | 'type' | 'vmid'>[]
   readonly drills: readonly Drill[]
   /**
    * The operations that the autopilot may perform when it runs in its own container. Each can be allowed for all

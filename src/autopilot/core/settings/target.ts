@@ -89,7 +89,7 @@ export function isSharedDestination({details}: Failure): boolean {
 }
 
 function receives({backup, isSynced, services}: DestinationSettings, service: ServiceSettings): boolean {
-  if (service.name === CLUSTER_EXPORT) return storesFiles(backup)
+  if (service.name === CLUSTER_EXPORT || service.isRemoved) return storesFiles(backup)
   // This destination is filled by a Proxmox Backup Server sync job, which copies from the default backup storage. It
   // never receives guests that are backed up to another `storage`.
   if (isSynced && service.storage !== undefined) return false

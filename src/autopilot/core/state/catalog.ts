@@ -31,6 +31,8 @@ export interface Scan extends Partial<
   readonly failure?: {readonly message: string; readonly isOffline: boolean; readonly isShared?: true}
 }
 
+export const CATALOG_TABLES = ['replicas', 'scans', 'findings', 'histories']
+
 /** A full verification of a backup makes its earlier check results obsolete. Only this many of them are kept. */
 const KEPT_OBSERVATIONS = 8
 
@@ -212,6 +214,17 @@ export class Catalog {
   /** True if a service has a backup at any destination. */
   hasReplicas(service: string): boolean {
     return this.database.get('select 1 from replicas where service = ?', service) !== undefined
+  }
+
+  /** Returns the names of all services that have recorded backups, except for guests on a Proxmox storage. */
+  fileServices(): string[] {
+    const sql = "select service from replicas group by service having not max(address glob 'storage *')"
+    return this.database.all(sql).map((row) => String(row['service']))
+  }
+
+  /** Deletes all records about a service's backups, so that a new service with its name inherits nothing. */
+  forgetService(service: string): void {
+    for (const table of CATALOG_TABLES) this.database.run(`delete from ${table} where service = ?`, service)
   }
 
   /** Returns the findings (problems and notices reported to the user), including acknowledged ones, oldest first. */

@@ -10,6 +10,7 @@ import {parseJson, parseList, type Database, type Row} from './database.js'
 import {DaemonRecords} from './daemons.js'
 import {processIdentity, isAlive} from '../../../config/process/identity.js'
 import {Messages} from './messages.js'
+import {renameRecords} from './rename.js'
 import type {ValueStore} from './stored-value.js'
 
 /** The phase that a backup adds to its step before it pauses a service. */
@@ -266,6 +267,18 @@ export class AutopilotState implements ValueStore {
     })
   }
 
+  /**
+   * Cancels the unfinished steps of a removed service or destination, which would keep their runs from
+   * being resumed.
+   * @param pattern a glob for `Target.name`, such as `*@usb`
+   */
+  closeRemoved(pattern: string): void {
+    const sql = `select steps.* from steps join runs on id = run where runs.ended_at is null and kind <> 'restore'
+      and (state <> 'done' or outcome in ('missed', 'unknown')) and service glob ?`
+    for (const row of this.database.all(sql, pattern))
+      this.closeStep(String(row['run']), stepOf(row), {message: 'removed from the config file', wasMissed: true})
+  }
+
   /** Marks a job step as failed. Also ends the step's run if none of its other steps is unfinished. */
   private closeStep(run: string, {result, service}: Step, more: StepFailure): void {
     this.endStep(run, service, 'failed', {...result, ...more})
@@ -465,6 +478,11 @@ export class AutopilotState implements ValueStore {
       this.database.run('delete from templates')
       for (const vmid of vmids) this.database.run('insert into templates values (?)', vmid)
     })
+  }
+
+  /** Moves all records of a service to its new name. */
+  renameService(from: string, to: string): void {
+    this.transaction(() => renameRecords(this.database, from, to))
   }
 
   /** Tracks which daemon process is using this state database. */

@@ -14,6 +14,7 @@ import {addressOf, tryInFolder, withFolder, type ServiceFolder} from './folder.j
 import {listedFrom, readManifest} from './manifest.js'
 import {listFiles, openReplica, verifyReplica} from './read.js'
 import {beginUpload, removeBackup} from './upload.js'
+import {storedName} from '../../core/settings/settings.js'
 
 /**
  * The destination driver for a folder of archives, with one subfolder per service. Each backup consists of a compressed
@@ -58,7 +59,7 @@ function list(at: ServiceFolder): Async<Listing> {
 function replicasIn({autopilot, disk, target}: ServiceFolder, folder: SharedFolder): Listed[] {
   const key = signingKeyOf(autopilot)
   return folder.names().flatMap((name) => {
-    const manifest = name.endsWith('.json') ? readManifest(folder, name, target.service.name, key) : undefined
+    const manifest = name.endsWith('.json') ? readManifest(folder, name, storedName(target.service), key) : undefined
     return manifest === undefined ? [] : [listedFrom(folder, manifest, disk.medium)]
   })
 }

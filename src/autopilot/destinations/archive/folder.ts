@@ -6,6 +6,7 @@ import type {Async} from '../../core/drivers/payload.js'
 import type {Target} from '../../core/settings/target.js'
 import type {MarkedFolder} from '../marker.js'
 import {codeOf, SharedFolder} from '../shared-folder.js'
+import {storedName} from '../../core/settings/settings.js'
 
 /** The folder that holds one service's backup archives. Its disk has already been verified as the expected one. */
 export interface ServiceFolder {
@@ -23,7 +24,7 @@ export class StreamFailure extends Error {
 }
 
 export function addressOf({root, target}: Pick<ServiceFolder, 'root' | 'target'>): string {
-  return path.join(root, target.service.name)
+  return path.join(root, storedName(target.service))
 }
 
 /**
@@ -34,7 +35,7 @@ export async function withFolder<T>(
   {root, target}: ServiceFolder,
   use: (folder: SharedFolder | undefined) => Promise<T> | T,
 ): Promise<T> {
-  const folder = SharedFolder.open(root, target.service.name)
+  const folder = SharedFolder.open(root, storedName(target.service))
   try {
     return await use(folder)
   } finally {

@@ -14,6 +14,7 @@ import {addressOf, tryInFolder, explain, isOutOfSpace, withFolder, type ServiceF
 import {fingerprintOf, formatOf, isOpaque, readManifest, visibleDamage, type StoredManifest} from './manifest.js'
 import {decompressed, testedByDecompressor} from './packing.js'
 import {Damaged, modifiedFileError, readSealed, sealerOf, type SealedReadOptions} from './sealed-file.js'
+import {storedName} from '../../core/settings/settings.js'
 
 type OnDamage = (damage: Damage) => void
 
@@ -111,7 +112,7 @@ export function isDamage(error: unknown): error is Error {
 
 /** Returns the manifest of a recorded backup, after checking that nobody has replaced the backup with another one. */
 function manifestFor(at: ServiceFolder, {checksum, id}: Receipt, onDamage: OnDamage): Async<StoredManifest> {
-  const {name} = at.target.service
+  const name = storedName(at.target.service)
   const found = withFolder(at, (folder) => {
     const manifest = folder && readManifest(folder, `${id}.json`, name, signingKeyOf(at.autopilot))
     if (folder === undefined || manifest === undefined)
@@ -137,7 +138,7 @@ function archiveReader(
   const {archive, sha256, storedBytes} = manifest
   let seal = manifest.trust === 'signed' ? manifest.seal : undefined
   return async function* (start) {
-    const folder = SharedFolder.open(at.root, at.target.service.name)
+    const folder = SharedFolder.open(at.root, storedName(at.target.service))
     if (folder === undefined) throw new Damaged(`${archive} is gone`)
     try {
       // The block checksums in an unsigned manifest cannot be trusted. Recompute them from the archive, and check the

@@ -6,7 +6,7 @@ import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../
 import type {ArchiveFile, Async, Payload, Stream} from '../../core/drivers/payload.js'
 import type {Label, Summary} from '../../core/state/catalog-records.js'
 import {drain} from '../../core/programs/streams.js'
-import type {Compression} from '../../core/settings/settings.js'
+import {storedName, type Compression} from '../../core/settings/settings.js'
 import {isAbandoned} from '../abandoned.js'
 import {SharedFolder, UNFINISHED} from '../shared-folder.js'
 import {signingKeyOf} from '../signing.js'
@@ -60,7 +60,7 @@ export function beginUpload(at: ServiceFolder, label: Label, options: UploadOpti
       return fail('refused', `cannot create ${addressOf(at)}: this command is read-only`)
     const compression = await availableCompression(at.target.destination.backup, at.autopilot.programs)
     const id = yield* tryInFolder(at, 'write to', () => idFor(label))
-    const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, at.target.service.name))
+    const folder = yield* tryInFolder(at, 'write to', () => SharedFolder.create(at.root, storedName(at.target.service)))
     yield* tryInFolder(at, 'write to', () => removeAbandoned(at, folder, label.run, id)).orTee(() => folder.close())
     return ok(uploadTo({at, folder, id, label, options, compression}))
   })
@@ -187,7 +187,7 @@ function manifestOf({at, label, options}: UploadContext, pending: Pending, summa
   return {
     version: 1,
     nonce: randomUUID(),
-    service: at.target.service.name,
+    service: storedName(at.target.service),
     run: label.run,
     configFile: label.configFile,
     computer: label.computer,

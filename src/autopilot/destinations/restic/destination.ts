@@ -31,6 +31,7 @@ import {
   type SnapshotRecord,
 } from './snapshots.js'
 import {beginUpload} from './upload.js'
+import {storedName} from '../../core/settings/settings.js'
 
 /**
  * The destination driver for restic, which deduplicates data. restic reads local files directly. Files on other hosts
@@ -52,7 +53,7 @@ type Lookup = {readonly opened: OpenRepository; readonly record: SnapshotRecord}
 
 function resticDestination(target: Target, autopilot: Autopilot, address: string): Destination {
   const {destination} = target
-  const service = target.service.name
+  const service = storedName(target.service)
   const find = (): Async<OpenRepository | undefined> =>
     locate(autopilot, destination, address, false).andThen((site) => findRepository(autopilot, site))
 

@@ -32,6 +32,7 @@ import {
   type SnapshotRecord,
 } from './snapshots.js'
 import {writeStream, writeTree, type Draft, type WriteContext} from './write.js'
+import {storedName} from '../../core/settings/settings.js'
 
 const KIB = 1024
 
@@ -48,7 +49,7 @@ export function beginUpload(
 ): Async<Upload> {
   return safeTry(async function* () {
     const {integrity, repository} = opened
-    const service = target.service.name
+    const service = storedName(target.service)
     repository.assumeWritable()
     repository.folder?.keepReserve()
     // When resuming a copy, rebuild the repository index so that restic does not upload the same data again. An
@@ -76,7 +77,7 @@ function upload(
   label: Label,
   {original, parent, replaces, summary: plannedSummary}: UploadOptions,
 ): Upload {
-  const service = target.service.name
+  const service = storedName(target.service)
   const key = signingKeyOf(autopilot)
   const {damageCount} = integrity
   const uncommitted = new Set<string>()

@@ -5,6 +5,7 @@ import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {checkNotAdopting} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Insertion} from '../../config/insert.js'
@@ -135,6 +136,7 @@ export abstract class AddServiceCommand extends AddCommand {
           hint: 'Choose a folder outside the backup folder',
         })
       yield* await checkSeparate(service, await backupFolders(settings), autopilot)
+      yield* await checkNotAdopting(autopilot, service, folder)
       if (destination.folder !== undefined) yield* checkWritable(destination.folder)
       return ok(`${folder} is readable, and its backups will go to ${address}`)
     })

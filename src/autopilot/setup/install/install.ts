@@ -1,4 +1,4 @@
-import {err, ok, type Result} from 'neverthrow'
+import {err, ok, safeTry, type Result} from 'neverthrow'
 import fs from 'node:fs'
 import path from 'node:path'
 
@@ -6,6 +6,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {replaceFile} from '../../../config/replace-file.js'
 import type {Failure} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
+import type {Async} from '../../core/drivers/payload.js'
 import type {Programs} from '../../core/programs/program.js'
 import {systemdUnit} from './systemd-unit.js'
 import {LISTEN_ON_NETWORK} from '../../cli/serve.js'
@@ -54,7 +55,7 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
   const folder = isRoot
     ? '/etc/systemd/system'
     : path.join(env['XDG_CONFIG_HOME'] ?? path.join(home, '.config'), 'systemd/user')
-  const control = isRoot ? 'systemctl' : 'systemctl --user'
+  const control = systemctl(uid)
   return {
     file: path.join(folder, `${NAME}.service`),
     text: systemdUnit({
@@ -68,6 +69,32 @@ export function unitFor(command: readonly string[], {env, home, uid}: AppEnviron
     restart: `${control} try-restart ${NAME}`,
     next: [`${control} daemon-reload`, `${control} enable --now ${NAME}`, ...(isRoot ? [] : [LINGER])],
   }
+}
+
+/** True if `autopilot install` has written the systemd unit of this user. */
+export function hasUnit(environment: AppEnvironment): boolean {
+  return fs.existsSync(unitFor([], environment).file)
+}
+
+function systemctl(uid: AppEnvironment['uid']): string {
+  return uid === 0 ? 'systemctl' : 'systemctl --user'
+}
+
+/**
+ * Stops and deletes the systemd unit of this user, and the previous version that `writeUnit` has kept. Fails with
+ * `task-failed` if `systemctl` fails. The unit then stays, because its daemon may still be running.
+ */
+export function removeUnit(programs: Programs, environment: AppEnvironment): Async<void> {
+  const {file} = unitFor([], environment)
+  const control = (words: string) =>
+    programs.run({command: 'sh', args: ['-c', `${systemctl(environment.uid)} ${words}`]})
+  return safeTry(async function* () {
+    const isManaged = await hasSystemd(programs)
+    if (isManaged) yield* await control(`disable --now ${NAME}`)
+    for (const version of [file, `${file}.old`]) fs.rmSync(version, {force: true})
+    if (isManaged) yield* await control('daemon-reload')
+    return ok()
+  })
 }
 
 /**
@@ -117,7 +144,7 @@ export async function startUnit(
  * @param fileWords the flag `--file FILE`, or an empty string
  */
 export function phoneAccessText(environment: AppEnvironment, fileWords: string): string {
-  const step = fs.existsSync(unitFor([], environment).file)
+  const step = hasUnit(environment)
     ? 'run: homelab autopilot install --start'
     : 'stop the daemon and run: homelab autopilot serve'
   return `only this machine can open the dashboard, so alerts have no links to it. To open it on your phone, ${step} ${LISTEN_ON_NETWORK}${fileWords}`

@@ -32,7 +32,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotBackupFiles)
-    const [service] = await this.storedServices([args.service])
+    const [service] = await this.restorableServices([args.service])
     const autopilot = await this.open()
     if (!autopilot.drivers.source(service!).capabilities.hasFiles)
       this.fail('usage', `backups of ${args.service} contain disk images, so their files cannot be listed`, {

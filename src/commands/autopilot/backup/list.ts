@@ -5,6 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
 import {formerAddressHint, knownBackups, listBackups} from '../../../autopilot/backup/lookup.js'
+import {removedServices} from '../../../autopilot/backup/removed.js'
 import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {copyTargets, primaryTarget, type Target} from '../../../autopilot/core/settings/target.js'
 import type {Backup} from '../../../autopilot/core/state/catalog-records.js'
@@ -23,13 +24,12 @@ export default class AutopilotBackupList extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {argv} = await this.parse(AutopilotBackupList)
-    const {services: all} = await this.settingsWithGuests()
-    const services =
-      argv.length === 0
-        ? all.filter(({backup, isGone}) => backup || isGone)
-        : await this.storedServices(argv as string[])
     const autopilot = await this.open()
     const {settings} = autopilot
+    const services =
+      argv.length === 0
+        ? [...settings.services.filter(({backup, isGone}) => backup || isGone), ...removedServices(autopilot)]
+        : await this.restorableServices(argv as string[])
     const primaries = services.map((service) => primaryTarget(settings, service))
     const copies = copyTargets(settings, services)
     const batch = new ScanBatch(autopilot, [...primaries, ...copies])
@@ -62,6 +62,11 @@ export default class AutopilotBackupList extends AutopilotCommand {
         ...defined({reason, from, place, heldBy, notes}),
       }))
     for (const hint of primaries.flatMap((target) => formerAddressHint(autopilot, target) ?? [])) this.note(hint)
+    for (const {isRemoved, name} of services)
+      if (isRemoved && rows.some(({service}) => service === name))
+        this.note(
+          `${name} is no longer backed up. To delete its backups: homelab autopilot remove ${name} --delete-backups`,
+        )
     return this.present(rows, {
       columns: [
         {key: 'service', whole: true},

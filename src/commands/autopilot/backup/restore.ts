@@ -91,7 +91,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   }
 
   private async choose(name: string | undefined, asksHow: boolean): Promise<ChosenRestore> {
-    const services = await this.storedServices(name === undefined ? [] : [name])
+    const services = await (name === undefined ? this.services([]) : this.restorableServices([name]))
     if (name !== undefined) return {service: services[0]!, chosen: {}}
     if (services.length === 0 || !this.prompt.possible) {
       const names = services.map((service) => service.name).join(', ')

@@ -186,12 +186,14 @@ export function newImageMark(image: string): string {
   return `homelab-new/${image.slice(0, at).toLowerCase().replaceAll(':', '__')}${image.slice(at)}`
 }
 
+export const KEPT_IMAGES = 'homelab-kept/'
+
 /**
  * Returns the local Docker image name under which a service's images from before an update are kept. Each image's tag
  * is the run ID.
  */
 export function keptImages(service: string): string {
-  return `homelab-kept/${nameComponent(service)}`
+  return KEPT_IMAGES + nameComponent(service)
 }
 
 /**

@@ -10,7 +10,7 @@ import {
   type Container,
 } from '../compose/types.js'
 import {timeOfRun} from '../../../core/settings/run.js'
-import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
 import type {
   AgedUpdates,
   AgeRule,
@@ -167,7 +167,7 @@ export class ImageUpdates implements Updater {
     // A pulled image may have to wait for `min_age` before it is installed. Give it its own tag, so that it is not
     // deleted if a newer image is pulled in the meantime.
     const waiting = rule.minAgeMs > 0 ? updates.flatMap(({imageId}) => imageId ?? []) : []
-    const kept = await this.#script(KEEP_ONLY, [waitingImages(this.service.name), ...waiting])
+    const kept = await this.#script(KEEP_ONLY, [waitingImages(storedName(this.service)), ...waiting])
     return kept.map(() => ({sightings, updates: [...updates, ...found.filter(({state}) => state !== undefined)]}))
   }
 
@@ -421,17 +421,17 @@ export class ImageUpdates implements Updater {
   }
 
   async #marks(run: string): Promise<Result<readonly string[], Failure>> {
-    const reference = `reference=${keptImages(this.service.name)}/*:${run}`
+    const reference = `reference=${keptImages(storedName(this.service))}/*:${run}`
     const format = '{{.Repository}}:{{.Tag}}'
     return (await this.#docker(['image', 'ls', '--filter', reference, '--format', format])).map(trimmedLines)
   }
 
   #mark(container: string, run: string): string {
-    return keptImageMark(this.service.name, container, run)
+    return keptImageMark(storedName(this.service), container, run)
   }
 
   #rollbackPoint(run: string): RollbackPoint {
-    return {id: `${keptImages(this.service.name)}/*:${run}`, run, time: timeOfRun(run)}
+    return {id: `${keptImages(storedName(this.service))}/*:${run}`, run, time: timeOfRun(run)}
   }
 
   async #docker(args: readonly string[]): Promise<Result<string, Failure>> {

@@ -7,7 +7,7 @@ import type {Async} from '../../../core/drivers/payload.js'
 import type {BackupPart} from '../../../core/drivers/restorer.js'
 import {addressOf} from '../../../core/programs/program.js'
 import type {ByteString} from '../../../core/programs/tar-format.js'
-import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {storedName, type ServiceSettings} from '../../../core/settings/settings.js'
 import {tryFiles} from '../unpack.js'
 import type {Attributes, Scope, Tree} from './tree.js'
 import type {Backup} from '../../../core/state/catalog-records.js'
@@ -86,12 +86,12 @@ export function journalFolder(stateFolder: string | undefined): string | undefin
 export class Journal {
   readonly #folder: string | undefined
 
-  constructor({installation, settings}: Autopilot, {host, name}: ServiceSettings) {
+  constructor({installation, settings}: Autopilot, service: ServiceSettings) {
     const parent = journalFolder(installation.stateFolder)
     const owner = createHash('sha256')
-      .update(`${settings.file} ${addressOf(host)}`)
+      .update(`${settings.file} ${addressOf(service.host)}`)
       .digest('hex')
-    this.#folder = parent && path.join(parent, `${encodeURIComponent(name)}-${owner.slice(0, 8)}`)
+    this.#folder = parent && path.join(parent, `${encodeURIComponent(storedName(service))}-${owner.slice(0, 8)}`)
   }
 
   /**

@@ -254,6 +254,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     platform: _platform,
     guestName: _name,
     isGone: _isGone,
+    isRemoved: _isRemoved,
     container,
     guest,
     maxAgeMs,
@@ -265,6 +266,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     runsOn,
     sqlite,
     storage,
+    storedAs,
     type,
     unit,
     update,
@@ -274,6 +276,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
   assertComplete(rest)
   return {
     name,
+    stored_as: storedAs,
     type,
     vmid,
     backup,

@@ -1,0 +1,192 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, type Result} from 'neverthrow'
+import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
+import {subjectOf} from '../../backup/finding-alerts.js'
+import {removeService, type TextEdit} from '../../config/entries.js'
+import {removeAt, sectionPath, servicePath, valueAt, valuesOf, type Path} from '../../config/insert.js'
+import {existingText} from '../../config/load.js'
+import {fileWithService, unusedSecretFile, writeSecret} from '../../config/save.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {withoutLogin} from '../../core/settings/location.js'
+import {monitored, serviceInName} from '../../core/settings/monitored.js'
+import {storedName, type Channel, type DestinationSettings, type ServiceSettings} from '../../core/settings/settings.js'
+import {isInCluster, targetsOf} from '../../core/settings/target.js'
+import {Outbox} from '../../notifications/outbox.js'
+import type {Fields} from '../../platforms/service-kind.js'
+
+/** The removal of one entry from the config file. */
+export interface Removal {
+  /** What to call the entry in messages, such as `service`. */
+  readonly noun: string
+  readonly name: string
+  readonly edit: TextEdit
+  /** Sentences about what stays, and how to use it. */
+  readonly notes: readonly string[]
+  /** Runs before the config file is saved. */
+  prepare?(): void
+  /**
+   * Runs after the config file was saved.
+   * @param texts the new text of all config files
+   */
+  finish?(texts: readonly string[]): void
+}
+
+export type ListedService = Pick<ServiceSettings, 'name' | 'storedAs' | 'type'>
+
+/** Fails with `refused` for a guest that `guests: all` would add again, and with `locked` while the service is busy. */
+export function serviceRemoval(autopilot: Autopilot, service: ListedService): Result<Removal, Failure> {
+  const {catalog, health, settings, state} = autopilot
+  const {name} = service
+  if (isInCluster(service) && settings.guests !== undefined)
+    return fail('refused', `cannot remove ${name}, because "guests: all" covers every guest`, {
+      hint: `Add ${name} to "except" in the config file: homelab autopilot edit`,
+    })
+
+  const stored = storedName(service)
+  const notes = isInCluster(service)
+    ? ['The guest and its backups stay. To list them: homelab proxmox backup list']
+    : [
+        stored === name ? 'Its backups stay.' : `Its backups stay, under their original name ${stored}.`,
+        `To restore them: homelab autopilot restore ${stored} --to DIR`,
+        `To delete them: homelab autopilot remove ${stored} --delete-backups`,
+      ]
+  return checkIdle(autopilot, name).map(() => ({
+    noun: 'service',
+    name,
+    edit: (text) => removeService(text, name),
+    notes: catalog.hasReplicas(name) ? notes : [],
+    finish() {
+      // The findings stay, hidden, so that their holds apply again if the service comes back.
+      autopilot.part(Outbox).dismissAll((subject) => serviceInName(subject.name)?.split('@')[0] === name)
+      for (const pattern of [name, `${name}@*`]) state.closeRemoved(pattern)
+      state.messages.unmute(name)
+      health.forget([monitored('service', name), monitored('external', name)])
+      if (stored !== name) state.renameService(name, stored)
+    },
+  }))
+}
+
+/** Fails with `locked` while a service is backed up, copied, restored or updated. */
+export function checkIdle({settings, state}: Autopilot, name: string): Result<void, Failure> {
+  const service = settings.services.find((candidate) => candidate.name === name)
+  const locks =
+    service === undefined ? [] : targetsOf(settings, service).map((target) => state.checkUnlocked(target.name))
+  return locks.find((lock) => lock.isErr()) ?? ok()
+}
+
+/** The copies and their password stay. A password that only the config file had is moved to the secrets folder. */
+export function copyRemoval(autopilot: Autopilot, copy: DestinationSettings, environment: AppEnvironment): Removal {
+  const {catalog, settings, state} = autopilot
+  const {name} = copy
+  const {repository, root, storage} = copy.backup
+  const {edit, entry} = listItem(settings.file, ['backup', 'copies'], settings.copies.indexOf(copy))
+  const password = entry['repository_password']
+  const movedTo = typeof password === 'string' && unusedSecretFile(`autopilot-${name}-repository_password`, environment)
+  const passwordFile = movedTo || entry['repository_password_file']
+  const address = withoutLogin(repository ?? root ?? storage ?? name)
+  const flag = typeof passwordFile === 'string' ? ` --password-file ${shellWord(passwordFile)}` : ''
+  return {
+    noun: 'destination',
+    name,
+    edit,
+    notes: [
+      `The copies in ${address} stay.`,
+      ...(copy.backup.repositoryPassword === undefined
+        ? []
+        : ['Keep their password, because they cannot be read without it.']),
+      `To use them again: homelab autopilot add copy ${shellWord(address)}${flag}`,
+    ],
+    prepare() {
+      if (movedTo) writeSecret(movedTo, password, environment)
+    },
+    finish() {
+      autopilot.part(Outbox).dismissAll((subject) => subject.name.endsWith(`@${name}`))
+      const findings = catalog.findings().filter(({destination}) => destination === name)
+      for (const finding of findings) autopilot.part(Outbox).dismiss(subjectOf(finding))
+      state.closeRemoved(`*@${name}`)
+    },
+  }
+}
+
+/** Also deletes the secret files that `autopilot add alert` created, unless another setting uses them. */
+export function channelRemoval(autopilot: Autopilot, channel: Channel, environment: AppEnvironment): Removal {
+  const {settings} = autopilot
+  const {name} = channel
+  const {edit, entry} = listItem(settings.file, ['notifications'], settings.channels.indexOf(channel))
+  const isCreated = (key: string, file: unknown): file is string =>
+    typeof file === 'string' &&
+    path.dirname(file) === secretsFolder(environment) &&
+    path.basename(file).startsWith(`autopilot-${name}-${key.replace(/_file$/, '')}`)
+  const secrets = Object.entries(entry).flatMap(([key, value]) => (isCreated(key, value) ? value : []))
+  return {
+    noun: 'notification channel',
+    name,
+    edit,
+    notes:
+      settings.channels.length > 1 ? [] : ['No channel is left for alerts. To add one: homelab autopilot add alert'],
+    finish(texts) {
+      autopilot.part(Outbox).dismissChannel(channel)
+      for (const file of secrets)
+        if (!texts.some((text) => text.includes(path.basename(file)))) fs.rmSync(file, {force: true})
+    },
+  }
+}
+
+/**
+ * Removes a health check. A service that exists only for this check is removed with it. Fails with `not-found` if no
+ * check matches, and with `conflict` if several do.
+ * @param selector the type of the check or its position, counted from 1; undefined matches all
+ */
+export function checkRemoval(
+  autopilot: Autopilot,
+  service: ListedService,
+  selector?: string,
+): Result<Removal, Failure> {
+  const {health, settings} = autopilot
+  const {name} = service
+  const before = existingText(fileWithService(settings.file, name) ?? settings.file) ?? ''
+  const values = valuesOf(before)
+  const at = servicePath(values, name)
+  const entry = (at === undefined ? {} : valueAt(values, at)) as Fields
+  const checks = ((entry['health_checks'] ?? []) as readonly Fields[]).map((check, index) => {
+    const target = [check['url'], check['host'], check['port']]
+      .filter((part) => part !== undefined)
+      .map((part) => withoutLogin(String(part)))
+    return {index, type: String(check['type']), label: [`${index + 1}:`, check['type'], ...target].join(' ')}
+  })
+  const [check, other] = checks.filter(({index, type}) => [undefined, type, String(index + 1)].includes(selector))
+  const hint = `Add the number of a check to the command. ${checks.map(({label}) => label).join(', ')}`
+  if (checks.length === 0) return fail('not-found', `the config file has no health check for ${name}`)
+  if (check === undefined) return fail('not-found', `${name} has no health check "${selector}"`, {hint})
+  if (other !== undefined) return fail('conflict', `${name} has several health checks`, {hint})
+
+  const isLast = checks.length === 1
+  const isBare = Object.keys(entry).every((key) => ['name', 'type', 'backup', 'health_checks'].includes(key))
+  if (isLast && isBare && service.type === 'generic') return serviceRemoval(autopilot, service)
+  return ok({
+    noun: `${check.type} check of`,
+    name,
+    edit: (text) => (text === before ? removeAt(text, [...at!, 'health_checks', check.index]) : ok(text)),
+    notes: [],
+    finish() {
+      // Without checks, nothing could ever end an outage.
+      if (!isLast) return
+      autopilot.part(Outbox).dismissAll(({key}) => key === `health ${name}`)
+      health.forget([monitored('service', name)])
+    },
+  })
+}
+
+/** Returns an item of a top-level list in the config file, and the edit that removes it. */
+function listItem(file: string, keys: readonly string[], index: number): {entry: Fields; edit: TextEdit} {
+  const before = existingText(file) ?? ''
+  const values = valuesOf(before)
+  const at: Path = [...sectionPath(values, keys[0]!), ...keys, index]
+  return {
+    entry: (valueAt(values, at) ?? {}) as Fields,
+    edit: (text) => (text === before ? removeAt(text, at) : ok(text)),
+  }
+}

@@ -1,0 +1,70 @@
+import {Args} from '@oclif/core'
+
+import {findRemoved} from '../../autopilot/backup/removed.js'
+import {renameService} from '../../autopilot/config/entries.js'
+import {RENAMEABLE_TYPES} from '../../autopilot/config/validation.js'
+import {storedName} from '../../autopilot/core/settings/settings.js'
+import {checkName} from '../../autopilot/setup/add/command.js'
+import {EntryCommand} from '../../autopilot/setup/remove/command.js'
+import {checkIdle} from '../../autopilot/setup/remove/removals.js'
+import {dryRunFlag} from '../../cli/flags.js'
+
+export default class AutopilotRename extends EntryCommand {
+  static override summary = 'Rename a service, and keep its backups and history.'
+  static override description = [
+    'Renames a folder, Docker or host service in the config file. Its backups, copies, notices and history continue.',
+    'The destinations do not change, so backup disks may be unplugged. They keep the original name, which the config file records as `stored_as`. No other service can get that name.',
+  ].join('\n\n')
+  static override examples = ['<%= config.bin %> <%= command.id %> photos pictures']
+  static override args = {
+    service: Args.string({description: 'Service to rename.', ignoreStdin: true, required: true}),
+    name: Args.string({description: 'New name.', ignoreStdin: true, required: true}),
+  }
+  static override flags = dryRunFlag
+
+  async run(): Promise<object> {
+    const {args, flags} = await this.parse(AutopilotRename)
+    if (this.isDeployed)
+      this.fail(
+        'not-supported',
+        'cannot rename a service while its history is in the container of a deployed autopilot',
+        {
+          hint: 'To give a folder another name anyway, remove it and add it again with --name',
+        },
+      )
+    const autopilot = await this.open()
+    const {settings, state} = autopilot
+    const all = [...settings.services, ...settings.skipped]
+    const service = (await this.named(all, [args.service]))[0]!
+    const [from, to, storedAs] = [service.name, args.name, storedName(service)]
+    if (!RENAMEABLE_TYPES.includes(service.type))
+      this.fail(
+        'not-supported',
+        `cannot rename ${from}, because a service of type ${service.type} depends on its name`,
+        {
+          hint: 'Only folders, Docker services and hosts can be renamed',
+        },
+      )
+    const hint = 'Choose another name'
+    this.unwrap(checkName('service', to, all, hint))
+    const owner = all.find((other) => other !== service && other.storedAs === to)
+    if (owner !== undefined)
+      this.fail('already-exists', `the backups of ${owner.name} are stored under the name ${to}`, {hint})
+    if ((await findRemoved(autopilot, to)) !== undefined)
+      this.fail('already-exists', `a removed service named ${to} still has backups`, {hint})
+    this.unwrap(checkIdle(autopilot, from))
+    const edit = await this.prepare(autopilot, (text) => renameService(text, from, to, storedAs))
+
+    const result = {name: to, previousName: from, storedAs, files: edit.files}
+    if (flags['dry-run'])
+      return this.present({...result, changed: false, dryRun: true}, {text: `would rename ${from} to ${to}`})
+    await this.unwrap(edit.save())
+    state.renameService(from, to)
+    const checks = settings.monitoring.services.find(({name}) => name === from)?.checks ?? []
+    if (checks.some(({type}) => type === 'push'))
+      await this.warning(`the URL of the push check has changed. The dashboard page of ${to} shows the new one`)
+    const folderNote =
+      to === storedAs ? [] : [`Its backups continue. On the backup disks, they keep the name ${storedAs}.`]
+    return this.present({...result, changed: true}, {text: [`renamed ${from} to ${to}`, ...folderNote].join('\n')})
+  }
+}

@@ -114,6 +114,15 @@ describeAsRoot('restores of Docker services in place', () => {
     expect([read(photo), read(envFile)]).to.deep.equal(['a photo', 'PASSWORD=hunter2\n'])
     expect(field('web', '.Image')).to.equal(image)
     expect(field('web', 'index .Config.Labels "com.docker.compose.project"')).to.equal('store')
+
+    const startedAt = field('web', '.State.StartedAt')
+    inside('web', 'echo edited >/files/note; /busybox rm /uploads/photo.jpg')
+    const plan = autopilot('new-state', 'restore', 'shop', '--in-place', '--dry-run', '--json')
+    const {addedFiles, changedFiles} = JSON.parse(plan) as Record<string, string[]>
+    expect([addedFiles, changedFiles?.map((file) => path.basename(file))]).to.deep.equal([[], ['note']])
+    autopilot('new-state', 'restore', 'shop')
+    expect(inside('web', '/busybox cat /files/note /uploads/photo.jpg')).to.equal('edited\na photo')
+    expect(field('web', '.State.StartedAt')).to.equal(startedAt)
   })
 
   it('a running project goes back to its data and image with its siblings, while the data of others stays @smoke', async () => {

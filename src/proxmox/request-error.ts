@@ -86,26 +86,6 @@ export class RequestError extends Error {
     this.path = request.path
     if (request.endpoint !== undefined) this.endpoint = request.endpoint
   }
-
-  /** True if the server certainly has not acted on the request. */
-  get provablyNotDone(): boolean {
-    switch (this.problem.kind) {
-      case 'lost':
-      case 'protocol':
-        return false
-      case 'aborted':
-        return !this.problem.sent
-      case 'proxy':
-        return isRejectedByProxy(this.problem)
-      case 'status':
-        // 501 means that the method does not exist, and 595 that the node did not get the request. A 500 can follow a
-        // partial change.
-        return this.problem.status < 500 || this.problem.status === 501 || this.problem.status === 595
-
-      default:
-        return true
-    }
-  }
 }
 
 /**

@@ -5,8 +5,6 @@ export interface SecondFactorChallenge {
   readonly username: string
   /** The account's second factors that can be entered on a terminal. */
   readonly kinds: readonly SecondFactorKind[]
-  /** Numbers of the unused recovery keys. */
-  readonly recoveryKeys?: readonly number[]
   /** The attempt number, starting at 1. A higher number means that the previous code was wrong. */
   readonly attempt: number
 }

@@ -111,7 +111,6 @@ export class TicketAuthenticator implements Authenticator {
       const answer = await this.#deps.otp?.({
         username: this.#username,
         kinds,
-        ...(Array.isArray(first.challenge.recovery) && {recoveryKeys: first.challenge.recovery.map(Number)}),
         attempt,
       })
       if (!answer) {

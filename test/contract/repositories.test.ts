@@ -84,7 +84,6 @@ const everything = requestsOf((connection) => {
       until: {agoMs: 1000},
       source: 'all',
       limit: 10,
-      errorsOnly: true,
     }),
   ]
 })

@@ -8,14 +8,8 @@ import type {Runtime} from '../process/runtime.js'
 /** Time to finish after the first Ctrl-C, e.g. to receive the UPID of a started task. */
 const GRACE_MS = 2000
 
-/** Tasks to report if the command is interrupted. */
-export interface RunningTasks {
-  started(upid: string): void
-  ended(upid: string): void
-}
-
 /** Turns SIGINT, SIGTERM, a closed terminal and a closed stdout into an AbortSignal, and tracks running tasks. */
-export class Interruption implements RunningTasks {
+export class Interruption {
   readonly #controller = new AbortController()
   readonly #requests = new AbortController()
   readonly #running = new Set<string>()

@@ -5,8 +5,6 @@ import {formatRetention, type Retention} from '../backup/retention.js'
 
 export const BACKUP_MODES = ['snapshot', 'suspend', 'stop'] as const
 export type BackupMode = (typeof BACKUP_MODES)[number]
-/** Compression algorithms as Proxmox VE names them; `0` is none. */
-export const COMPRESSIONS = ['0', 'gzip', 'lzo', 'zstd'] as const
 export const MAIL_NOTIFICATION_MODES = ['always', 'failure'] as const
 export const NOTIFICATION_MODES = ['auto', 'legacy-sendmail', 'notification-system'] as const
 

@@ -5,12 +5,13 @@ import {groupOf} from './groups.js'
 import {memoryPlan, movesOf, type NodeMemoryPlan, type PlannedMove} from './plan.js'
 import {takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
 
+/** Minimum decrease of the imbalance for each move. */
+const MIN_GAIN = 0.01
+
 export interface RebalanceOptions {
   readonly policy: PlacementPolicy
   /** Maximum number of guests to move. */
   readonly maxMoves: number
-  /** Minimum decrease of the imbalance for each move; default 0.01. */
-  readonly minGain?: number
 }
 
 /** Moves that balance the memory usage of the nodes. */
@@ -37,13 +38,10 @@ export function imbalanceOf(shares: readonly number[]): number {
 
 /**
  * Finds the few moves that help most, one after another. Each guest moves at most once. Every move lowers the imbalance by at
- * least `minGain`, so the plan is never worse than doing nothing, and breaks no hard constraint at any step. Guests that HA keeps
+ * least `MIN_GAIN`, so the plan is never worse than doing nothing, and breaks no hard constraint at any step. Guests that HA keeps
  * together are not moved.
  */
-export function planRebalance(
-  facts: PlacementFacts,
-  {maxMoves, minGain = 0.01, policy}: RebalanceOptions,
-): RebalancePlan {
+export function planRebalance(facts: PlacementFacts, {maxMoves, policy}: RebalanceOptions): RebalancePlan {
   const board = new ClusterCapacity(facts, policy)
   const taking = [...board.nodes.keys()].filter((number) => {
     const node = board.index.node(board.nodes[number] ?? '')
@@ -64,7 +62,7 @@ export function planRebalance(
   const moved = new Set<MoveUnit>()
   while (moves.length < maxMoves) {
     const best = bestMove(board, movable, moved, taking, measure)
-    if (best === undefined || measure() - best.imbalance < minGain) break
+    if (best === undefined || measure() - best.imbalance < MIN_GAIN) break
     const {node, unit} = best
     const [guest] = unit.guests as [PlacementGuest]
     moves.push(

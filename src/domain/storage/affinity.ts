@@ -7,18 +7,13 @@ import type {NodeStorage} from './storage.js'
  * to pve1)`.
  * @param all the storages of the cluster, with an entry for each node
  */
-export function describeStorage(
-  entry: NodeStorage,
-  all: readonly NodeStorage[],
-  {content = false}: {readonly content?: boolean} = {},
-): string {
+export function describeStorage(entry: NodeStorage, all: readonly NodeStorage[]): string {
   const facts = [
     entry.totalBytes === undefined || entry.usedBytes === undefined
       ? undefined
       : `${formatSize(Math.max(0, entry.totalBytes - entry.usedBytes))} free`,
     sharingText(entry, all),
-    content ? entry.content.join(' ') : undefined,
-  ].filter((fact) => fact !== undefined && fact !== '')
+  ].filter((fact) => fact !== undefined)
   return `${entry.storage} (${facts.join(', ')})`
 }
 

@@ -24,7 +24,6 @@ export interface TaskFilter {
   readonly until?: Moment
   readonly source?: 'active' | 'all' | 'archive'
   readonly limit?: number
-  readonly errorsOnly?: boolean
   /** Filters finished tasks by result. */
   readonly endings?: readonly TaskEnding[]
 }
@@ -84,7 +83,6 @@ export class TaskRepository {
       userfilter: filter.user,
       since: seconds(filter.since),
       until: seconds(filter.until),
-      errors: filter.errorsOnly === true ? true : undefined,
       statusfilter: filter.endings === undefined ? undefined : filter.endings.join(','),
     })
     return requestAndParse(

@@ -28,9 +28,3 @@ export function pendingList(world: World, guest: GuestRecord, show: (config: Gue
 
   return entries
 }
-
-/** Removes some of a guest's pending changes; undefined if none is left. */
-export function withoutPending(guest: GuestRecord, keys: readonly string[]): GuestRecord['pending'] | undefined {
-  const rest = Object.entries(guest.pending ?? {}).filter(([key]) => !keys.includes(key))
-  return rest.length === 0 ? undefined : Object.fromEntries(rest)
-}

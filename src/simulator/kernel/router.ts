@@ -63,13 +63,6 @@ export class Router {
     private readonly gate?: Gate,
   ) {}
 
-  /** All methods of the API description without a handler. */
-  unimplemented(world: World): readonly string[] {
-    return [...world.schema.methods()]
-      .map((method) => `${method.method} ${method.template}`)
-      .filter((key) => !this.routes[key])
-  }
-
   /**
    * The method of a request.
    * @throws PveError 501 if the API description has none

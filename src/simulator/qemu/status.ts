@@ -3,7 +3,6 @@ import {guestLimits, guestUsage} from '../views/guest-figures.js'
 import {PRESSURES, qmpStatus} from '../views/guest-status.js'
 import {drivesOf, isPlainCdrom} from './disk/drives.js'
 import {qemuVersion} from './config/identity.js'
-import {parseNet} from './config/network.js'
 import {parseProperties, normalBoolean} from './config/property-string.js'
 
 import type {Json} from '../kernel/pve-error.js'
@@ -161,11 +160,4 @@ export function currentStatus(world: World, guest: GuestRecord): Entry {
 /** True if the guest agent is enabled in the configuration. */
 export function isAgentEnabled({config}: Pick<GuestRecord, 'config'>): boolean {
   return normalBoolean(parseProperties(String(config['agent'] ?? '0'), ['enabled']).head ?? '0') === '1'
-}
-
-/** Key, bridge and MAC address of each NIC. */
-export function cards({config}: GuestRecord): readonly {readonly key: string; readonly mac: string | undefined}[] {
-  return Object.entries(config)
-    .filter(([key]) => /^net\d+$/.test(key))
-    .map(([key, value]) => ({key, mac: parseNet(String(value)).mac}))
 }

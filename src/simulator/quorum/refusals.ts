@@ -1,6 +1,5 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {splitUserid} from '../access/users.js'
-import {configTmp} from './write-refusal.js'
 
 import type {Call} from '../kernel/call.js'
 
@@ -14,6 +13,9 @@ export type Refusal =
   | {readonly text: string}
 
 type Rule = Refusal | ((call: Call) => Refusal | undefined)
+
+/** Process id in the name of the temporary file of an API worker. */
+const WORKER_PID = 384
 
 const userCfg = (prefix: string): Refusal => ({lock: 'file-user_cfg', prefix})
 const domainsCfg = (prefix: string): Refusal => ({lock: 'file-domains_cfg', prefix})
@@ -111,5 +113,7 @@ export const REFUSALS = dictionary<Rule>({
 
   'DELETE /cluster/replication/{id}': {lock: 'file-replication_cfg'},
 
-  'PUT /nodes/{node}/config': (call) => ({text: configTmp(`nodes/${call.node}/config`)}),
+  'PUT /nodes/{node}/config': (call) => ({
+    text: `unable to open file '/etc/pve/nodes/${call.node}/config.tmp.${WORKER_PID}' - Permission denied`,
+  }),
 })

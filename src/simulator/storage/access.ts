@@ -44,9 +44,9 @@ export function checkVolumeAccess(call: Call, {storage, volname, volid}: VolumeA
 }
 
 /** Like `checkVolumeAccess`, but returns false instead of throwing. */
-export function mayAccessVolume(call: Call, address: VolumeAddress, vmid?: number): boolean {
+export function mayAccessVolume(call: Call, address: VolumeAddress): boolean {
   try {
-    checkVolumeAccess(call, address, vmid)
+    checkVolumeAccess(call, address)
     return true
   } catch (error) {
     if (error instanceof PveError) return false

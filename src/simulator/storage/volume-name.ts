@@ -12,8 +12,6 @@ export interface VolumeName {
   readonly name: string
   readonly format: string
   readonly vmid?: number
-  /** True for a base image. */
-  readonly isBase: boolean
   /** Name of the base volume of a linked clone. */
   readonly base?: string
 }
@@ -50,17 +48,23 @@ function parseFile(volname: string): VolumeName {
   if (linked) {
     const [, baseVmid, baseName, vmid, name] = linked as unknown as [string, string, string, string, string]
     if (!imageFormat(baseName).isBase) die(`unable to parse directory volume name '${volname}'`)
-    return {content: 'images', name, vmid: Number(vmid), base: `${baseVmid}/${baseName}`, ...imageFormat(name)}
+    return {
+      content: 'images',
+      name,
+      vmid: Number(vmid),
+      base: `${baseVmid}/${baseName}`,
+      format: imageFormat(name).format,
+    }
   }
 
   const image = /^(\d+)\/(\S+)$/.exec(volname)
-  if (image) return {content: 'images', name: image[2]!, vmid: Number(image[1]), ...imageFormat(image[2]!)}
+  if (image) return {content: 'images', name: image[2]!, vmid: Number(image[1]), format: imageFormat(image[2]!).format}
 
   const member = /^import\/([^/]+\.ova\/[\w .+=-]+\.(qcow2|raw|vmdk))$/.exec(volname)
-  if (member) return {content: 'import', name: member[1]!, format: `ova+${member[2]}`, isBase: false}
+  if (member) return {content: 'import', name: member[1]!, format: `ova+${member[2]}`}
 
   const [, content = '', name = ''] = /^(\w+)\/([^/]+)$/.exec(volname) ?? []
-  const plain = (format: string): VolumeName => ({content, name, format, isBase: false})
+  const plain = (format: string): VolumeName => ({content, name, format})
   switch (content) {
     case 'iso': {
       if (/\.(?:iso|img)$/i.test(name)) return plain('raw')
@@ -113,13 +117,11 @@ function parseDevice(type: string, volname: string): VolumeName {
       name: `${match[1]}/${match[2]}/${match[3]}`,
       format: `pbs-${match[1]}`,
       vmid: Number(match[2]),
-      isBase: false,
     }
   }
 
   if (type === 'iscsi' || type === 'iscsidirect') {
-    if (/^\d+\.\d+\.\d+\.\S+$|^lun\d+$/.test(volname))
-      return {content: 'images', name: volname, format: 'raw', isBase: false}
+    if (/^\d+\.\d+\.\d+\.\S+$|^lun\d+$/.test(volname)) return {content: 'images', name: volname, format: 'raw'}
     return die(`unable to parse iscsi volume name '${volname}'`)
   }
 
@@ -127,7 +129,7 @@ function parseDevice(type: string, volname: string): VolumeName {
     if (!/^[^/]+\/[^/]+\/./.test(volname)) die(`failed to parse volname '${volname}'`)
     // A disk counts as an image without an owner, so reading it needs Datastore.Allocate.
     const isVmx = volname.endsWith('.vmx')
-    return {content: isVmx ? 'import' : 'images', name: volname, format: isVmx ? 'vmx' : 'vmdk', isBase: false}
+    return {content: isVmx ? 'import' : 'images', name: volname, format: isVmx ? 'vmx' : 'vmdk'}
   }
 
   // names of devices contain the VMID; linked clones also contain their base, if the storage needs it
@@ -141,7 +143,6 @@ function parseDevice(type: string, volname: string): VolumeName {
     name,
     vmid: Number(vmid),
     format: kind.endsWith('vol') ? 'subvol' : 'raw',
-    isBase: kind.startsWith('base'),
     ...(base !== undefined && {base}),
   }
 }

@@ -104,12 +104,6 @@ export function linkedClonesOf(world: World, base: VolumeRecord): readonly Volum
   )
 }
 
-/** Records that data was written to a volume, which then uses more space, up to its size. */
-export function growUsed(world: World, key: string, bytes: number): void {
-  const volume = world.store.of('volumes').get(key)
-  if (volume) world.store.of('volumes').update(key, {used: volume.used + Math.max(0, bytes)})
-}
-
 /** Size of a volume in bytes, as a guest sees it. Files that are not disks (ISO images) are measured in whole sectors. */
 export function guestSize({content, size}: Pick<VolumeRecord, 'content' | 'size'>): number {
   return content === 'images' || content === 'rootdir' ? size : Math.ceil(size / 512) * 512

@@ -47,11 +47,9 @@ describe('the default storage', () => {
   })
 
   it('a storage choice shows its free space and nodes', () => {
-    const describe = (nodeStorage: NodeStorage, content = false) => describeStorage(nodeStorage, all, {content})
-    expect(describe(storage('fast', 'a'), true)).to.equal('fast (9 GiB free, local to a, images)')
-    expect(describe(storage('fast', 'a', {usedBytes: 11 * GIB, content: []}), true)).to.equal(
-      'fast (0 B free, local to a)',
-    )
+    const describe = (nodeStorage: NodeStorage) => describeStorage(nodeStorage, all)
+    expect(describe(storage('fast', 'a'))).to.equal('fast (9 GiB free, local to a)')
+    expect(describe(storage('fast', 'a', {usedBytes: 11 * GIB}))).to.equal('fast (0 B free, local to a)')
     expect(describe(storage('nas', 'b', {shared: true}))).to.equal('nas (9 GiB free, shared by b, c)')
     const {totalBytes: _, ...unmeasured} = storage('other', 'b', {shared: true})
     expect(describe(unmeasured)).to.equal('other (shared)')

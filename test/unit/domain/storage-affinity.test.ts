@@ -28,10 +28,6 @@ describe('storage descriptions in prompts', () => {
     expect(describeStorage(all[3]!, all)).to.equal('thin (local to pve10)')
   })
 
-  it('a storage description lists the content types if they matter', () => {
-    expect(describeStorage(all[2]!, all, {content: true})).to.equal('thin (80 GiB free, local to pve2, images iso)')
-  })
-
   it('the hint for an ambiguous storage includes the descriptions', () => {
     const chosen = defaultStorage('pve2', 'qemu', all, '--storage')
     expect(chosen._unsafeUnwrapErr().hint).to.contain(

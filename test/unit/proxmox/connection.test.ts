@@ -212,7 +212,6 @@ describe('connection', () => {
         const server = await serve(dropping(9))
         const error = (await connect(server.url).request(method, '/nodes/pve1/qemu'))._unsafeUnwrapErr()
         expect(error.problem.kind).to.equal('lost')
-        expect(error.provablyNotDone).to.equal(false)
         expect(server.received).to.have.length(1)
         expect(clock.slept).to.deep.equal([])
       })
@@ -386,7 +385,6 @@ describe('connection', () => {
         code: 'ECONNREFUSED',
         attempts: [{endpoint: `https://127.0.0.1:${port}`, reason: 'refused', code: 'ECONNREFUSED'}],
       })
-      expect(error.provablyNotDone).to.equal(true)
       expect(clock.slept).to.have.length(2)
     })
 
@@ -502,15 +500,15 @@ describe('connection', () => {
     })
 
     it('a write is retried only if the proxy has not forwarded it', async () => {
-      for (const [status, times, provablyNotDone] of [
-        [502, 1, false],
-        [504, 1, false],
-        [413, 1, true],
-        [429, 6, true],
+      for (const [status, times] of [
+        [502, 1],
+        [504, 1],
+        [413, 1],
+        [429, 6],
       ] as const) {
         const server = await serve((_request, response) => page(response, status))
         const error = (await connect(server.url).request('post', '/nodes/pve1/qemu/100/clone'))._unsafeUnwrapErr()
-        expect([server.received.length, error.provablyNotDone], String(status)).to.deep.equal([times, provablyNotDone])
+        expect([server.received.length, error.problem.kind], String(status)).to.deep.equal([times, 'proxy'])
       }
     })
   })

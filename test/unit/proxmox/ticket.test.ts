@@ -207,9 +207,7 @@ describe('login with a password', () => {
       const connection = connect({otp})
       const results = await Promise.all([connection.request('get', '/version'), connection.request('get', '/version')])
       expect(results.every((result) => result.isOk())).to.equal(true)
-      expect(requested).to.deep.equal([
-        {username: 'alice@pve', kinds: ['totp', 'recovery'], recoveryKeys: [0, 3], attempt: 1},
-      ])
+      expect(requested).to.deep.equal([{username: 'alice@pve', kinds: ['totp', 'recovery'], attempt: 1}])
       expect(realm.logins).to.have.length(2)
       expect(realm.logins[1]).to.include({username: 'alice@pve', password: 'totp:123456'})
       expect(realm.logins[1]!['tfa-challenge']).to.match(/^PVE:!tfa!/)

@@ -67,7 +67,6 @@ describe('trust in a server', () => {
     for (const method of ['get', 'post'] as const) {
       const error = (await connection.request(method, '/nodes', {password: 'hunter22'}))._unsafeUnwrapErr()
       expect(error.problem).to.deep.equal({kind: 'certificate-changed', expected, actual: own.fingerprint})
-      expect(error.provablyNotDone).to.equal(true)
     }
 
     expect(server.received).to.deep.equal([])

@@ -171,9 +171,8 @@ describe('upload', () => {
       let whole = false
       const url = await serve((request) => request.resume().on('end', () => (whole = request.complete)))
       const refused = await connect(url).upload(PATH, form({...text('one ', 'two'), sizeBytes}))
-      const {problem, provablyNotDone} = refused._unsafeUnwrapErr()
+      const {problem} = refused._unsafeUnwrapErr()
       expect(problem.kind).to.equal('source')
-      expect(provablyNotDone).to.equal(true)
       expect(whole).to.equal(false)
     }
   })
@@ -182,7 +181,6 @@ describe('upload', () => {
     const silent = await serve((request) => request.resume())
     const lost = (await connect(silent, 100).upload(PATH, form(text('one'))))._unsafeUnwrapErr()
     expect(lost.problem).to.include({kind: 'lost', reason: 'timeout'})
-    expect(lost.provablyNotDone).to.equal(false)
 
     const gone = await serve((request) => request.socket.destroy())
     const stuck: ByteSource = {
@@ -195,7 +193,6 @@ describe('upload', () => {
     }
     const cut = (await connect(gone).upload(PATH, form(stuck)))._unsafeUnwrapErr()
     expect(cut.problem.kind).to.equal('unfinished')
-    expect(cut.provablyNotDone).to.equal(true)
   })
 
   it('an upload skips servers with another certificate, and fails over to the next endpoint', async () => {

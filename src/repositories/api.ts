@@ -1,5 +1,5 @@
-import {err, errAsync, okAsync, ResultAsync} from 'neverthrow'
-import {failure, type Failure} from '../domain/failure.js'
+import {err, okAsync, ResultAsync} from 'neverthrow'
+import {failAsync, type Failure} from '../domain/failure.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {Params} from '../proxmox/encode.js'
@@ -59,15 +59,13 @@ export class ApiRepository {
       const all = Object.entries(errors).map(([name, problem]) => `${name}: ${reasonOf(problem, release)}`)
       return all.length === 0
         ? okAsync(undefined)
-        : errAsync(
-            failure(
-              'invalid-parameter',
-              `${method.toUpperCase()} ${path} does not accept these parameters: ${all.join('; ')}`,
-              {
-                hint: `See: homelab proxmox api ${method} ${shellWord(path)} --help`,
-                details: {parameters: Object.keys(errors)},
-              },
-            ),
+        : failAsync(
+            'invalid-parameter',
+            `${method.toUpperCase()} ${path} does not accept these parameters: ${all.join('; ')}`,
+            {
+              hint: `See: homelab proxmox api ${method} ${shellWord(path)} --help`,
+              details: {parameters: Object.keys(errors)},
+            },
           )
     })
   }

@@ -1,4 +1,4 @@
-import {err, errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {err, okAsync, ResultAsync} from 'neverthrow'
 
 import {
   entryFrom,
@@ -11,7 +11,7 @@ import {
   type Place,
   type Values,
 } from '../domain/entry/kind.js'
-import {failAsync, failure, type Failure} from '../domain/failure.js'
+import {failAsync, type Failure} from '../domain/failure.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {Method} from '../proxmox/request-error.js'
 import {parameterErrors, parameterType, reasonOf} from './parameter-errors.js'
@@ -125,12 +125,10 @@ export class EntryRepository {
             ? `missing ${field}`
             : `${field}: ${reason}`
           : `invalid value for ${field}: "${String(value)}" (${reason})`
-      return errAsync(
-        failure('invalid-parameter', message, {
-          ...(isId && kind.example !== '' && {hint: `For example: ${kind.example}`}),
-          details: {field, parameter: name, ...(value !== undefined && {value})},
-        }),
-      )
+      return failAsync('invalid-parameter', message, {
+        ...(isId && kind.example !== '' && {hint: `For example: ${kind.example}`}),
+        details: {field, parameter: name, ...(value !== undefined && {value})},
+      })
     })
   }
 

@@ -1,9 +1,9 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {err, ok, type Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {COMPLETION_SCRIPTS, SHELLS, type Shell} from './scripts.js'
@@ -34,11 +34,9 @@ export function installCompletion(
 ): Result<Installed, Failure> {
   const {dataDir, env, home} = environment
   if (shell === 'powershell')
-    return err(
-      failure('usage', 'the PowerShell profile has to be edited by hand', {
-        hint: 'add this line to $PROFILE: homelab completion powershell | Out-String | Invoke-Expression',
-      }),
-    )
+    return fail('usage', 'the PowerShell profile has to be edited by hand', {
+      hint: 'add this line to $PROFILE: homelab completion powershell | Out-String | Invoke-Expression',
+    })
   const file = {
     bash: path.join(dataDir, 'completion.bash'),
     fish: path.join(env['XDG_CONFIG_HOME'] || path.join(home, '.config'), 'fish/completions/homelab.fish'),
@@ -63,7 +61,7 @@ export function installCompletion(
     if (!dryRun && !loads) fs.appendFileSync(profile, `\n# Completion for homelab\n${load}\n`)
     return ok({shell, file, ...(profile !== undefined && {profile}), changed: isNew || !loads})
   } catch (error) {
-    return err(failure('usage', `cannot install the completion: ${(error as Error).message}`))
+    return fail('usage', `cannot install the completion: ${(error as Error).message}`)
   }
 }
 

@@ -1,5 +1,5 @@
-import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
-import {failure, type Failure} from '../../domain/failure.js'
+import {okAsync, type ResultAsync} from 'neverthrow'
+import {failAsync, type Failure} from '../../domain/failure.js'
 import {rootLine, type SshTarget} from '../../domain/shell/ssh-command.js'
 import type {Ssh} from '../shell/ssh.js'
 
@@ -27,6 +27,6 @@ export function runAsRoot(
     .andThen(({exitCode, stderr}) => {
       if (exitCode === 0) return okAsync(undefined)
       const said = Buffer.from(stderr).toString('utf8').trim() || `exit code ${exitCode}`
-      return errAsync(failure(exitCode === 255 ? 'unreachable' : 'task-failed', said, {details: {exitCode}}))
+      return failAsync(exitCode === 255 ? 'unreachable' : 'task-failed', said, {details: {exitCode}})
     })
 }

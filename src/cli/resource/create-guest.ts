@@ -1,10 +1,10 @@
-import {errAsync, type Result, type ResultAsync} from 'neverthrow'
+import type {Result, ResultAsync} from 'neverthrow'
 import type {ZodMiniType} from 'zod/mini'
 
 import type {ContextSettings} from '../../config/configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
+import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {configKind} from '../../domain/guest-config/keys.js'
 import {isOn} from '../../domain/resource/fields.js'
 import {isDocument, type Desired, type Document} from '../../domain/resource/resource.js'
@@ -38,9 +38,7 @@ export function guestRequestOf(
     const parsed = spec.safeParse(creationKeys(document, spec.shape))
     if (!parsed.success) {
       const key = parsed.error.issues[0]?.path.join('.')
-      return errAsync(
-        failure('usage', `invalid value for ${key}`, {hint: `See: homelab proxmox ${kind} create --help`}),
-      )
+      return failAsync('usage', `invalid value for ${key}`, {hint: `See: homelab proxmox ${kind} create --help`})
     }
 
     return withClass(parsed.data, environment).andThen(({ask, machineClass}) => {

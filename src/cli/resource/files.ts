@@ -4,7 +4,7 @@ import path from 'node:path'
 import {err, ok, Result} from 'neverthrow'
 
 import {problemsFailure, type Problem} from '../../config/problem.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {byName} from '../../domain/resource/format.js'
 import {keyOf, type Desired} from '../../domain/resource/resource.js'
 import {titleOf} from '../../services/resource/report.js'
@@ -75,11 +75,9 @@ export function resourceFiles(given: string, cwd: string): Result<string[], Fail
   } catch (error) {
     const {code, path: file = given} = error as NodeJS.ErrnoException
     const reason = code === 'ENOENT' ? 'no such file or folder' : code
-    return err(
-      failure('usage', `cannot read ${path.relative(cwd, file) || file}: ${reason}`, {
-        details: {field: '--file', value: given},
-      }),
-    )
+    return fail('usage', `cannot read ${path.relative(cwd, file) || file}: ${reason}`, {
+      details: {field: '--file', value: given},
+    })
   }
 }
 

@@ -1,7 +1,7 @@
-import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {okAsync, type ResultAsync} from 'neverthrow'
 
 import type {Parameters, Values} from '../../domain/entry/kind.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {failAsync, type Failure} from '../../domain/failure.js'
 import {ParameterSet} from '../../schema/parameter-set.js'
 import {loadSchema, PVE_VERSIONS, type Schema} from '../../schema/schema.js'
 import {validateParameters} from '../../schema/validate.js'
@@ -86,7 +86,7 @@ export class ClusterReader {
       const isGranted = (privilege: string) => (below ? Number(granted[privilege]) === 1 : privilege in granted)
       if (privileges.some(isGranted)) return okAsync(undefined)
       const hint = `To grant it: homelab proxmox acl add ${path} --role PVEAuditor, with --user or --token`
-      return errAsync(failure('permission', `this login lacks ${privileges[0]} on ${path}`, {hint}))
+      return failAsync('permission', `this login lacks ${privileges[0]} on ${path}`, {hint})
     })
   }
 

@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import {checkStopped, readSourceVm, type SourceVm} from '../../domain/import/metadata.js'
 import {chooseSource, IMPORT_SINCE, type ImportSource} from '../../domain/import/source.js'
@@ -98,11 +98,9 @@ export class ImportSourceService extends Service {
     const nodes = location.flatMap(({available, node}) => (available ? [node] : [])).sort(naturalOrder)
     if (nodes[0] !== undefined)
       return this.sources.list(nodes[0], storage).map((sources) => sources.map((source) => ({...source, nodes})))
-    return err(
-      failure('refused', `storage "${storage}" is not active`, {
-        hint: `For the reason: homelab proxmox storage show ${shellWord(storage)}`,
-        details: {reason: 'storage-inactive', storage},
-      }),
-    )
+    return fail('refused', `storage "${storage}" is not active`, {
+      hint: `For the reason: homelab proxmox storage show ${shellWord(storage)}`,
+      details: {reason: 'storage-inactive', storage},
+    })
   }
 }

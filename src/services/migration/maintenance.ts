@@ -1,5 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory} from '../../domain/placement/facts.js'
@@ -39,7 +39,7 @@ export class MaintenanceMode extends Service {
 
   async set(node: string, on: boolean): Promise<Result<void, Failure>> {
     const words = maintenanceCommand(node, on)
-    const done = (await this.run?.(node, words)) ?? err(failure('not-supported', 'SSH is not set up'))
+    const done = (await this.run?.(node, words)) ?? fail('not-supported', 'SSH is not set up')
     return done
       .map(() => undefined)
       .mapErr((failed) => ({
@@ -83,12 +83,10 @@ export class MaintenanceMode extends Service {
         if (isReady && direction === 'back') return ok(guests)
         const [guest] = missing
         if (guest !== undefined && isReady) return err(notMoved(guest, node, direction))
-        return err(
-          failure('refused', `HA did not ${direction === 'away' ? 'start' : 'end'} the maintenance mode of ${node}`, {
-            hint: 'To see what HA does: homelab proxmox ha status',
-            details: {node},
-          }),
-        )
+        return fail('refused', `HA did not ${direction === 'away' ? 'start' : 'end'} the maintenance mode of ${node}`, {
+          hint: 'To see what HA does: homelab proxmox ha status',
+          details: {node},
+        })
       }
 
       const what = `HA to move ${missing.length} of ${vmids.size} guests ${direction === 'away' ? 'away from' : 'back to'} ${node}`

@@ -1,6 +1,6 @@
-import {err, ok, type Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 
 import type {BackupDamage, FaultKind, FaultSpec, Moment} from './fault.js'
 
@@ -101,19 +101,15 @@ export function faultSpec(kind: FaultKind, options: FaultOptions): Result<FaultS
   const given = OPTIONS.map((option) => [option, options[option]] as const).filter(([, value]) => value !== undefined)
   const missing = needs.find((option) => options[option] === undefined)
   if (missing !== undefined)
-    return err(
-      failure('usage', `${kind} needs ${flagOf(missing)}`, {
-        hint: 'See what each takes: homelab simulator fault add --help',
-      }),
-    )
+    return fail('usage', `${kind} needs ${flagOf(missing)}`, {
+      hint: 'See what each takes: homelab simulator fault add --help',
+    })
   const wrong = given.find(([option]) => ![...needs, ...takes].includes(option))
   if (wrong) {
     const possible = [...needs, ...takes].map(flagOf)
-    return err(
-      failure('usage', `${kind} takes no ${flagOf(wrong[0])}`, {
-        hint: possible.length === 0 ? 'it takes no flags' : `it takes ${possible.join(', ')}`,
-      }),
-    )
+    return fail('usage', `${kind} takes no ${flagOf(wrong[0])}`, {
+      hint: possible.length === 0 ? 'it takes no flags' : `it takes ${possible.join(', ')}`,
+    })
   }
 
   return ok({kind, ...Object.fromEntries(given)} as FaultSpec)

@@ -1,7 +1,7 @@
 import {pid} from 'node:process'
-import {errAsync, ResultAsync} from 'neverthrow'
+import {ResultAsync} from 'neverthrow'
 
-import {failure, type Failure} from '../../domain/failure.js'
+import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {type InstanceRequest, prepareInstance} from './instance.js'
 import {type Serving, serveInstance} from './serve-instance.js'
 
@@ -12,11 +12,9 @@ import {type Serving, serveInstance} from './serve-instance.js'
 export function serveHere(stateDir: string, name: string, request: InstanceRequest): ResultAsync<Serving, Failure> {
   return prepareInstance(stateDir, name, request).andThen((prepared): ResultAsync<Serving, Failure> => {
     if (prepared.kind === 'running') {
-      return errAsync(
-        failure('conflict', `the simulator ${name} is already running`, {
-          hint: `homelab simulator stop --name ${name}`,
-        }),
-      )
+      return failAsync('conflict', `the simulator ${name} is already running`, {
+        hint: `homelab simulator stop --name ${name}`,
+      })
     }
 
     return ResultAsync.fromPromise(serveInstance(prepared.files, prepared.plan.options, pid), (error) =>

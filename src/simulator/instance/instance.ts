@@ -5,7 +5,7 @@ import {execPath, kill} from 'node:process'
 import {fileURLToPath, pathToFileURL} from 'node:url'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 
-import {failure, type Failure} from '../../domain/failure.js'
+import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {findFixture} from '../fixtures/load.js'
 import {askControl, type ControlRequest, type ControlSuccess} from './control.js'
 import {InstanceFiles, type InstanceOptions, type InstanceRecord} from './instance-files.js'
@@ -72,9 +72,9 @@ export function prepareInstance(
   request: InstanceRequest,
 ): ResultAsync<Prepared, Failure> {
   if (!NAME.test(name)) {
-    return errAsync(
-      failure('usage', `invalid simulator name "${name}"`, {hint: 'use letters, digits, dot, dash and underscore'}),
-    )
+    return failAsync('usage', `invalid simulator name "${name}"`, {
+      hint: 'use letters, digits, dot, dash and underscore',
+    })
   }
 
   const checked = checkFixture(request.fixture)
@@ -89,22 +89,18 @@ export function prepareInstance(
     // Without a record, the simulator has never started completely, so its state is ignored.
     const resume = record !== undefined && files.hasState && (state === 'crashed' || request.fixture === undefined)
     if (resume && isAsked(request.offline))
-      return errAsync(
-        failure('conflict', `the simulator ${name} resumes from its saved state`, {
-          hint: `Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
-        }),
-      )
+      return failAsync('conflict', `the simulator ${name} resumes from its saved state`, {
+        hint: `Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
+      })
     const {fixture, pveVersion, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...given(request)}
     const plan: InstancePlan = {
       options: {fixture, pveVersion, speed, offline, port: request.port ?? (record ? 0 : port)},
       resume,
     }
     if (resume && request.pveVersion !== undefined && request.pveVersion !== record.pveVersion) {
-      return errAsync(
-        failure('conflict', `the state of the simulator ${name} is for Proxmox VE ${record.pveVersion}`, {
-          hint: `to start with a fresh cluster: homelab simulator stop --name ${name} --purge`,
-        }),
-      )
+      return failAsync('conflict', `the state of the simulator ${name} is for Proxmox VE ${record.pveVersion}`, {
+        hint: `to start with a fresh cluster: homelab simulator stop --name ${name} --purge`,
+      })
     }
 
     files.create()
@@ -218,11 +214,13 @@ function askInstance(stateDir: string, name: string, command: ControlRequest): R
   if (record?.pid === undefined) return errAsync(notRunning)
   return fromSafe(askControl(record.control, command)).andThen((reply): ResultAsync<ControlSuccess, Failure> => {
     if (reply === 'refused') return errAsync(notRunning)
-    if (reply === 'silent') return errAsync(failure('timeout', `the simulator ${name} does not answer`))
+    if (reply === 'silent') return failAsync('timeout', `the simulator ${name} does not answer`)
     if (reply.ok) return okAsync(reply)
     const hint = HINTS[command.action]
-    return errAsync(
-      failure(reply.kind ?? 'unexpected', reply.message, hint === undefined ? {} : {hint: `${hint} --name ${name}`}),
+    return failAsync(
+      reply.kind ?? 'unexpected',
+      reply.message,
+      hint === undefined ? {} : {hint: `${hint} --name ${name}`},
     )
   })
 }

@@ -2,7 +2,7 @@ import {spawn, type ChildProcessWithoutNullStreams} from 'node:child_process'
 import {randomUUID} from 'node:crypto'
 import {Transform, type TransformCallback} from 'node:stream'
 import {err, ok, type Result} from 'neverthrow'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {notSimulated, type SimulatedHosts} from '../../../domain/shell/simulation.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
@@ -358,7 +358,7 @@ export class Programs {
     })
     child.stdin.end(input)
     const end = await ended
-    if (left < 0) return err(failure('task-failed', `${program.command} printed more than ${mostBytes} bytes`))
+    if (left < 0) return fail('task-failed', `${program.command} printed more than ${mostBytes} bytes`)
     const failed = failureOfProgram(program, end, accepted)
     return failed === undefined ? ok(Buffer.concat(parts).toString()) : err(failed)
   }

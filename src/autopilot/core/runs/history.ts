@@ -1,7 +1,7 @@
-import {err, ok, type Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import type {Outcome} from '../settings/run.js'
 import {defined} from '../../../domain/defined.js'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import type {AutopilotState, Run, ServiceStep, Step} from '../state/state.js'
 import {updatesText} from '../settings/update.js'
 
@@ -60,7 +60,7 @@ export function interruptedSteps<Kind extends 'update' | 'upgrade'>(
 export function runSteps(state: AutopilotState, run: string): Result<StepRow[], Failure> {
   const steps = state.steps(run)
   if (steps.length === 0)
-    return err(failure('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'}))
+    return fail('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'})
   return ok(steps.map((step) => stepRow(step)))
 }
 

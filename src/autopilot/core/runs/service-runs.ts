@@ -4,7 +4,7 @@ import {isUnreachableFailure, newRunId, outcomeOf, type Outcome} from '../settin
 import type {ServiceSettings} from '../settings/settings.js'
 import {withExport} from '../settings/target.js'
 import {defined} from '../../../domain/defined.js'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {RunKind, Step} from '../state/state.js'
 import {counted} from '../../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
@@ -103,7 +103,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   async resume(run: string, options: Options): Promise<Result<RunResult<ResultOf<Kind>>, Failure>> {
     const steps = this.autopilot.state.steps(run)
     if (steps.length === 0)
-      return err(failure('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'}))
+      return fail('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'})
     const open = steps.filter((step) => isOpen(step)).map(({service}) => service)
     const targets = this.targets(open)
     return targets.isErr() ? err(targets.error) : ok(await this.executeRun(run, targets.value, options))
@@ -250,7 +250,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     // A newer run has replaced this step and marked it as failed, so do not resume it.
     if (before.outcome === 'failed') {
       state.endStep(run, name, 'failed', before.result ?? {})
-      return err(failure('conflict', `a later run has taken over the ${this.kind} of ${name}`))
+      return fail('conflict', `a later run has taken over the ${this.kind} of ${name}`)
     }
 
     let last = ''
@@ -304,11 +304,9 @@ export abstract class ServiceRuns<Kind extends RunKind, Options extends RunOptio
     const gone = names.find((name) => !services.some((service) => service.name === name))
     return gone === undefined
       ? ok(services.filter(({name}) => names.includes(name)))
-      : err(
-          failure('not-found', `this run includes the service ${gone}, which is not in ${file}`, {
-            hint: 'Add the service to the config file again, or start a new run',
-          }),
-        )
+      : fail('not-found', `this run includes the service ${gone}, which is not in ${file}`, {
+          hint: 'Add the service to the config file again, or start a new run',
+        })
   }
 }
 

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import {QueryCache} from './query-cache.js'
 import {SCHEMA, SCHEMA_VERSION} from './schema.js'
 import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
@@ -52,11 +52,9 @@ export class Database {
     onFallback?: (problem: string) => void,
   ): Result<Database, Failure> {
     if (module === undefined) {
-      return err(
-        failure('not-supported', 'this version of Node has no SQLite', {
-          hint: 'Use Node 22.13 or later, or install the package: npm install --global @photostructure/sqlite',
-        }),
-      )
+      return fail('not-supported', 'this version of Node has no SQLite', {
+        hint: 'Use Node 22.13 or later, or install the package: npm install --global @photostructure/sqlite',
+      })
     }
 
     const opened = openOnDisk(file, module, onFallback ? BUSY_MS.withFallback : BUSY_MS.withoutFallback)
@@ -256,9 +254,7 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
     }
 
     if (condition === 'newer') {
-      return err(
-        failure('not-supported', `${file} was written by a newer version of homelab`, {hint: 'Update homelab'}),
-      )
+      return fail('not-supported', `${file} was written by a newer version of homelab`, {hint: 'Update homelab'})
     }
 
     const damaged = condition === 'damaged' ? moveDamagedFile(file) : undefined
@@ -268,11 +264,9 @@ function openOnDisk(file: string, module: SqliteModule, busyMs: number): Result<
     return ok({sqlite, damaged, outdated})
   } catch (error) {
     sqlite?.close()
-    return err(
-      failure('unexpected', `cannot open ${file}: ${textOf(error)}`, {
-        hint: `Check the permissions and the free space of ${path.dirname(file)}`,
-      }),
-    )
+    return fail('unexpected', `cannot open ${file}: ${textOf(error)}`, {
+      hint: `Check the permissions and the free space of ${path.dirname(file)}`,
+    })
   }
 }
 

@@ -1,10 +1,10 @@
-import {err, ok, type Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import type {AvailableUpdate, Sighting} from '../settings/update.js'
 import type {KnownGuest} from '../settings/known-guest.js'
 import type {Outcome} from '../settings/run.js'
 import type {StepData, StepFailure} from '../runs/step-data.js'
 import {defined} from '../../../domain/defined.js'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../../domain/time/clock.js'
 import {parseJson, parseList, type Database, type Row} from './database.js'
 import {DaemonRecords} from './daemons.js'
@@ -514,12 +514,10 @@ export class AutopilotState implements ValueStore {
     const lock = this.database.get('select * from locks where service = ?', service)
     if (lock !== undefined && isAlive(String(lock['holder']))) {
       const [pid] = String(lock['holder']).split(' ')
-      return err(
-        failure('locked', `a run of ${service} is in progress: ${String(lock['run'])} (process ${pid})`, {
-          hint: `To see that run: homelab autopilot runs ${String(lock['run'])}`,
-          details: {service, run: lock['run'], processId: Number(pid)},
-        }),
-      )
+      return fail('locked', `a run of ${service} is in progress: ${String(lock['run'])} (process ${pid})`, {
+        hint: `To see that run: homelab autopilot runs ${String(lock['run'])}`,
+        details: {service, run: lock['run'], processId: Number(pid)},
+      })
     }
 
     return ok(undefined)

@@ -1,8 +1,8 @@
 import {createInterface} from 'node:readline'
 import type {Writable} from 'node:stream'
-import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {failAsync, failure, type Failure} from '../../../domain/failure.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import type {Async, Sink} from '../../core/drivers/payload.js'
 import {failureOfProgram, type Program, type Programs} from '../../core/programs/program.js'
@@ -136,9 +136,7 @@ export class Restic {
   attempt(args: readonly string[], options: RunOptions = {}): Async<Outcome> {
     const {isImmutable, programs} = this.context
     if (isImmutable && DELETING_COMMANDS.has(args[0]))
-      return errAsync(
-        failure('refused', `cannot run restic ${args[0]}: it deletes files, and the repository is immutable`),
-      )
+      return failAsync('refused', `cannot run restic ${args[0]}: it deletes files, and the repository is immutable`)
     const start = (program: Program): Async<Outcome> => {
       const guarded = isImmutable && options.feed !== undefined ? guardInput(program) : ok(undefined)
       return guarded.asyncMap((guard) => collect(programs, program, options, guard))

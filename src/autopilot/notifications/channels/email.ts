@@ -1,7 +1,7 @@
 import {Readable} from 'node:stream'
 import {err, ok, type Result} from 'neverthrow'
 import type SMTPConnection from 'nodemailer/lib/smtp-connection'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import {withTimeLimit} from '../../../domain/time/time-limit.js'
 import {described, optional} from '../../../domain/described.js'
 import {port, text, words} from '../../core/settings/fields.js'
@@ -67,7 +67,7 @@ export const email = channelKind({
       )
       return rejected.length === 0
         ? ok(undefined)
-        : err(failure('partial', `the mail server rejected the recipient ${rejected.map(String).join(', ')}`))
+        : fail('partial', `the mail server rejected the recipient ${rejected.map(String).join(', ')}`)
     }
     return connected(server, send, () => isTransmitted)
   },
@@ -122,7 +122,7 @@ async function connected(
     const {message, responseCode = 0} = error as SMTPConnection.SMTPError
     // A 5xx response after the email body means that the server rejected the content, as spam filters do.
     return isTransmitted() && responseCode >= 500
-      ? err(failure('refused', message))
+      ? fail('refused', message)
       : err(deliveryFailure(isTransmitted() && responseCode === 0, message, responseCode >= 400 && responseCode < 500))
   } finally {
     connection.close()

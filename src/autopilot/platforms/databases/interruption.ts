@@ -1,5 +1,5 @@
 import {err, ResultAsync, type Result} from 'neverthrow'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {failureOfProgram} from '../../core/programs/program.js'
 import type {Consistency} from '../../core/settings/database.js'
@@ -90,11 +90,9 @@ ${resume} >/dev/null`
     if (result === undefined) return err(failed ?? failure('task-failed', `cannot ${consistency} it`))
     if (failed !== undefined) onNotResumed(failed)
     if (result.isErr() || output.text().includes('held')) return result
-    return err(
-      failure(
-        'task-failed',
-        `the application resumed before all its files had been copied, so the copy may be inconsistent`,
-      ),
+    return fail(
+      'task-failed',
+      `the application resumed before all its files had been copied, so the copy may be inconsistent`,
     )
   }
 

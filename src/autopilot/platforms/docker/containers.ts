@@ -1,7 +1,7 @@
-import {err, ok, safeTry, type Result} from 'neverthrow'
+import {ok, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from '../../core/programs/program.js'
 import type {Container} from './compose/types.js'
 import {finishedJobs} from './one-shot.js'
@@ -170,6 +170,6 @@ export function parseDockerJson<T>(text: string, schema: z.ZodMiniType<T>): Resu
   try {
     return ok(z.parse(schema, JSON.parse(text)))
   } catch {
-    return err(failure('unexpected', 'cannot parse the output of docker'))
+    return fail('unexpected', 'cannot parse the output of docker')
   }
 }

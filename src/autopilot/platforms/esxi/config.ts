@@ -1,8 +1,7 @@
-import {errAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {described, optional, titled} from '../../../domain/described.js'
-import {failure} from '../../../domain/failure.js'
+import {failAsync} from '../../../domain/failure.js'
 import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import type {Problem} from '../../../config/problem.js'
 import {esxiUrl, type EsxiBackupMode, type EsxiHost, type EsxiVmSettings} from './settings.js'
@@ -42,8 +41,7 @@ interface RawVm {
 export function esxiHostOf(raw: RawEsxiHost, reading: ConfigContext): EsxiHost {
   const {address, fingerprint, name, user = 'root'} = raw
   const password =
-    secretOf(raw, 'password', reading) ??
-    (() => errAsync(failure('config-invalid', `the ESXi host ${name} has no password`)))
+    secretOf(raw, 'password', reading) ?? (() => failAsync('config-invalid', `the ESXi host ${name} has no password`))
   return {name, address, user, password, ...defined({fingerprint})}
 }
 

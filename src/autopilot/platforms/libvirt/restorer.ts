@@ -1,5 +1,5 @@
-import {errAsync, ok, okAsync, safeTry} from 'neverthrow'
-import {failure} from '../../../domain/failure.js'
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {failAsync} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
@@ -35,7 +35,7 @@ export function domainRestorer(
   function guestFor({as = `${service.name}-restored`}: RestoreRequest): Async<NewGuest> {
     if (VALID_NAME.test(as)) return planGuest(service, original, as, false)
     const hint = 'Use up to 100 letters, digits and the characters _ . + -, starting with a letter'
-    return errAsync(failure('usage', `--as: ${shellWord(as)} is not a valid name for a VM`, {hint}))
+    return failAsync('usage', `--as: ${shellWord(as)} is not a valid name for a VM`, {hint})
   }
 
   function previewOf({backup}: RestoreRequest, {folder, name}: NewGuest): object {

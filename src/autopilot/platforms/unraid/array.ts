@@ -1,5 +1,5 @@
-import {errAsync, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
-import {fail, failure} from '../../../domain/failure.js'
+import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {fail, failAsync} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
@@ -139,7 +139,7 @@ export function withArrayChecks(
 
     const hint = `To restore only one of the two paths, use: --in-place --path ${outer}`
     const message = `${inner} and ${outer} are the same files under two paths, so restoring both could destroy them`
-    return errAsync(failure('refused', message, {hint}))
+    return failAsync('refused', message, {hint})
   }
 
   return {

@@ -1,5 +1,5 @@
-import {errAsync, okAsync} from 'neverthrow'
-import {failure} from '../../../domain/failure.js'
+import {okAsync} from 'neverthrow'
+import {failAsync} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {RestoreRequest} from '../../core/drivers/restorer.js'
@@ -62,9 +62,7 @@ export function checkAssignments(
   if (target !== undefined || assignment === undefined) return okAsync()
   const requestedFiles = part?.path ?? `all of ${name}`
   const reason = `older disk assignments in ${assignment} could make Unraid overwrite a data disk`
-  return errAsync(
-    failure('refused', `cannot restore ${requestedFiles} in place: ${reason}`, {
-      hint: 'Restore other files with --path, or everything with --to DIR. Assign the disks as listed in your printed recovery kit',
-    }),
-  )
+  return failAsync('refused', `cannot restore ${requestedFiles} in place: ${reason}`, {
+    hint: 'Restore other files with --path, or everything with --to DIR. Assign the disks as listed in your printed recovery kit',
+  })
 }

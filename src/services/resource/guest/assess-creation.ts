@@ -1,6 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {vmidIn, type Guest} from '../../../domain/guest.js'
 import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
 import {isSlot} from '../../../domain/resource/guest/disks.js'
@@ -35,7 +35,7 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
       const node = yield* nodeForBlank(change, context)
       const isContainer = typeOf(change) === 'lxc'
       if (isContainer && change.settings['rootfs'] === undefined)
-        return err(failure('invalid-parameter', 'has no rootfs', {hint: 'Add rootfs with storage and size'}))
+        return fail('invalid-parameter', 'has no rootfs', {hint: 'Add rootfs with storage and size'})
       const inherited = isContainer ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
       const refusals = yield* settingRefusals(change, node, inherited, context)
       const missing = await missingFiles(change, node, context)

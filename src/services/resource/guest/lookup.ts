@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 
 import {defined} from '../../../domain/defined.js'
-import {failAsync, failure, type Failure} from '../../../domain/failure.js'
+import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel, vmidIn, type Guest, type GuestType} from '../../../domain/guest.js'
 import {ambiguousGuest} from '../../../domain/guest/ambiguous.js'
 import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
@@ -93,7 +93,7 @@ export function findGuest(
 /** Like `findGuest`, but fails with `not-found` if the guest does not exist. */
 export function requireGuest(reader: ClusterReader, id: string): ResultAsync<Guest, Failure> {
   return findGuest(reader, id).andThen((guest) =>
-    guest === undefined ? err(failure('not-found', `there is no guest ${id}`)) : ok(guest),
+    guest === undefined ? fail('not-found', `there is no guest ${id}`) : ok(guest),
   )
 }
 

@@ -1,6 +1,6 @@
-import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {nodeNotFound} from '../../../domain/node/node.js'
 import {listType, settingField, TEXT, textWhere} from '../../../domain/resource/fields.js'
 import {NODE_FIREWALL} from '../../../domain/resource/firewall/format.js'
@@ -70,7 +70,7 @@ export function isMember(reader: ClusterReader, node: string): ResultAsync<boole
   return reader.rows('/nodes').andThen((rows) => {
     const row = rows.find((candidate) => candidate['node'] === node)
     if (row?.['status'] !== 'offline') return ok(row !== undefined)
-    return err(failure('node-offline', `node ${node} is offline`, {hint: 'See: homelab proxmox node list'}))
+    return fail('node-offline', `node ${node} is offline`, {hint: 'See: homelab proxmox node list'})
   })
 }
 

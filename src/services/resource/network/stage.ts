@@ -1,6 +1,6 @@
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 
-import {failure, type Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import type {Step} from '../../../domain/resource/network/interface-order.js'
 import {
   ANY,
@@ -164,7 +164,7 @@ async function recordFailedReload(area: Area, record: StagedRecord, {reader, sta
 }
 
 async function reload({node, pending}: Area, {reader: {pve}, undoOf, wait}: WriteContext) {
-  if (wait.signal?.aborted === true) return err(failure('interrupted', 'interrupted before the network was reloaded'))
+  if (wait.signal?.aborted === true) return fail('interrupted', 'interrupted before the network was reloaded')
   wait.onStep?.({text: node === '' ? 'apply the SDN' : `reload the network of ${node}`})
   for (let attempt = 1; ; attempt++) {
     const applied = await pve.service(PendingService).apply(pending, node, wait)

@@ -1,7 +1,7 @@
 import {createHash} from 'node:crypto'
 import path from 'node:path'
-import {err, errAsync, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
-import {failure} from '../../../../domain/failure.js'
+import {err, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {failAsync, failure} from '../../../../domain/failure.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {withCleanup, type Async, type FileSet, type Stream} from '../../../core/drivers/payload.js'
 import type {FileEntry} from '../../../core/state/catalog-records.js'
@@ -183,7 +183,7 @@ function nextBatch(pending: Iterable<PackedFile>, maxBytes: number, mirror: Mirr
     const {sizeBytes} = unpack(file)
     if (sizeBytes > maxBytes) {
       const message = `a file of ${formatSize(sizeBytes)} needs twice its size in free space in ${mirror.folder}`
-      return errAsync(failure('not-supported', message))
+      return failAsync('not-supported', message)
     }
 
     bytes += sizeBytes + OVERHEAD_BYTES

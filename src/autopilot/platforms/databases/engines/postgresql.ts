@@ -1,7 +1,7 @@
 import {randomUUID} from 'node:crypto'
-import {err, ok, safeTry, type Result} from 'neverthrow'
+import {ok, safeTry, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
-import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {fail, type Failure} from '../../../../domain/failure.js'
 import {withCleanup, type Async} from '../../../core/drivers/payload.js'
 import type {Connection, Database, DumpContents, Engine, LoadedDump} from '../engine.js'
 import type {Shell} from '../shell.js'
@@ -256,7 +256,7 @@ function parse<T>(text: string, schema: z.ZodMiniType<T>): Result<T, Failure> {
   try {
     return ok(z.parse(schema, JSON.parse(text)))
   } catch {
-    return err(failure('task-failed', 'PostgreSQL returned data in an unexpected format'))
+    return fail('task-failed', 'PostgreSQL returned data in an unexpected format')
   }
 }
 

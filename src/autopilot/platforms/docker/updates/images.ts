@@ -19,7 +19,7 @@ import type {
   Updater,
   RollbackPoint,
 } from '../../../core/settings/update.js'
-import {failure, type Failure} from '../../../../domain/failure.js'
+import {fail, type Failure} from '../../../../domain/failure.js'
 import {trimmedLines} from '../../../../domain/text/lines.js'
 import type {Clock} from '../../../../domain/time/clock.js'
 import {parseDockerJson, runDocker} from '../containers.js'
@@ -224,7 +224,7 @@ export class ImageUpdates implements Updater {
           problems.length === 0 && !isStable
             ? ['containers were restarted between health checks']
             : problems.map(({text}) => text)
-        return texts.length === 0 ? ok(undefined) : err(failure('check-failed', texts.join(', ')))
+        return texts.length === 0 ? ok(undefined) : fail('check-failed', texts.join(', '))
       }
 
       await this.clock.sleep(POLL_MS)
@@ -238,7 +238,7 @@ export class ImageUpdates implements Updater {
     const kept = await this.#ids(services.map(({name}) => this.#mark(name, run)))
     if (kept.isErr()) return err(kept.error)
     if (kept.value.size === 0)
-      return err(failure('not-found', `the Docker images that were in use before update run ${run} no longer exist`))
+      return fail('not-found', `the Docker images that were in use before update run ${run} no longer exist`)
     const images = services.flatMap(({image, name}): [string, string][] => {
       const id = kept.value.get(this.#mark(name, run))
       return image === undefined || id === undefined ? [] : [[image, id]]
@@ -253,11 +253,9 @@ export class ImageUpdates implements Updater {
     )
     return other === undefined
       ? ok(undefined)
-      : err(
-          failure('task-failed', `${other.service} is not running its previous image after the rollback`, {
-            hint: 'Check whether the Compose file pins an image by its digest, which prevents a rollback',
-          }),
-        )
+      : fail('task-failed', `${other.service} is not running its previous image after the rollback`, {
+          hint: 'Check whether the Compose file pins an image by its digest, which prevents a rollback',
+        })
   }
 
   async rollbackPoints(): Promise<Result<readonly RollbackPoint[], Failure>> {

@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 
 import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprint.js'
+import {isRecord} from '../domain/unknown-value.js'
 import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'
 
 export interface EndpointCacheOptions {
@@ -68,10 +69,6 @@ export function parseLearnedEndpoints(value: unknown): LearnedEndpoints | undefi
   }
 
   return {...(anchor !== undefined && {anchor}), nodes, pins, failed}
-}
-
-function isRecord(value: unknown): value is Record<string, unknown> {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
 }
 
 function asFingerprint(value: unknown): string | undefined {

@@ -1,3 +1,4 @@
+import {isRecord, jsonOf} from '../domain/unknown-value.js'
 import type {HttpReply} from './http.js'
 import type {Problem} from './request-error.js'
 
@@ -91,14 +92,8 @@ function secondsUntil(retryAfter: string | undefined, date: string | undefined):
 }
 
 function parseObject(text: string): Record<string, unknown> | undefined {
-  try {
-    const value: unknown = JSON.parse(text)
-    return typeof value === 'object' && value !== null && !Array.isArray(value)
-      ? (value as Record<string, unknown>)
-      : undefined
-  } catch {
-    return undefined
-  }
+  const value = jsonOf(text)
+  return isRecord(value) ? value : undefined
 }
 
 /** Returns the errors by parameter, without trailing newlines. */

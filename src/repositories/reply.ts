@@ -2,6 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../domain/failure.js'
 import type {GuestType} from '../domain/guest.js'
+import {isRecord} from '../domain/unknown-value.js'
 
 /**
  * Parses a number in a response (docs/proxmox/api.md, "Values in answers"). Like the other parsers here, returns
@@ -28,10 +29,7 @@ export function asGuestType(value: unknown): GuestType | undefined {
 }
 
 /** Accepts any object. Its fields are validated when they are read. */
-export const record = z.custom<Record<string, unknown>>(
-  (value) => typeof value === 'object' && value !== null && !Array.isArray(value),
-  'expected an object',
-)
+export const record = z.custom<Record<string, unknown>>(isRecord, 'expected an object')
 export const records = z.array(record)
 export const upidText = z.string().check(z.regex(/^UPID:[\w.-]+:[^\s'"`\\$;&|<>]*$/))
 export type Fields = z.infer<typeof record>

@@ -1,4 +1,5 @@
 import {parseCalendarEvent} from '../domain/time/calendar-event.js'
+import {jsonOf} from '../domain/unknown-value.js'
 import {type FormatCheck, type FormatTable, matching} from './format-check.js'
 
 const calendarEvent: FormatCheck = (value) =>
@@ -8,12 +9,8 @@ const calendarEvent: FormatCheck = (value) =>
   )
 
 const commandBatch: FormatCheck = (value) => {
-  let commands: unknown
-  try {
-    commands = JSON.parse(value)
-  } catch {
-    return 'commands param did not contain valid JSON: malformed JSON string\n'
-  }
+  const commands = jsonOf(value)
+  if (commands === undefined) return 'commands param did not contain valid JSON: malformed JSON string\n'
   const isLegal =
     Array.isArray(commands) &&
     commands.every((command: unknown) => {

@@ -4,6 +4,7 @@ import {checkGuestName} from '../../domain/guest/name.js'
 import {closest} from '../../domain/text/suggest.js'
 import {normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {splitCommand} from '../../domain/text/split-command.js'
+import {asRecord} from '../../domain/unknown-value.js'
 
 /** A problem without its position in the text. */
 export interface Finding {
@@ -20,16 +21,16 @@ const PASSWORD_KEYS = ['password', 'passwordFile', 'passwordEnv', 'passwordComma
 
 /** Checks that the schema cannot express. Accepts invalid values too. */
 export function crossChecks(value: unknown): Finding[] {
-  const {contexts, images} = asFields(value)
+  const {contexts, images} = asRecord(value)
   return [
-    ...Object.entries(asFields(contexts)).flatMap(([name, context]) => checkContext(name, asFields(context))),
-    ...Object.entries(asFields(contexts)).flatMap(([name, context]) => checkAudit(name, asFields(context))),
-    ...Object.entries(asFields(images)).flatMap(([name, image]) => checkImage(name, asFields(image))),
+    ...Object.entries(asRecord(contexts)).flatMap(([name, context]) => checkContext(name, asRecord(context))),
+    ...Object.entries(asRecord(contexts)).flatMap(([name, context]) => checkAudit(name, asRecord(context))),
+    ...Object.entries(asRecord(images)).flatMap(([name, image]) => checkImage(name, asRecord(image))),
   ]
 }
 
 function checkAudit(name: string, context: Fields): Finding[] {
-  const {ignore} = asFields(context.audit)
+  const {ignore} = asRecord(context.audit)
   if (!Array.isArray(ignore)) return []
   return ignore.flatMap((text: unknown, index) => {
     if (typeof text !== 'string') return []
@@ -124,7 +125,7 @@ function checkContext(name: string, context: Fields): Finding[] {
 
 function checkToken(at: (...path: PropertyKey[]) => PropertyKey[], value: unknown): Finding[] {
   if (value === undefined) return []
-  const token = asFields(value)
+  const token = asRecord(value)
   const findings = oneOf(token, SECRET_KEYS, at('token'), 'secret')
   if (typeof token.id === 'string' && !/^[^\s!]+@[^\s!@]+![A-Za-z][\w.-]+$/.test(token.id)) {
     findings.push({
@@ -179,8 +180,4 @@ function oneOf(fields: Fields, keys: readonly string[], path: PropertyKey[], req
   return present
     .slice(1)
     .map((key) => ({path: [...path, key], message: `cannot be used with ${present[0]}`, remedy: 'keep one of them'}))
-}
-
-function asFields(value: unknown): Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {}
 }

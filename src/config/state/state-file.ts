@@ -3,6 +3,7 @@ import {ok, type Result} from 'neverthrow'
 import type * as z from 'zod/mini'
 
 import {fail, type Failure} from '../../domain/failure.js'
+import {jsonOf} from '../../domain/unknown-value.js'
 
 /** Reads a JSON file; undefined if it is missing. Fails with `unexpected` if it is unreadable, or with `config-invalid`. */
 export function readChecked<T>(file: string, schema: z.ZodMiniType<T>): Result<T | undefined, Failure> {
@@ -22,14 +23,6 @@ export function readChecked<T>(file: string, schema: z.ZodMiniType<T>): Result<T
     hint: 'The file was edited, or written by another version',
     details: {file},
   })
-}
-
-function jsonOf(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch {
-    return undefined
-  }
 }
 
 /** Runs a function that changes a file. Fails with `unexpected` if it throws. */

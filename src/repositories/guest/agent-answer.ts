@@ -1,5 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import type {AgentReplies, AgentQuery, TrimmedPath} from '../../domain/shell/agent-answers.js'
+import {asRecord} from '../../domain/unknown-value.js'
 import {asFlag, asNumber, asText, type Fields} from '../reply.js'
 
 type Readers = {readonly [Question in AgentQuery]: (result: unknown) => AgentReplies[Question]}
@@ -17,9 +18,9 @@ export const READERS: Readers = {
         disks: rowsOf(row.disk).flatMap((disk) => asText(disk.dev) ?? []),
       }),
     ),
-  'get-host-name': (result) => ({hostname: asText(fieldsOf(result)['host-name']) ?? ''}),
+  'get-host-name': (result) => ({hostname: asText(asRecord(result)['host-name']) ?? ''}),
   'get-osinfo': (result) => {
-    const row = fieldsOf(result)
+    const row = asRecord(result)
     return defined({
       id: asText(row.id),
       name: asText(row.name),
@@ -35,7 +36,7 @@ export const READERS: Readers = {
   // The agent returns nanoseconds.
   'get-time': (result) => ({timeMs: Math.round((asNumber(result) ?? 0) / 1e6)}),
   'get-timezone': (result) => {
-    const row = fieldsOf(result)
+    const row = asRecord(result)
     return defined({zone: asText(row.zone), offsetSeconds: asNumber(row.offset) ?? 0})
   },
   'get-users': (result) =>
@@ -54,7 +55,7 @@ export const READERS: Readers = {
       canOffline: asFlag(row['can-offline']),
     })),
   info: (result) => {
-    const row = fieldsOf(result)
+    const row = asRecord(result)
     const commands = rowsOf(row.supported_commands)
     const named = (enabled: boolean): string[] =>
       commands
@@ -67,16 +68,12 @@ export const READERS: Readers = {
 
 /** The results of `fstrim`, one for each file system. */
 export function trimmedPaths(result: unknown): TrimmedPath[] {
-  return rowsOf(fieldsOf(result).paths).map((row) =>
+  return rowsOf(asRecord(result).paths).map((row) =>
     defined({path: asText(row.path) ?? '', trimmedBytes: asNumber(row.trimmed), error: asText(row.error)}),
   )
 }
 
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null && !Array.isArray(value) ? (value as Fields) : {}
-}
-
 /** A list of objects, or an empty list if it is missing. */
 export function rowsOf(value: unknown): Fields[] {
-  return Array.isArray(value) ? value.map((row) => fieldsOf(row)) : []
+  return Array.isArray(value) ? value.map((row) => asRecord(row)) : []
 }

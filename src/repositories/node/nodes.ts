@@ -1,6 +1,7 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import {deviceVotes, type QuorumDevice} from '../../domain/cluster/votes.js'
+import {asRecord} from '../../domain/unknown-value.js'
 import {requestAndParse, asNumber, asText, record, records, type Fields, asFlag} from '../reply.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
@@ -52,7 +53,7 @@ export class NodeRepository {
   /** Size and free space of the node's root file system, where uploads are stored temporarily. */
   rootSpace(node: string): ResultAsync<{readonly totalBytes?: number; readonly freeBytes?: number}, Failure> {
     return this.read(node).map(({rootfs}) => {
-      const {avail, total} = fieldsOf(rootfs)
+      const {avail, total} = asRecord(rootfs)
       return defined({totalBytes: asNumber(total), freeBytes: asNumber(avail)})
     })
   }
@@ -134,19 +135,19 @@ export class NodeRepository {
 }
 
 function detailsFrom(node: string, row: Fields): NodeDetails {
-  const kernel = fieldsOf(row['current-kernel'])
-  const cpu = fieldsOf(row.cpuinfo)
-  const memory = fieldsOf(row.memory)
-  const swap = fieldsOf(row.swap)
-  const root = fieldsOf(row.rootfs)
+  const kernel = asRecord(row['current-kernel'])
+  const cpu = asRecord(row.cpuinfo)
+  const memory = asRecord(row.memory)
+  const swap = asRecord(row.swap)
+  const root = asRecord(row.rootfs)
   const load = Array.isArray(row.loadavg) ? row.loadavg.flatMap((value) => asNumber(value) ?? []) : []
   return defined({
     node,
     // `pve-manager/8.4.1/2a5fa54a8503f96d`
     version: asText(row.pveversion)?.split('/')[1],
     kernel: asText(kernel.release) ?? asText(row.kversion),
-    bootMode: asText(fieldsOf(row['boot-info']).mode),
-    secureBoot: row['boot-info'] === undefined ? undefined : asFlag(fieldsOf(row['boot-info']).secureboot),
+    bootMode: asText(asRecord(row['boot-info']).mode),
+    secureBoot: row['boot-info'] === undefined ? undefined : asFlag(asRecord(row['boot-info']).secureboot),
     cpuModel: asText(cpu.model),
     cpuSockets: asNumber(cpu.sockets),
     cpuCores: asNumber(cpu.cores),
@@ -162,10 +163,6 @@ function detailsFrom(node: string, row: Fields): NodeDetails {
     rootUsedBytes: asNumber(root.used),
     uptimeSeconds: asNumber(row.uptime),
   })
-}
-
-function fieldsOf(value: unknown): Fields {
-  return typeof value === 'object' && value !== null ? (value as Fields) : {}
 }
 
 /** Switches nodes on and off. */

@@ -10,6 +10,7 @@ import {
   type Position,
   type Resource,
 } from '../../domain/resource/resource.js'
+import {asRecord} from '../../domain/unknown-value.js'
 import type {Comparison} from './compare.js'
 import type {Assessment, Refusal} from './kind.js'
 import {kindOf} from './stages.js'
@@ -105,8 +106,7 @@ export function fileKeyOf(resource: Pick<Resource, 'kind' | 'settings'>, key: st
     value === undefined ? {} : toDocument(kindOf(resource), {[key]: value}),
   )
   if (field === undefined) return key
-  const [inner] =
-    typeof converted === 'object' && converted !== null && !Array.isArray(converted) ? Object.keys(converted) : []
+  const [inner] = Object.keys(asRecord(converted))
   return inner === undefined ? field : `${field}.${inner}`
 }
 

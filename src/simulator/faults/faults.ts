@@ -1,3 +1,4 @@
+import {jsonOf} from '../../domain/unknown-value.js'
 import {changeSystem} from '../system/disk.js'
 import {apiFailure, type Answer, success} from '../http/answer.js'
 import {type Json, PveError} from '../kernel/pve-error.js'
@@ -294,17 +295,9 @@ function checkOccurrences({nth = 1, every = 1, times = 1}: Occurrences): void {
 function checkRequestFault(spec: RequestFault): void {
   checkOccurrences(spec)
   if (spec.kind === 'delay' && !(spec.seconds >= 0)) throw new FaultError('usage', 'a delay is so many seconds')
-  if (spec.kind === 'answer' && !isJson(spec.data)) throw new FaultError('usage', 'the data of an answer is JSON')
+  if (spec.kind === 'answer' && jsonOf(spec.data) === undefined)
+    throw new FaultError('usage', 'the data of an answer is JSON')
   if (spec.kind !== 'fail' || spec.status === undefined) return
   if (!Number.isInteger(spec.status) || spec.status < 400 || spec.status > 599)
     throw new FaultError('usage', 'the status of a failure is a number from 400 to 599')
-}
-
-function isJson(text: string): boolean {
-  try {
-    JSON.parse(text)
-    return true
-  } catch {
-    return false
-  }
 }

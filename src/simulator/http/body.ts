@@ -1,3 +1,4 @@
+import {jsonOf} from '../../domain/unknown-value.js'
 import type {ParamValue} from '../kernel/call.js'
 
 /** A request that the server refuses before it calls the API. `text` is the body; most refusals have none. */
@@ -53,10 +54,8 @@ export function decodeBody(body: Buffer, contentType: string | undefined): RawPa
 }
 
 function decodeJson(text: string): RawParameters {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch {
+  const value = jsonOf(text)
+  if (value === undefined) {
     const at = errorOffset(text)
     const rest = text.slice(at)
     const before = rest === '' ? '(end of string)' : rest.slice(0, 20)

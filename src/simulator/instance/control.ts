@@ -1,5 +1,6 @@
 import http from 'node:http'
 
+import {jsonOf} from '../../domain/unknown-value.js'
 import {sameText} from '../access/secrets.js'
 import {FaultError, type FaultSpec} from '../faults/fault.js'
 
@@ -112,10 +113,6 @@ export function askControl(
 }
 
 function parseReply(text: string): ControlOutcome {
-  try {
-    const reply = JSON.parse(text) as ControlReply
-    return typeof reply.ok === 'boolean' ? reply : 'refused'
-  } catch {
-    return 'refused'
-  }
+  const reply = jsonOf(text) as ControlReply | null | undefined
+  return typeof reply?.ok === 'boolean' ? reply : 'refused'
 }

@@ -5,6 +5,7 @@ import {trimmedLines} from '../../../domain/text/lines.js'
 import {redact} from '../../../domain/text/redact.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import {startTimeout} from '../../../domain/time/time-limit.js'
+import {jsonOf} from '../../../domain/unknown-value.js'
 import {ProgramTimeout} from './ending.js'
 import type {Ended, Programs, Running} from './program.js'
 
@@ -189,10 +190,8 @@ function answerOf<Keys extends z.core.$ZodShape>(
     )
   }
 
-  let document: unknown
-  try {
-    document = JSON.parse(text)
-  } catch {
+  const document = jsonOf(text)
+  if (document === undefined) {
     return err(
       text.trim() === ''
         ? 'the program printed nothing, but must print JSON (at least {})'

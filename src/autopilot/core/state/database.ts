@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {jsonOf} from '../../../domain/unknown-value.js'
 import {QueryCache} from './query-cache.js'
 import {SCHEMA, SCHEMA_VERSION} from './schema.js'
 import type {Row, Sqlite, SqliteModule, Statement} from './sqlite.js'
@@ -193,11 +194,7 @@ export class Database {
 
 /** Parses the JSON in a column. Returns undefined for NULL and for text that is not JSON. */
 export function parseJson<T>(text: unknown): T | undefined {
-  try {
-    return typeof text === 'string' ? ((JSON.parse(text) as T | null) ?? undefined) : undefined
-  } catch {
-    return undefined
-  }
+  return typeof text === 'string' ? ((jsonOf(text) as T | null) ?? undefined) : undefined
 }
 
 /** Parses a column that holds a JSON array. Any other value counts as an empty array. */

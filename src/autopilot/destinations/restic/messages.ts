@@ -1,4 +1,5 @@
 import type * as z from 'zod/mini'
+import {jsonOf} from '../../../domain/unknown-value.js'
 
 /**
  * Matches restic's error for a reachable storage without a repository. A wrong login or a broken connection prints
@@ -50,11 +51,7 @@ const FORGED_PACK = /pack ([\da-f]{8})[\da-f]* contains \d+ errors.*(?:Blob ID d
 
 /** Parses JSON that restic printed. Returns undefined for any other text. */
 export function parseJson<T>(text: string, schema: z.ZodMiniType<T>): T | undefined {
-  try {
-    return schema.safeParse(JSON.parse(text)).data
-  } catch {
-    return undefined
-  }
+  return schema.safeParse(jsonOf(text)).data
 }
 
 /** Returns the short IDs of the repository files and snapshots that a message from restic mentions. */

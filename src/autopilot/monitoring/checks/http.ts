@@ -5,6 +5,7 @@ import {isRedirect, MAX_REDIRECTS, RedirectChain} from '../../../domain/text/red
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {described, optional} from '../../../domain/described.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {jsonOf} from '../../../domain/unknown-value.js'
 import {count, text, webAddress} from '../../core/settings/fields.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
 import type {CheckKind, HealthCheckContext, CheckWith, InsideCheck, Problem} from '../../core/drivers/check.js'
@@ -116,13 +117,8 @@ async function responseProblem(check: HttpCheck, response: IncomingMessage): Pro
 }
 
 function jsonProblem(text: string, wanted: NonNullable<HttpCheck['json']>): Problem {
-  let document: unknown
-  try {
-    document = JSON.parse(text)
-  } catch {
-    return 'did not return JSON'
-  }
-
+  const document = jsonOf(text)
+  if (document === undefined) return 'did not return JSON'
   for (const [path, value] of Object.entries(wanted)) {
     const found = path
       .split('.')

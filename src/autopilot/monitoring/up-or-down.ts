@@ -1,4 +1,5 @@
 import {defined} from '../../domain/defined.js'
+import {shortList} from '../../domain/text/lines.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
@@ -132,8 +133,7 @@ function changeOf(
   const affected = [...all.values()]
     .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
     .map(({name}) => name)
-  const more = affected.length > MAX_NAMED ? ` and ${affected.length - MAX_NAMED} more` : ''
-  const names = affected.length === 0 ? '' : `\nAffected: ${affected.slice(0, MAX_NAMED).join(', ')}${more}`
+  const names = affected.length === 0 ? '' : `\nAffected: ${shortList(affected, MAX_NAMED)}`
   return [{event, name: current.name, since: current.since, text: `${current.problem}${names}`}]
 }
 

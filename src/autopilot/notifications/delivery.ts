@@ -1,6 +1,7 @@
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import {uuidFrom} from '../../domain/text/uuid.js'
 import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -118,13 +119,9 @@ export class Delivery {
   private byMessageId(due: readonly StoredNotification[]): Map<string, StoredNotification[]> {
     const groups = byCause(due.filter(({message}) => message === undefined))
     const digestId = groups.length > MAX_SEPARATE ? this.newId() : undefined
-    const messages = new Map<string, StoredNotification[]>()
-    for (const notification of due) {
+    return groupBy(due, (notification) => {
       const first = groups.find((group) => group.includes(notification))?.[0] ?? notification
-      const id = notification.message ?? digestId ?? first.id
-      messages.set(id, [...(messages.get(id) ?? []), notification])
-    }
-
-    return messages
+      return notification.message ?? digestId ?? first.id
+    })
   }
 }

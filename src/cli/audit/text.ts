@@ -1,6 +1,7 @@
 import {UNKNOWN_CODES} from '../../domain/audit/codes.js'
 import type {AuditFinding} from '../../domain/audit/finding.js'
 import type {AuditReport, GuestAudit} from '../../domain/audit/report.js'
+import {counted} from '../../domain/text/lines.js'
 import type {Column} from '../output/columns.js'
 import type {View} from '../output/format.js'
 import {asList, asTime, asUptime} from '../output/human.js'
@@ -58,10 +59,6 @@ function findingLines({advice, code, fix, message, severity}: AuditFinding): str
   if (advice !== undefined) lines.push(`  ${advice}`)
   if (fix !== undefined) lines.push(`  ${fix}`)
   return lines
-}
-
-function counted(count: number, noun: string): string {
-  return `${count} ${noun}${count === 1 ? '' : 's'}`
 }
 
 async function paint(text: string): Promise<string> {

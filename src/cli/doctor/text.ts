@@ -1,5 +1,5 @@
 import {SEVERITIES, type Finding, type Severity} from '../../domain/doctor/finding.js'
-import {oneLine} from '../../domain/text/lines.js'
+import {oneLine, shortList} from '../../domain/text/lines.js'
 import {textWidth, truncate} from '../output/text-width.js'
 
 const COLORS = {error: 'red', warning: 'yellow', info: 'blue'} as const satisfies Record<Severity, string>
@@ -64,7 +64,5 @@ function merged(findings: readonly Finding[]): Finding[] {
 /** Shortens a list of names, e.g. `db, git, ci and 4 more`. */
 function shortened(subject: string): string {
   const names = subject.split(', ')
-  return names.length <= MAX_NAMES + 1
-    ? subject
-    : `${names.slice(0, MAX_NAMES).join(', ')} and ${names.length - MAX_NAMES} more`
+  return names.length <= MAX_NAMES + 1 ? subject : shortList(names, MAX_NAMES)
 }

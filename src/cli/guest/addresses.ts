@@ -3,6 +3,7 @@ import {ok} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import {guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {parseCidr, type Cidr} from '../../domain/text/ip-address.js'
+import {shortList} from '../../domain/text/lines.js'
 import {
   addressesOfMany,
   AddressService,
@@ -29,10 +30,9 @@ export async function withAddresses<G extends Guest>(
 }
 
 function remark(type: GuestType, unknown: readonly UnknownAddresses[]): string {
-  const named = unknown.slice(0, NAMED).map(({guest, why}) => `${guest.name ?? guest.vmid} (${reasonOf(why)})`)
-  const more = unknown.length > NAMED ? ` and ${unknown.length - NAMED} more` : ''
+  const named = unknown.map(({guest, why}) => `${guest.name ?? guest.vmid} (${reasonOf(why)})`)
   const noun = `running ${guestNoun(type)}${unknown.length === 1 ? '' : 's'}`
-  return `the addresses of ${unknown.length} ${noun} are not known: ${named.join(', ')}${more}`
+  return `the addresses of ${unknown.length} ${noun} are not known: ${shortList(named, NAMED)}`
 }
 
 function reasonOf({details, message}: UnknownAddresses['why']): string {

@@ -4,6 +4,7 @@ import {confirmFlags, countFlag, dryRunFlag} from '../../cli/flags.js'
 import {nodeMoveFlags} from '../../cli/node/move-command.js'
 import {rebalanceTables} from '../../cli/node/rebalance-table.js'
 import {placementFlags, policyOf} from '../../cli/placement-flags.js'
+import {counted} from '../../domain/text/lines.js'
 import {RebalanceService, type Rebalance as Plan} from '../../services/migration/rebalance.js'
 
 export default class Rebalance extends BaseCommand {
@@ -38,16 +39,12 @@ Rebalancing moves each guest at most once, and only to a node with the storage, 
     return runChange(this, plan, flags, {
       planned: planText,
       done: (done) =>
-        done.balanced ? planText(done) : `${rebalanceTables(done)}\n${counted(done.moves.length)} moved`,
-      question: `Move ${counted(plan.preview.moves.length)}?`,
+        done.balanced ? planText(done) : `${rebalanceTables(done)}\n${counted(done.moves.length, 'guest')} moved`,
+      question: `Move ${counted(plan.preview.moves.length, 'guest')}?`,
     })
   }
 }
 
 function planText(plan: Plan): string {
   return `${rebalanceTables(plan)}${plan.balanced ? '\nalready balanced: no move would help' : ''}`
-}
-
-function counted(guests: number): string {
-  return guests === 1 ? '1 guest' : `${guests} guests`
 }

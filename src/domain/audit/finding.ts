@@ -1,6 +1,7 @@
 import {defined} from '../defined.js'
 import {groupBy} from '../group-by.js'
 import {guestArgumentFor, nameOf, type Guest} from '../guest.js'
+import {shortList} from '../text/lines.js'
 import {shellLine} from '../text/shell-words.js'
 import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
 
@@ -87,6 +88,5 @@ function rankOf({code, severity}: AuditFinding): number {
 
 function namesOf(guests: readonly Guest[]): string {
   const names = guests.map((guest) => nameOf(guest))
-  if (names.length <= MAX_NAMES + 1) return names.join(', ')
-  return `${names.slice(0, MAX_NAMES).join(', ')} and ${names.length - MAX_NAMES} more`
+  return names.length <= MAX_NAMES + 1 ? names.join(', ') : shortList(names, MAX_NAMES)
 }

@@ -2,6 +2,7 @@ import {dictionary} from '../dictionary.js'
 import {defined} from '../defined.js'
 import type {Guest} from '../guest.js'
 import {formatRetention, type Retention} from '../backup/retention.js'
+import {listItems} from '../text/lines.js'
 
 export const BACKUP_MODES = ['snapshot', 'suspend', 'stop'] as const
 export type BackupMode = (typeof BACKUP_MODES)[number]
@@ -159,10 +160,7 @@ export function optionText(key: string, value: unknown): string | undefined {
   const text = String(value)
   if (key === 'prune-backups' || key === 'fleecing') return text.split(',').sort().join(',')
   if (!LISTS.has(key)) return text
-  return text
-    .split(/[\s,;]+/)
-    .filter((item) => item !== '')
-    .join(',')
+  return listItems(text).join(',')
 }
 
 /** The guests that a job backs up. A pool includes the pools within it (`lab/inner` belongs to `lab`). */

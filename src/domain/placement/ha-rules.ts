@@ -1,3 +1,4 @@
+import {listItems} from '../text/lines.js'
 import {naturalOrder} from '../text/natural-order.js'
 
 /** HA rules of Proxmox VE 9; the groups of older releases are converted to node affinities. */
@@ -31,13 +32,10 @@ const ELSEWHERE = -1
 /** Parses nodes with priorities (`pve1:2,pve2`); the default priority is 0. */
 export function readNodePriorities(text: string): Map<string, number> {
   return new Map(
-    text
-      .split(/[\s,;]+/)
-      .filter((item) => item !== '')
-      .map((item) => {
-        const [node = '', priority = '0'] = item.split(':')
-        return [node, Number(priority)] as const
-      }),
+    listItems(text).map((item) => {
+      const [node = '', priority = '0'] = item.split(':')
+      return [node, Number(priority)] as const
+    }),
   )
 }
 

@@ -2,6 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
 import {normalizeFingerprint} from '../text/fingerprint.js'
 import {fail, failure, type Failure} from '../failure.js'
+import {listItems} from '../text/lines.js'
 import type {StorageDefinition} from './definition.js'
 import {BOOLEAN_OPTIONS, storageTypeOf, type StorageType, type StorageTypeName} from './types.js'
 import {closest} from '../text/suggest.js'
@@ -97,12 +98,14 @@ export function checkStorageValues(
     const shape = SHAPES[option]
     if (shape !== undefined && !shape.pattern.test(String(value))) return err(unlike(option, value, shape.hint))
     if (option === 'content') {
-      const wrong = contentProblem(name, type, listOf(value))
+      const wrong = contentProblem(name, type, listItems(String(value)))
       if (wrong !== undefined) return err(wrong)
     }
 
     if (option === 'bwlimit') {
-      const wrong = listOf(value).find((part) => !new RegExp(`^(?:${LIMITS.join('|')})=\\d+(?:\\.\\d+)?$`).test(part))
+      const wrong = listItems(String(value)).find(
+        (part) => !new RegExp(`^(?:${LIMITS.join('|')})=\\d+(?:\\.\\d+)?$`).test(part),
+      )
       if (wrong !== undefined)
         return err(unlike(option, wrong, `Use KiB/s for ${LIMITS.join(', ')}, e.g. restore=102400,move=51200`))
     }
@@ -137,11 +140,11 @@ export function matchesStorageValue(
     case 'content':
       return sameWords(
         definition.content,
-        listOf(value).filter((kind) => kind !== 'none'),
+        listItems(String(value)).filter((kind) => kind !== 'none'),
       )
 
     case 'nodes':
-      return sameWords(definition.nodes ?? [], listOf(value))
+      return sameWords(definition.nodes ?? [], listItems(String(value)))
     case 'shared':
       return definition.shared === asBoolean(value)
     case 'disable':
@@ -163,12 +166,6 @@ export function flagOf(option: string): string {
 
 function asBoolean(value: boolean | number | string): boolean {
   return value === true || value === 1 || value === '1'
-}
-
-function listOf(value: boolean | number | string): string[] {
-  return String(value)
-    .split(/[\s,;]+/)
-    .filter((word) => word !== '')
 }
 
 function sameWords(a: readonly string[], b: readonly string[]): boolean {
@@ -205,7 +202,7 @@ function contentProblem(
 /** A retention policy needs a storage for backups. */
 function retentionWithoutBackups({content, defaultContent}: StorageType, values: StorageValues): Result<void, Failure> {
   const rule = ['prune-backups', 'max-protected-backups'].find((option) => values[option] !== undefined)
-  const kinds = values['content'] === undefined ? defaultContent : listOf(values['content'])
+  const kinds = values['content'] === undefined ? defaultContent : listItems(String(values['content']))
   return rule === undefined || kinds.includes('backup') || !content.includes('backup')
     ? ok(undefined)
     : fail('usage', `${rule} needs the content type backup`, {

@@ -6,6 +6,17 @@ export function trimmedLines(text: string): string[] {
     .filter((line) => line !== '')
 }
 
+/** Splits a list in the way Proxmox VE does: at commas, semicolons and white space. Empty items are dropped. */
+export function listItems(text: string): string[] {
+  return text.split(/[\s,;]+/).filter((item) => item !== '')
+}
+
+/** Joins the first `max` names with commas, and counts the rest: `db, git and 4 more`. */
+export function shortList(names: readonly string[], max: number): string {
+  const more = names.length > max ? ` and ${names.length - max} more` : ''
+  return `${names.slice(0, max).join(', ')}${more}`
+}
+
 /** Formats a count with its noun: `1 guest`, `3 guests`. */
 export function counted(count: number, noun: string): string {
   return `${count} ${noun}${count === 1 ? '' : 's'}`

@@ -2,6 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {listItems} from '../../domain/text/lines.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {Secret} from '../../domain/text/secret.js'
 import type {StorageRule} from '../../domain/snapshot/limits.js'
@@ -99,12 +100,12 @@ function revealed(parameters: StorageParameters): Record<string, boolean | numbe
 
 function definitionFrom(row: Fields): StorageDefinition {
   const type = asText(row.type) ?? ''
-  const nodes = wordsOf(asText(row.nodes))
+  const nodes = listItems(asText(row.nodes) ?? '')
   return defined({
     storage: asText(row.storage) ?? '',
     type,
     // Proxmox VE returns the content types in random order.
-    content: wordsOf(asText(row.content))
+    content: listItems(asText(row.content) ?? '')
       .filter((kind) => kind !== 'none')
       .sort(),
     shared: asFlag(row.shared) || SHARED_TYPES.has(type),
@@ -126,8 +127,4 @@ function optionsFrom(row: Fields): StorageOptions {
   }
 
   return options
-}
-
-function wordsOf(text = ''): string[] {
-  return text.split(/[\s,;]+/).filter((word) => word !== '')
 }

@@ -1,5 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 
 /** The result of one of several targets. */
 export type TargetResult<T> = {readonly target: string} & (
@@ -25,12 +26,7 @@ export async function fanOut<I, T>(
   {parallel, failFast = false, signal, ...order}: FanOut<I>,
 ): Promise<TargetResult<T>[]> {
   const results: (TargetResult<T> | undefined)[] = targets.map(() => undefined)
-  const queues = new Map<number | string, number[]>()
-  for (const [index, target] of targets.entries()) {
-    const name = order.queueOf?.(target) ?? index
-    queues.set(name, [...(queues.get(name) ?? []), index])
-  }
-
+  const queues = groupBy(targets.keys(), (index) => order.queueOf?.(targets[index]!) ?? index)
   const waiting = [...queues.values()].values()
   let failed = false
   const worker = async (): Promise<void> => {

@@ -1,3 +1,4 @@
+import {listItems} from '../../domain/text/lines.js'
 import {propertyObject} from '../config/sections.js'
 import {die, paramError, PveError} from '../kernel/pve-error.js'
 import {fromMaxfiles} from './retention.js'
@@ -111,10 +112,7 @@ export function mergeJobOptions(old: JobOptions, changes: JobOptions, remove: re
 
 /** The VMIDs of a list in an option. */
 export function idsIn(value: unknown): readonly number[] {
-  return String(value ?? '')
-    .split(/[\s,;]+/)
-    .filter((item) => item !== '')
-    .map(Number)
+  return listItems(String(value ?? '')).map(Number)
 }
 
 /** VMIDs of the guests that a job selects, on one node or on all, including guests that do not exist. VMIDs of a list keep their order. */

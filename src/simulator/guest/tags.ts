@@ -1,3 +1,4 @@
+import {listItems} from '../../domain/text/lines.js'
 import {permissionError} from '../kernel/pve-error.js'
 
 import type {Call} from '../kernel/call.js'
@@ -6,12 +7,8 @@ import type {World} from '../kernel/world.js'
 /** Normalizes tags: without duplicates, separated by `;`, and by default sorted and in lower case. */
 export function uniqueTags(world: World, text: string): string {
   const {caseSensitive, ordering} = tagStyle(world)
-  const tags = [...new Set(splitTags(text).map((tag) => (caseSensitive ? tag : tag.toLowerCase())))]
+  const tags = [...new Set(listItems(text).map((tag) => (caseSensitive ? tag : tag.toLowerCase())))]
   return (ordering === 'config' ? tags : tags.sort()).join(';')
-}
-
-function splitTags(text: string): readonly string[] {
-  return text.split(/[\s,;]+/).filter((tag) => tag !== '')
 }
 
 function tagStyle(world: World): {caseSensitive: boolean; ordering: string} {
@@ -25,13 +22,13 @@ function tagStyle(world: World): {caseSensitive: boolean; ordering: string} {
 
 /** Checks that the caller may change tags: with the privilege for the guest's options, and for registered tags only as an administrator. */
 export function checkTags(call: Call, vmid: number, before: string, after: string): void {
-  const old = new Set(splitTags(before))
-  const now = new Set(splitTags(after))
+  const old = new Set(listItems(before))
+  const now = new Set(listItems(after))
   const changed = [...now].filter((tag) => !old.has(tag)).concat([...old].filter((tag) => !now.has(tag)))
   if (changed.length === 0) return
   const {world} = call
   const registered = world.store.of('datacenter').get('options')?.['registered-tags']
-  const privileged = new Set(Array.isArray(registered) ? registered.map(String) : splitTags(String(registered ?? '')))
+  const privileged = new Set(Array.isArray(registered) ? registered.map(String) : listItems(String(registered ?? '')))
   if (!call.has('/', 'Sys.Modify')) {
     for (const tag of changed) {
       if (privileged.has(tag)) permissionError(`/, Sys.Modify`)

@@ -1,3 +1,4 @@
+import {readNodePriorities} from '../../domain/placement/ha-rules.js'
 import type {Resource} from './resources.js'
 import type {ServiceRecord} from './records.js'
 import type {World} from '../kernel/world.js'
@@ -7,19 +8,6 @@ interface Wish {
   readonly priorities: ReadonlyMap<string, number>
   readonly strict: boolean
   readonly failback: boolean
-}
-
-/** Parses `n1:2,n2` into the priority of each node. */
-export function nodePriorities(text: string): ReadonlyMap<string, number> {
-  return new Map(
-    text
-      .split(/[\s,;]+/)
-      .filter((item) => item !== '')
-      .map((item) => {
-        const [node = '', priority = '0'] = item.split(':')
-        return [node, Number(priority)] as const
-      }),
-  )
 }
 
 /** True if the cluster has HA rules: since 9.0, after all groups of older versions have been migrated. */
@@ -32,7 +20,7 @@ function wishOf(world: World, resource: Resource): Wish | undefined {
   const group = resource.group === undefined ? undefined : world.store.of('haGroups').get(resource.group)
   if (group) {
     return {
-      priorities: nodePriorities(String(group['nodes'] ?? '')),
+      priorities: readNodePriorities(String(group['nodes'] ?? '')),
       strict: group['restricted'] === 1,
       failback: group['nofailback'] !== 1,
     }
@@ -41,7 +29,7 @@ function wishOf(world: World, resource: Resource): Wish | undefined {
   const rule = rulesOf(world, resource.sid).find(({type}) => type === 'node-affinity')
   return rule
     ? {
-        priorities: nodePriorities(String(rule['nodes'] ?? '')),
+        priorities: readNodePriorities(String(rule['nodes'] ?? '')),
         strict: rule['strict'] === 1,
         failback: resource.failback,
       }

@@ -1,4 +1,5 @@
 import {dictionary} from '../../domain/dictionary.js'
+import {listItems} from '../../domain/text/lines.js'
 import {commentLines} from '../config/sections.js'
 import {withOptions} from '../guest/guests.js'
 import {uniqueTags} from '../guest/tags.js'
@@ -59,11 +60,11 @@ export function normalOption(call: Call, key: string, value: number | string): n
   if (/^(?:rootfs|mp\d+)$/.test(key)) checkContentType(call.world, key, value)
   switch (key) {
     case 'nameserver': {
-      return splitList(value).join(' ')
+      return listItems(String(value)).join(' ')
     }
 
     case 'searchdomain': {
-      return splitList(value).join(' ')
+      return listItems(String(value)).join(' ')
     }
 
     case 'tags': {
@@ -83,12 +84,6 @@ export function normalOption(call: Call, key: string, value: number | string): n
       return value
     }
   }
-}
-
-function splitList(value: number | string): readonly string[] {
-  return String(value)
-    .split(/[\s,;]+/)
-    .filter((item) => item !== '')
 }
 
 function checkContentType(world: World, key: string, value: number | string): void {

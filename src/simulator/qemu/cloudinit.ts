@@ -1,6 +1,7 @@
 import {createHash} from 'node:crypto'
 
 import {netmask} from '../../domain/text/ip-address.js'
+import {listItems} from '../../domain/text/lines.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock} from '../guest/guests.js'
 import {loadVm, updateVm} from './vm.js'
@@ -117,9 +118,7 @@ function networkData(world: World, {config, node}: GuestRecord): string {
   }
 
   const dns = world.store.of('nodeConfig').get(`${node}/dns`) ?? world.store.of('nodeConfig').get(node)
-  const servers = String(config['nameserver'] ?? dns?.['dns1'] ?? '')
-    .split(/[\s,;]+/)
-    .filter(Boolean)
+  const servers = listItems(String(config['nameserver'] ?? dns?.['dns1'] ?? ''))
   const search = String(config['searchdomain'] ?? dns?.['search'] ?? '')
   if (servers.length > 0 || search !== '') {
     lines.push('    - type: nameserver')

@@ -1,5 +1,6 @@
 import {createHash, randomBytes} from 'node:crypto'
 
+import {listItems} from '../../domain/text/lines.js'
 import {die} from '../kernel/pve-error.js'
 import {isActiveOn} from './activation.js'
 import {optionKind, SECRET_OPTIONS} from './options.js'
@@ -182,7 +183,7 @@ function keyFingerprint(key: string): number | string {
 function checked(type: string, option: string, value: string): string {
   const {content, formats, noun} = storageType(type)
   if (option === 'content') {
-    const wanted = value.split(/[\s,;]+/).filter((item) => item !== '')
+    const wanted = listItems(value)
     const known = wanted.filter((item) => content.includes(item))
     if (known.includes('none') && known.length > 1) die("unable to combine 'none' with other content types")
     if (known.length === 0 && !content.includes('none'))
@@ -194,10 +195,6 @@ function checked(type: string, option: string, value: string): string {
   if (option === 'path' && noun === 'directory' && !/^[-/\w.@]+$/.test(value))
     die(`illegal path for directory storage: ${value}`)
   if (option === 'path') return value.replace(/(?<=.)\/+$/, '')
-  if (option === 'nodes')
-    return value
-      .split(/[\s,;]+/)
-      .filter((item) => item !== '')
-      .join(',')
+  if (option === 'nodes') return listItems(value).join(',')
   return value
 }

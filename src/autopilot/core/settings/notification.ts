@@ -1,5 +1,6 @@
 import {dictionary} from '../../../domain/dictionary.js'
-import {counted, trimmedLines} from '../../../domain/text/lines.js'
+import {groupBy} from '../../../domain/group-by.js'
+import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
 
 /** The categories of problems that cause alerts. A service can have only one unresolved problem in each category. */
 export const TOPICS = ['health', 'backup', 'restore-test', 'update', 'finding', 'channel'] as const
@@ -145,13 +146,9 @@ export function highestSeverity(severities: readonly Severity[]): Severity {
 
 /** Groups notifications by their cause, such as all backups that failed because the same disk was full. */
 export function byCause<N extends Notification>(notifications: readonly N[]): N[][] {
-  const groups = new Map<string, N[]>()
-  for (const notification of notifications) {
-    const {cause, event, id, phase} = notification
-    const key = cause === undefined ? id : `${phase} ${event} ${cause}`
-    groups.set(key, [...(groups.get(key) ?? []), notification])
-  }
-
+  const groups = groupBy(notifications, ({cause, event, id, phase}) =>
+    cause === undefined ? id : `${phase} ${event} ${cause}`,
+  )
   return [...groups.values()]
 }
 
@@ -191,8 +188,7 @@ const MAX_NAMED = 20
 
 /** Joins names with commas. A long list is cut off, and ends with the number of omitted names. */
 export function nameList(names: readonly string[]): string {
-  const more = names.length > MAX_NAMED ? ` and ${names.length - MAX_NAMED} more` : ''
-  return `${names.slice(0, MAX_NAMED).join(', ')}${more}`
+  return shortList(names, MAX_NAMED)
 }
 
 /**

@@ -1,5 +1,7 @@
+import {readNodePriorities} from '../../../domain/placement/ha-rules.js'
+import {listItems} from '../../../domain/text/lines.js'
 import {assertDigest, changed, digestOf, sectionValues, underLock} from '../../config/sections.js'
-import {hasRules, nodePriorities} from '../../ha/placement.js'
+import {hasRules} from '../../ha/placement.js'
 import {die, PveError, type Json} from '../../kernel/pve-error.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
@@ -69,9 +71,7 @@ function checkMigrated({world}: Call): void {
 }
 
 function resourcesOf(rule: PropertyRecord): readonly string[] {
-  return String(rule['resources'] ?? '')
-    .split(/[\s,;]+/)
-    .filter((sid) => sid !== '')
+  return listItems(String(rule['resources'] ?? ''))
 }
 
 /** PVE::API2::HA::Rules drops `disable=0`, so only `delete=disable` enables a rule. */
@@ -84,7 +84,7 @@ function normal(rule: PropertyRecord): PropertyRecord {
     ...rule,
     ...(rule['resources'] !== undefined && {resources: [...new Set(resourcesOf(rule))].sort().join(',')}),
     ...(rule['nodes'] !== undefined && {
-      nodes: [...nodePriorities(String(rule['nodes']))]
+      nodes: [...readNodePriorities(String(rule['nodes']))]
         .map(([node, priority]) => (priority === 0 ? node : `${node}:${priority}`))
         .sort()
         .join(','),
@@ -110,7 +110,7 @@ function checkMembers(call: Call, rule: PropertyRecord): void {
   const strangers = resourcesOf(rule).filter((sid) => !store.of('haResources').has(sid))
   if (strangers.length > 0) die(`cannot use unmanaged resource(s) ${strangers.join(', ')}.`)
   const members = new Set(call.world.members().map(({node}) => node))
-  const unknown = [...nodePriorities(String(rule['nodes'] ?? '')).keys()].filter((node) => !members.has(node))
+  const unknown = [...readNodePriorities(String(rule['nodes'] ?? '')).keys()].filter((node) => !members.has(node))
   if (unknown.length > 0) die(`cannot use non-existent node(s) ${unknown.sort().join(', ')}.`)
 }
 

@@ -1,3 +1,4 @@
+import {listItems} from '../../../domain/text/lines.js'
 import {assertDigest, changed, digestOf, sectionValues, underLock} from '../../config/sections.js'
 import {hasRules} from '../../ha/placement.js'
 import {parseSid, queueCommand, resources, verboseState, type Resource} from '../../ha/resources.js'
@@ -192,9 +193,7 @@ function forgetInRules({store}: World, sid: string): void {
 
 /** Separates nodes by commas, whatever separator was used. */
 function normalGroup(entry: PropertyRecord): PropertyRecord {
-  const nodes = String(entry['nodes'] ?? '')
-    .split(/[\s,;]+/)
-    .filter((node) => node !== '')
+  const nodes = listItems(String(entry['nodes'] ?? ''))
   return {...entry, nodes: [...new Set(nodes)].join(',')}
 }
 

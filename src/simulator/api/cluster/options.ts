@@ -1,3 +1,4 @@
+import {listItems} from '../../../domain/text/lines.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {commentLines, propertyObject} from '../../config/sections.js'
 
@@ -87,9 +88,7 @@ function modernize(options: {[key: string]: Json}): void {
 
 function tagList(value: Json | undefined): string[] {
   if (Array.isArray(value)) return value.map(String)
-  return String(value ?? '')
-    .split(/[\s,;]+/)
-    .filter((tag) => tag !== '')
+  return listItems(String(value ?? ''))
 }
 
 /** The tags that the caller may set on guests: `user-tag-access` decides, and only administrators may use registered tags. */

@@ -1,3 +1,4 @@
+import {listItems} from '../../../domain/text/lines.js'
 import {execute, executionStatus, readFile, runCommand, setPassword, writeFile} from '../../qemu/agent/agent.js'
 import {PLAIN_COMMANDS} from '../../qemu/agent/commands.js'
 
@@ -16,7 +17,7 @@ function commandOf(call: Call): readonly string[] {
   const value = call.params['command']
   if (Array.isArray(value)) return value.map(String)
   const text = String(value ?? '')
-  return text.includes('\0') ? text.replace(/\0+$/, '').split('\0') : text.split(/[\s,;]+/).filter(Boolean)
+  return text.includes('\0') ? text.replace(/\0+$/, '').split('\0') : listItems(text)
 }
 
 /** The guest agent (docs/proxmox/guests.md, "Guest agent"). */

@@ -15,9 +15,23 @@ export function asNumber(value: unknown): number | undefined {
   return Number.isNaN(number) ? undefined : number
 }
 
+/** Rounds averages, which have fractions of bytes. */
+export function asRounded(value: unknown): number | undefined {
+  const number = asNumber(value)
+  return number === undefined ? undefined : Math.round(number)
+}
+
 export function asText(value: unknown): string | undefined {
   if (typeof value === 'string') return value === '' ? undefined : value
   return typeof value === 'number' ? String(value) : undefined
+}
+
+/** Converts an option that is returned as an object back into a property string. */
+export function asPropertyString(value: unknown): string | undefined {
+  if (typeof value !== 'object' || value === null) return asText(value)
+  return Object.entries(value)
+    .map(([key, part]) => `${key}=${String(part)}`)
+    .join(',')
 }
 
 export function asFlag(value: unknown): boolean {

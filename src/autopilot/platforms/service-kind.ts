@@ -103,6 +103,17 @@ export interface ServiceKind {
   updater?(service: ServiceSettings, update: ProgramUpdate, autopilot: Autopilot): PromiseLike<Result<Updater, Failure>>
 }
 
+/**
+ * Requires the guest's SSH address in `update.host`. Without it, updates would run on the autopilot's own machine.
+ * @param noun what the advice calls the guest
+ */
+export function missingUpdateHost({update}: Fields, noun: string): Missing[] {
+  const {host, strategy} = Object(update) as Fields
+  return update === undefined || host !== undefined || strategy === 'plugin'
+    ? []
+    : [{path: ['update', 'host'], remedy: `add the SSH address of the ${noun}, e.g. root@nas`}]
+}
+
 /** Builds the backup and restore functions of a file-based service type from a description of its files. */
 export function fromFiles(layout: ServiceFiles): Pick<ServiceKind, 'layout' | 'source'> {
   return {layout, source: (service, autopilot) => fileSource(service, layout, autopilot)}

@@ -103,7 +103,8 @@ async function statOf(file: string) {
   return stat(file).catch(() => undefined)
 }
 
-async function* asBytes(source: AsyncIterable<Uint8Array | string>): AsyncGenerator<Uint8Array> {
+/** Encodes the text chunks of a stream as UTF-8. */
+export async function* asBytes(source: AsyncIterable<Uint8Array | string>): AsyncGenerator<Uint8Array> {
   for await (const chunk of source) yield typeof chunk === 'string' ? Buffer.from(chunk) : chunk
 }
 

@@ -5,6 +5,7 @@ import path from 'node:path'
 import {ok, ResultAsync, type Result} from 'neverthrow'
 import type {ByteSource} from '../../domain/text/bytes.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {asBytes} from './local-file.js'
 import type {Runtime} from './runtime.js'
 
 /** Data to upload. Call `close` after the upload, even if it failed. */
@@ -151,10 +152,6 @@ async function* piecesOf(handle: FileHandle): AsyncGenerator<Uint8Array> {
     next = read(turn, at)
     yield piece
   }
-}
-
-async function* asBytes(stream: AsyncIterable<Uint8Array | string>): AsyncGenerator<Uint8Array> {
-  for await (const chunk of stream) yield typeof chunk === 'string' ? Buffer.from(chunk) : chunk
 }
 
 function cannotRead(what: string, error: unknown): Failure {

@@ -9,7 +9,17 @@ import {
   type ReplicationRun,
 } from '../../domain/job/job.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
-import {asGuestType, asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {
+  asFlag,
+  asGuestType,
+  asNumber,
+  asPropertyString,
+  asText,
+  record,
+  records,
+  requestAndParse,
+  type Fields,
+} from '../reply.js'
 
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
@@ -158,7 +168,7 @@ function jobFrom(row: Fields): BackupJob {
   const {'next-run': nextRun, type: _type, ...options} = row
   const next = asNumber(nextRun)
   const vmid = idsIn(row.vmid)
-  const keep = optionsText(row['prune-backups'])
+  const keep = asPropertyString(row['prune-backups'])
   const mailTo = asText(row.mailto)
   const mode = asText(row.mode) as BackupMode | undefined
   return defined({
@@ -178,7 +188,7 @@ function jobFrom(row: Fields): BackupJob {
     keep: keep === undefined ? undefined : parseRetention(keep).unwrapOr(undefined),
     notesTemplate: asText(row['notes-template']),
     protected: row.protected === undefined ? undefined : asFlag(row.protected),
-    fleecing: optionsText(row.fleecing),
+    fleecing: asPropertyString(row.fleecing),
     mailTo: mailTo?.split(/[\s,;]+/).filter((address) => address !== ''),
     mailNotification: asText(row.mailnotification),
     notificationMode: asText(row['notification-mode']),
@@ -209,14 +219,6 @@ function includedFrom(row: Fields): IncludedGuest {
       ]
     }),
   })
-}
-
-/** Converts an option that is returned as an object back into a property string. */
-function optionsText(value: unknown): string | undefined {
-  if (typeof value !== 'object' || value === null) return asText(value)
-  return Object.entries(value)
-    .map(([key, part]) => `${key}=${String(part)}`)
-    .join(',')
 }
 
 function idsIn(value: unknown): number[] {

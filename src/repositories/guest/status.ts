@@ -1,6 +1,6 @@
 import {defined} from '../../domain/defined.js'
 import type {CurrentGuestStatus, UsagePoint} from '../../domain/guest/now.js'
-import {asFlag, asNumber, asText, type Fields} from '../reply.js'
+import {asFlag, asNumber, asRounded, asText, type Fields} from '../reply.js'
 import type {GuestRef} from './guest-api.js'
 
 /** Parses the current state of a guest from `…/status/current`. */
@@ -27,17 +27,11 @@ export function pointFrom(row: Fields, {type}: GuestRef): UsagePoint {
   return defined({
     time: new Date((asNumber(row.time) ?? 0) * 1000).toISOString(),
     cpuUsage: asNumber(row.cpu),
-    memoryUsedBytes: roundOptional(row.mem),
-    diskUsedBytes: type === 'lxc' ? roundOptional(row.disk) : undefined,
-    netInBytesPerSecond: roundOptional(row.netin),
-    netOutBytesPerSecond: roundOptional(row.netout),
-    diskReadBytesPerSecond: roundOptional(row.diskread),
-    diskWriteBytesPerSecond: roundOptional(row.diskwrite),
+    memoryUsedBytes: asRounded(row.mem),
+    diskUsedBytes: type === 'lxc' ? asRounded(row.disk) : undefined,
+    netInBytesPerSecond: asRounded(row.netin),
+    netOutBytesPerSecond: asRounded(row.netout),
+    diskReadBytesPerSecond: asRounded(row.diskread),
+    diskWriteBytesPerSecond: asRounded(row.diskwrite),
   })
-}
-
-/** Rounds averages, which have fractions of bytes. */
-function roundOptional(value: unknown): number | undefined {
-  const number = asNumber(value)
-  return number === undefined ? undefined : Math.round(number)
 }

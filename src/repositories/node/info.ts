@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {asFlag, requestAndParse, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
+import {asFlag, asNumber, asRounded, asText, record, records, requestAndParse, upidText, type Fields} from '../reply.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {HistorySpan} from '../../domain/guest/now.js'
@@ -191,19 +191,15 @@ function certificateFrom(node: string, row: Fields): NodeCertificate {
 }
 
 function pointFrom(row: Fields): NodeUsagePoint {
-  const roundOptional = (value: unknown): number | undefined => {
-    const number = asNumber(value)
-    return number === undefined ? undefined : Math.round(number)
-  }
   return defined({
     time: new Date((asNumber(row.time) ?? 0) * 1000).toISOString(),
     cpuUsage: asNumber(row.cpu),
     ioWait: asNumber(row.iowait),
     loadAverage: asNumber(row.loadavg),
-    memoryUsedBytes: roundOptional(row.memused),
-    swapUsedBytes: roundOptional(row.swapused),
-    rootUsedBytes: roundOptional(row.rootused),
-    netInBytesPerSecond: roundOptional(row.netin),
-    netOutBytesPerSecond: roundOptional(row.netout),
+    memoryUsedBytes: asRounded(row.memused),
+    swapUsedBytes: asRounded(row.swapused),
+    rootUsedBytes: asRounded(row.rootused),
+    netInBytesPerSecond: asRounded(row.netin),
+    netOutBytesPerSecond: asRounded(row.netout),
   })
 }

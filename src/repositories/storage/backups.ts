@@ -7,13 +7,14 @@ import type {GuestType} from '../../domain/guest.js'
 import type {RetentionMark} from '../../domain/backup/retention.js'
 import {VolumeApi} from './volume-api.js'
 import {
-  requestAndParse,
   asFlag,
   asGuestType,
   asNumber,
+  asPropertyString,
   asText,
   record,
   records,
+  requestAndParse,
   upidText,
   type Fields,
 } from '../reply.js'
@@ -89,7 +90,7 @@ export class BackupRepository extends VolumeApi {
       `read the backup defaults of node ${node}`,
       () => this.node(node).vzdump.defaults.$get(defined({storage})),
       record,
-    ).map((row) => defined({storage: asText(row.storage), keep: keepText(row['prune-backups'])}))
+    ).map((row) => defined({storage: asText(row.storage), keep: asPropertyString(row['prune-backups'])}))
   }
 
   list(node: string, storage: string, vmid?: number): ResultAsync<BackupVolume[], Failure> {
@@ -211,11 +212,4 @@ function fileFrom(row: Fields): BackupFile {
     sizeBytes: asNumber(row.size),
     modifiedAt: modified === undefined ? undefined : new Date(modified * 1000).toISOString(),
   })
-}
-
-function keepText(value: unknown): string | undefined {
-  if (typeof value !== 'object' || value === null) return asText(value)
-  return Object.entries(value)
-    .map(([rule, count]) => `${rule}=${String(count)}`)
-    .join(',')
 }

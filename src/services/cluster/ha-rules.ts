@@ -19,14 +19,6 @@ export interface HaRule {
   readonly strict: boolean
 }
 
-export interface HaRuleRequest {
-  readonly name: string
-  readonly kind: NewHaRule['kind']
-  readonly guests: readonly string[]
-  readonly nodes: readonly string[]
-  readonly strict: boolean
-}
-
 export interface HaRuleChange extends HaRule, TaskResult {
   readonly changed: true
 }
@@ -73,7 +65,7 @@ export class HaRuleService extends Service {
     )
   }
 
-  planCreate(request: HaRuleRequest): ResultAsync<Plan<HaRuleChange, HaRuleChange>, Failure> {
+  planCreate(request: HaRule): ResultAsync<Plan<HaRuleChange, HaRuleChange>, Failure> {
     const {kind, name} = request
     const targets = {names: request.guests, selectors: [], all: false}
     const gate = kind === 'nodes' ? okAsync(undefined) : this.releases.require(`Keeping guests ${kind}`, '9.0')

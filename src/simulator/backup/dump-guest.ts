@@ -3,30 +3,22 @@ import {die, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {hasRoom} from '../storage/files.js'
 import {findVolume, volumeSupports} from '../storage/volumes.js'
-import {archiveName, isServer, measure, newArchive} from './archive.js'
+import {archiveName, isServer, measure, newArchive, type Target} from './archive.js'
 import {failForSpace} from './full-storage.js'
 import {guestVolumes, type GuestVolume} from './guest-volumes.js'
 import {type JobOptions, keepRules, notesOf, recordText} from './job-options.js'
 import {duration, logTime} from './local-time.js'
 import {backupOwner, checkLimits, pruneStorage, removeMarked} from './retention.js'
-import {type Disk, restoreRun, saveDisks, saveFiles, totalsLine} from './save-disks.js'
+import {restoreRun, saveDisks, saveFiles, totalsLine, type Backup, type Disk} from './save-disks.js'
 
-import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
-import type {Destination} from './destination.js'
 
 const MIB = 1024 ** 2
 const GIB = 1024 ** 3
 
-export interface Dump {
-  readonly world: World
-  readonly node: string
+export interface Dump extends Backup, Target {
   /** The user who started the job. */
   readonly user: string
-  readonly task: Task
-  readonly options: JobOptions
-  readonly destination: Destination
-  readonly vmid: number
 }
 
 type Mode = 'snapshot' | 'stop' | 'suspend'

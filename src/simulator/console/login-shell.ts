@@ -11,15 +11,11 @@ export interface Machine {
 export async function getty(tty: Tty, machine: Machine): Promise<void> {
   for (;;) {
     tty.write(`\n${machine.issue}\n\n`)
-    const user = await askName(tty, machine)
-    tty.write('Password: ')
-    const password = await tty.read({hidden: true})
-    tty.write('\n')
-    if (password.kind === 'text') await shell(tty, machine, user)
+    await login(tty, machine)
   }
 }
 
-/** A single login on a node. */
+/** A single login, as on the console of a node. */
 export async function login(tty: Tty, machine: Machine): Promise<void> {
   const user = await askName(tty, machine)
   tty.write('Password: ')

@@ -1,5 +1,6 @@
 import type {BackupDamage, ClusterFault} from '../faults/fault.js'
 import type {Json} from './pve-error.js'
+import type {UpidParts} from './upid.js'
 
 /**
  * Every collection of the simulated cluster, by name, with the type of its records. Records are plain JSON. A noun that needs another collection adds a line
@@ -404,16 +405,8 @@ export interface NetworkRecord {
   readonly pending?: PropertyRecord | null
 }
 
-export interface TaskRecord {
+export interface TaskRecord extends UpidParts {
   readonly upid: string
-  readonly node: string
-  readonly type: string
-  readonly id: string
-  /** The user, with `!token` if a token started the task. */
-  readonly user: string
-  readonly pid: number
-  readonly pstart: number
-  readonly starttime: number
   readonly endtime?: number
   /** Exit status; absent while the task is running. */
   readonly status?: string

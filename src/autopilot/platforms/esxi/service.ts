@@ -5,7 +5,7 @@ import {esxiGuest, esxiLimitations} from './hypervisor.js'
 import {ESXI_BACKUP_MODES, esxiHostname} from './settings.js'
 import {text} from '../../core/settings/fields.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {fromHypervisor, type Fields, type ServiceKind} from '../service-kind.js'
+import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
 
 /** A virtual machine on an ESXi host. */
 export const esxi: ServiceKind = {
@@ -31,13 +31,7 @@ export const esxi: ServiceKind = {
   },
   withoutFiles: 'to back up files, add a second service of type generic',
   read: ({esxi: vm}: Pick<ServiceSettings, 'esxi'>) => (vm === undefined ? {} : {esxi: vm}),
-  missing({update}) {
-    // Updates need the VM's SSH address in `update.host`. Without it, they would run on the autopilot's own machine.
-    const {host, strategy} = Object(update) as Fields
-    return update === undefined || host !== undefined || strategy === 'plugin'
-      ? []
-      : [{path: ['update', 'host'], remedy: 'add the SSH address of the VM, e.g. root@nas'}]
-  },
+  missing: (settings) => missingUpdateHost(settings, 'VM'),
   checks({esxi: vm}) {
     if (vm === undefined) return []
     const findProblem: GuestCheck['findProblem'] = async (autopilot, signal) => {

@@ -8,7 +8,7 @@ import {UPDATE_OVERLAYS} from './overlays.js'
 import {domainOf, runOfTestGuest} from './virsh.js'
 import {path} from '../../core/settings/fields.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {fromHypervisor, type Fields, type ServiceKind} from '../service-kind.js'
+import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
 import {fileSettings} from '../files/settings.js'
 
 interface DomainService extends ServiceSettings {
@@ -42,12 +42,7 @@ export const libvirt: ServiceKind = {
     volatile: [UPDATE_OVERLAYS],
     ...(Array.isArray(folders) && {restorePaths: folders.map((folder) => posix.resolve(String(folder)))}),
   }),
-  missing({update}) {
-    const {host: address, strategy} = Object(update) as Fields
-    return update === undefined || address !== undefined || strategy === 'plugin'
-      ? []
-      : [{path: ['update', 'host'], remedy: 'add the SSH address of the VM, e.g. root@nas'}]
-  },
+  missing: (settings) => missingUpdateHost(settings, 'VM'),
   checks: ({domain}: DomainService) => [
     {
       type: 'command',

@@ -3,7 +3,7 @@ import {optional} from '../../../domain/described.js'
 import type {GuestCheck} from '../../monitoring/checks/guest.js'
 import {findGuestProblem, pluginHypervisor, pluginLimitations} from './hypervisor.js'
 import {hostName, text} from '../../core/settings/fields.js'
-import {fromHypervisor, type Fields, type ServiceKind} from '../service-kind.js'
+import {fromHypervisor, missingUpdateHost, type ServiceKind} from '../service-kind.js'
 import {plugin} from './service.js'
 
 const {exclude: _exclude, volatile: _volatile, ...pluginSettings} = plugin.settings
@@ -26,13 +26,7 @@ export const pluginGuest: ServiceKind = {
     guest: String(guest ?? name),
     ...defined({runsOn: runsOn as string | undefined}),
   }),
-  missing({update}) {
-    // Updates need the guest's SSH address in `update.host`. Without it, they would run on the autopilot's own machine.
-    const {host, strategy} = Object(update) as Fields
-    return update === undefined || host !== undefined || strategy === 'plugin'
-      ? []
-      : [{path: ['update', 'host'], remedy: 'add the SSH address of the guest, e.g. root@nas'}]
-  },
+  missing: (settings) => missingUpdateHost(settings, 'guest'),
   checks({guest = '', plugin: own, runsOn = 'localhost'}) {
     const findProblem: GuestCheck['findProblem'] = ({programs}, signal) =>
       findGuestProblem(own!, guest, programs, signal)

@@ -4,12 +4,11 @@ import {defined} from '../../domain/defined.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseStorageMap} from '../../domain/backup/restore-plan.js'
+import {MIB} from '../../domain/units.js'
 import type {RestoreRequest} from '../../services/backup/restore-request.js'
 import {bandwidthFlag, countFlag, duplicateFlag, memoryFlag, textFlag, textsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 import {memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
-
-const MIB = 1024 ** 2
 
 export const restoreFlags = {
   as: textFlag(

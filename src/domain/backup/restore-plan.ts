@@ -10,11 +10,10 @@ import {naturalOrder} from '../text/natural-order.js'
 import {netValue, parseNetSpec} from '../device/net-spec.js'
 import type {GuestNeeds} from '../placement/facts.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
+import {GIB, MIB} from '../units.js'
 import {passedThroughDisks} from './root-settings.js'
 import type {SavedConfig} from './saved-config.js'
 
-const GIB = 1024 ** 3
-const MIB = 1024 ** 2
 const STANDARD_MTU = 1500
 
 /** The storage for all disks, or for the disks of each original storage. */

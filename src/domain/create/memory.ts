@@ -3,9 +3,8 @@ import {fail, type Failure} from '../failure.js'
 import {formatSize} from '../text/size.js'
 
 import type {GuestOptions} from '../guest-config/options.js'
+import {MIB} from '../units.js'
 import type {CreationDefaults} from './defaults.js'
-
-const MIB = 2 ** 20
 
 /** Fails with `usage` unless the memory is a whole number of MiB and at least 16 MiB, as Proxmox VE requires. */
 export function checkMemory(bytes: number | undefined): Result<void, Failure> {

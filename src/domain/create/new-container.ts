@@ -1,3 +1,4 @@
+import {MIB} from '../units.js'
 import {isBindMount, type ContainerSetup} from './container-setup.js'
 import {plainOptions} from './memory.js'
 import type {CreationDefaults} from './defaults.js'
@@ -7,7 +8,6 @@ import type {StorageNeed} from '../placement/new-guest.js'
 import {netValue, type NetSpec} from '../device/net-spec.js'
 import type {Secret} from '../text/secret.js'
 
-const MIB = 2 ** 20
 /** The defaults of Proxmox VE for a container. */
 export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB
 /** The default disk size in Proxmox VE's wizard. The API's default of 4 GiB fills up after the first updates. */

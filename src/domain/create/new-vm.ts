@@ -1,5 +1,6 @@
 import type {GuestOptions} from '../guest-config/options.js'
 import {err, ok, type Result} from 'neverthrow'
+import {MIB} from '../units.js'
 import type {CreationDefaults} from './defaults.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import {fail, type Failure} from '../failure.js'
@@ -18,7 +19,6 @@ import {
   type VmHardware,
 } from './vm-hardware.js'
 
-const MIB = 2 ** 20
 const DEFAULT_BRIDGE = 'vmbr0'
 /** Size reserved for a TPM state, an EFI disk or a cloud-init drive. Proxmox VE decides the real size, a few MiB at most. */
 const SMALL_BYTES = 4 * MIB

@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
+import {GIB, MIB} from '../units.js'
 import type {CreationDefaults} from './defaults.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import {fail, type Failure} from '../failure.js'
@@ -8,9 +9,6 @@ import type {NetSpec} from '../device/net-spec.js'
 import {formatSize, parseSize} from '../text/size.js'
 
 import type {GuestOptions} from '../guest-config/options.js'
-
-const MIB = 2 ** 20
-const GIB = 2 ** 30
 
 /** The requested hardware. Absent values default to those of a new VM, or for a clone to those of its template. */
 export interface VmHardware {

@@ -5,9 +5,7 @@ import type {GuestType} from '../guest.js'
 import {readOptions, type OptionGrammar} from '../text/option-grammar.js'
 import {formatPropertyString, splitPropertyString, type PropertyPart} from '../text/property-string.js'
 import {formatSize, parseSize} from '../text/size.js'
-
-const MIB = 2 ** 20
-const GIB = 2 ** 30
+import {GIB, MIB} from '../units.js'
 
 /** A requested disk or mount point, parsed from e.g. `local-lvm:32GiB,ssd,discard`. */
 export interface DiskSpec {

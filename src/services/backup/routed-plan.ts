@@ -7,12 +7,12 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import {readDisk} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {GIB} from '../../domain/units.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
 import {isRootLogin, restoreRoute, withoutKeys} from './restore-route.js'
 
-const GIB = 1024 ** 3
 /** Storage types on which a container volume can be a folder without a size limit. */
 const WITH_SUBVOLUMES = new Set(['btrfs', 'dir', 'nfs', 'zfspool'])
 /**

@@ -14,6 +14,7 @@ import {importWarnings, silentDrops} from '../../domain/import/advice.js'
 import {importOptions} from '../../domain/import/devices.js'
 import {importStorages, type ImportStorages, type PlannedImport} from '../../domain/import/storages.js'
 import {formatSize} from '../../domain/text/size.js'
+import {MIB} from '../../domain/units.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import type {FreshGuest, SetupSteps} from '../create/finish.js'
 import {
@@ -31,7 +32,6 @@ import {ImportSourceService} from './sources.js'
 
 export interface CheckedImport extends GuestCreateRequest, PlannedImport {}
 
-const MIB = 2 ** 20
 /** Memory of a VM that has no `memory` option, in MiB. */
 const DEFAULT_MEMORY = 512
 

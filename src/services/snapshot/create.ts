@@ -19,6 +19,7 @@ import {
 } from '../../domain/snapshot/limits.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {ZonedTime} from '../../domain/time/zone.js'
+import {MIB} from '../../domain/units.js'
 import {changeOf} from '../lookup/guests.js'
 import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
@@ -30,7 +31,6 @@ import {isTaskStillRunning} from '../operation/wait-options.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 
-const MIB = 1024 ** 2
 const TASKS = {qemu: 'qmsnapshot', lxc: 'vzsnapshot'} as const
 
 /** The requested kind of snapshot. */

@@ -1,3 +1,4 @@
+import {GIB, MIB} from '../../domain/units.js'
 import {checkLock, checkWritable, guestLabel, setOptions} from '../guest/guests.js'
 import {die, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
@@ -12,9 +13,6 @@ import {backupOwner, checkLimits, pruneStorage, removeMarked} from './retention.
 import {restoreRun, saveDisks, saveFiles, totalsLine, type Backup, type Disk} from './save-disks.js'
 
 import type {World} from '../kernel/world.js'
-
-const MIB = 1024 ** 2
-const GIB = 1024 ** 3
 
 export interface Dump extends Backup, Target {
   /** The user who started the job. */

@@ -1,4 +1,5 @@
 import {dictionary} from '../../domain/dictionary.js'
+import {MIB} from '../../domain/units.js'
 import {addUnused} from '../guest/snapshots.js'
 import {backupContents, type BackupContents} from '../guest/backup-contents.js'
 import {checkLock, checkProtection, checkVmidUnused, withOptions} from '../guest/guests.js'
@@ -27,7 +28,6 @@ import {localTime} from './local-time.js'
 import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
 
-const MIB = 1024 ** 2
 const DATA_SPEED = 150 * MIB
 const HOLE_SPEED = 1024 * MIB
 const DECOMPRESS = dictionary<string>({gz: 'zcat', lzo: 'lzop -d -c', zst: 'zstd -q -d -c'})

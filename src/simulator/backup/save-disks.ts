@@ -1,5 +1,6 @@
 import {randomUUID} from 'node:crypto'
 
+import {MIB} from '../../domain/units.js'
 import {isTemplate, withOptions} from '../guest/guests.js'
 import {newRun} from '../guest/power.js'
 import {setRun} from '../qemu/power.js'
@@ -10,7 +11,6 @@ import type {World} from '../kernel/world.js'
 import type {Task} from '../kernel/tasks.js'
 import type {JobOptions} from './job-options.js'
 
-const MIB = 1024 ** 2
 /** Speeds in bytes per second. Holes are only skipped; data is read, compressed and written. */
 const HOLE_SPEED = 1024 * MIB
 const DATA_SPEED = 150 * MIB

@@ -1,3 +1,4 @@
+import {MIB} from '../../domain/units.js'
 import {damageLine} from '../backup/damage.js'
 import {die, type Json} from '../kernel/pve-error.js'
 import {checkActivation} from '../storage/activation.js'
@@ -10,7 +11,6 @@ import type {Log} from './volumes.js'
 
 /** Size of an extracted template archive compared to the archive. */
 const UNPACKED_FACTOR = 2
-const MIB = 1024 ** 2
 /** Bytes that tar reads at once. */
 const TAR_RECORD = 10_240
 /** Option of tar for each compression. */

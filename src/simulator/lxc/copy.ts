@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 
+import {GIB} from '../../domain/units.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {volumeKey, type VolumeRecord} from '../kernel/state.js'
 import {baseName, findVolume, renameVolume} from '../storage/volumes.js'
@@ -9,7 +10,6 @@ import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import type {MountPoint} from './mount-points.js'
 
-const GIB = 1024 ** 3
 /** Seconds to copy one GiB of files. */
 const SECONDS_PER_GIB = 8
 const LEAST_SECONDS = 0.5

@@ -1,3 +1,4 @@
+import {GIB} from '../../domain/units.js'
 import {checkReadable} from '../backup/damage.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {backupContents, rawLxcLines, type BackupContents} from '../guest/backup-contents.js'
@@ -21,7 +22,6 @@ import type {GuestConfig, VolumeRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 
-const GIB = 1024 ** 3
 const DEFAULT_ROOT_GIB = 4
 const DEFAULT_MEMORY = 512
 const DEFAULT_SWAP = 512

@@ -1,4 +1,5 @@
 import {parsePropertyString} from '../../domain/text/property-string.js'
+import {MIB} from '../../domain/units.js'
 import {haStatus} from '../guest/ha-request.js'
 import {isTemplate} from '../guest/guests.js'
 import {guestLimits, guestUsage} from '../views/guest-figures.js'
@@ -9,8 +10,6 @@ import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
 type Entry = {[key: string]: Json}
-
-const MIB = 1024 * 1024
 
 /** A container in the list of its node. */
 export function listEntry(world: World, guest: GuestRecord): Entry {

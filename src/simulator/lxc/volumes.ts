@@ -1,5 +1,6 @@
 import {randomUUID} from 'node:crypto'
 
+import {KIB, MIB} from '../../domain/units.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
@@ -13,8 +14,6 @@ import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 import type {Feature} from '../storage/types.js'
 
-const KIB = 1024
-const MIB = 1024 ** 2
 /** Share of a volume that an empty file system uses. */
 const EMPTY_FILESYSTEM = 0.004
 

@@ -1,3 +1,4 @@
+import {MIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {mountPoints} from '../lxc/mount-points.js'
@@ -8,7 +9,6 @@ import {cloneTrouble, freeVolid, info, type Migration, unsendable} from './migra
 
 import type {World} from '../kernel/world.js'
 
-const MIB = 1024 ** 2
 /** Speed in bytes per second, and interval of progress messages. */
 const COPY_RATE = 100 * MIB
 const COPY_REPORT_SECONDS = 3

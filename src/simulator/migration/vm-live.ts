@@ -1,3 +1,4 @@
+import {MIB} from '../../domain/units.js'
 import {renderBytes} from '../qemu/copy.js'
 import {drivesOf} from '../qemu/disk/drives.js'
 import {guestUsage} from '../views/guest-figures.js'
@@ -6,7 +7,6 @@ import {COPY_RATE, type LocalVolume} from './vm-volumes.js'
 
 import type {GuestRecord} from '../kernel/state.js'
 
-const MIB = 1024 ** 2
 /** Speed of the memory transfer between nodes, in bytes per second. */
 const MEMORY_RATE = 110 * MIB
 

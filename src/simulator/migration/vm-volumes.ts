@@ -1,3 +1,4 @@
+import {MIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {
@@ -19,7 +20,6 @@ import {cloneTrouble, freeVolid, info, type Migration, sendAll, unsendable} from
 
 import type {World} from '../kernel/world.js'
 
-const MIB = 1024 ** 2
 /** Speed between nodes in bytes per second, and interval of progress messages. */
 export const COPY_RATE = 125e6
 const REPORT_SECONDS = 3

@@ -1,3 +1,4 @@
+import {MIB} from '../../domain/units.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, withOptions} from '../guest/guests.js'
 import {
@@ -28,7 +29,6 @@ import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 
-const MIB = 1024 ** 2
 /** Space for the state of devices, in addition to twice the memory. */
 const STATE_EXTRA = 500 * MIB
 const SNAPSHOT_SECONDS = 0.2

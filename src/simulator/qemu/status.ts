@@ -1,3 +1,4 @@
+import {MIB} from '../../domain/units.js'
 import {haStatus} from '../guest/ha-request.js'
 import {guestLimits, guestUsage} from '../views/guest-figures.js'
 import {PRESSURES, qmpStatus} from '../views/guest-status.js'
@@ -11,7 +12,6 @@ import type {World} from '../kernel/world.js'
 
 type Entry = {[key: string]: Json}
 
-const MIB = 1024 ** 2
 const SUPPORT = {
   'backup-fleecing': true,
   'backup-max-workers': true,

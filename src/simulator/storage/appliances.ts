@@ -1,6 +1,5 @@
+import {MIB} from '../../domain/units.js'
 import type {PropertyRecord} from '../kernel/state.js'
-
-const MIB = 1024 ** 2
 
 interface Appliance {
   readonly os: string

@@ -1,4 +1,5 @@
 import {dictionary} from '../../domain/dictionary.js'
+import {MIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 
 /** An image in the simulated OCI registry. */
@@ -9,7 +10,6 @@ export interface RegistryImage {
 }
 
 const HUB = 'docker.io'
-const MIB = 1024 ** 2
 
 /** The images of the simulated registry. */
 const IMAGES = dictionary<RegistryImage>({

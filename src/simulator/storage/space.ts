@@ -1,3 +1,4 @@
+import {KIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 import {Figures} from '../views/node-figures.js'
 import {storageType} from './types.js'
@@ -8,7 +9,6 @@ import {qcow2Preallocation, storageConfig} from './volumes.js'
 import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
-const KIB = 1024
 const CLUSTER = 64 * KIB
 /** Overhead of a qcow2 file: header, reference counts, first table, and the block with its last bytes. */
 const QCOW2_BASE = 3 * CLUSTER + 4 * KIB

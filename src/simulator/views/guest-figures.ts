@@ -1,9 +1,8 @@
+import {MIB} from '../../domain/units.js'
 import {diskSizes} from './disks.js'
 import {ext4Capacity} from './ext4.js'
 
 import type {GuestRecord} from '../kernel/state.js'
-
-const MIB = 1024 * 1024
 
 /** The limits of a guest's resources, from its configuration. */
 export interface GuestLimits {

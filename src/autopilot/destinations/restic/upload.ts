@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail} from '../../../domain/failure.js'
+import {KIB} from '../../../domain/units.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../core/drivers/destination.js'
 import type {Async, Payload} from '../../core/drivers/payload.js'
@@ -33,8 +34,6 @@ import {
 } from './snapshots.js'
 import {writeStream, writeTree, type Draft, type WriteContext} from './write.js'
 import {storedName} from '../../core/settings/settings.js'
-
-const KIB = 1024
 
 /**
  * Prepares an upload: checks the repository, and removes the leftovers of interrupted uploads. Returns the failures of

@@ -3,12 +3,11 @@ import {bootDisk, isCloudInitVolume, proxmoxSize, readDisk, storageOf} from '../
 import {isDiskKey} from '../../guest-config/keys.js'
 import type {GuestType} from '../../guest.js'
 import {formatPropertyString, parsePropertyString} from '../../text/property-string.js'
+import {GIB} from '../../units.js'
 import {isOn, plainValue, textWhere, type Field} from '../fields.js'
 import {isDocument, type Document, type FileValue} from '../resource.js'
 import type {Patch, Settings, Value} from '../settings.js'
 import {bytesOf, exactSize, mergeParts, partToFile, textOf, type Parts} from './values.js'
-
-const GIB = 2 ** 30
 
 /**
  * LVM rounds a volume up to whole extents. A disk that exceeds the desired size by less than this amount counts as

@@ -2,11 +2,10 @@ import * as z from 'zod/mini'
 
 import {proxmoxSize} from '../../device/disks.js'
 import {parseSize, type SizeUnit} from '../../text/size.js'
+import {MIB} from '../../units.js'
 import {isOn, plainValue, textWhere, type ValueType} from '../fields.js'
 import type {Document, FileValue} from '../resource.js'
 import type {Value} from '../settings.js'
-
-const MIB = 2 ** 20
 
 /** The parts of a property string, by their names in the API. */
 export type Parts = Map<string, string>

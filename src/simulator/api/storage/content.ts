@@ -1,4 +1,5 @@
 import {dictionary} from '../../../domain/dictionary.js'
+import {KIB} from '../../../domain/units.js'
 import {die, paramError, PveError} from '../../kernel/pve-error.js'
 import {volumeKey, type VolumeRecord} from '../../kernel/state.js'
 import {addressOf, checkVolumeAccess, requireDeletePrivilege, type VolumeAddress} from '../../storage/access.js'
@@ -14,7 +15,6 @@ import type {Call, Routes} from '../../kernel/call.js'
 import type {Task} from '../../kernel/tasks.js'
 import type {World} from '../../kernel/world.js'
 
-const KIB = 1024
 const UNIT = dictionary<number>({'': KIB, M: KIB ** 2, G: KIB ** 3})
 const ROOT = '/nodes/{node}/storage/{storage}/content'
 

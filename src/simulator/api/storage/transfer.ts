@@ -1,3 +1,4 @@
+import {MIB} from '../../../domain/units.js'
 import {descriptorIn} from '../../import/ovf.js'
 import {die, errorText, paramError} from '../../kernel/pve-error.js'
 import {applianceList, applianceSize} from '../../storage/appliances.js'
@@ -9,7 +10,6 @@ import {findVolume} from '../../storage/volumes.js'
 import type {Call, Routes} from '../../kernel/call.js'
 import type {Task} from '../../kernel/tasks.js'
 
-const MIB = 1024 ** 2
 /** Speed of copying a file, in bytes per second. */
 const COPY_SPEED = 200 * MIB
 /** Speed of downloads, in bytes per second. */

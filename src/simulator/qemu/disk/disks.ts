@@ -1,4 +1,5 @@
 import {dictionary} from '../../../domain/dictionary.js'
+import {GIB, KIB, MIB} from '../../../domain/units.js'
 import {foreignDisk} from '../../import/sources.js'
 import {die} from '../../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type VolumeRecord} from '../../kernel/state.js'
@@ -22,9 +23,6 @@ import {copyData, type Progress} from '../copy.js'
 
 import type {World} from '../../kernel/world.js'
 
-const KIB = 1024
-const MIB = 1024 * KIB
-const GIB = 1024 * MIB
 const CLOUDINIT_BYTES = 4 * MIB
 const TPM_BYTES = 4 * MIB
 const EFI_BYTES = dictionary<number>({'2m': 128 * KIB, '4m': 528 * KIB})

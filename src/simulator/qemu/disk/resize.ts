@@ -1,3 +1,4 @@
+import {KIB} from '../../../domain/units.js'
 import {die, paramError} from '../../kernel/pve-error.js'
 import {volumeKey, type VolumeRecord} from '../../kernel/state.js'
 import {resizeVolume} from '../../storage/allocate.js'
@@ -16,7 +17,6 @@ import type {Call} from '../../kernel/call.js'
 import type {Task} from '../../kernel/tasks.js'
 import type {World} from '../../kernel/world.js'
 
-const KIB = 1024
 const RESIZE_SECONDS = 0.3
 
 /** Enlarges a disk. All errors are reported in the task. */

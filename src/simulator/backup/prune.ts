@@ -119,24 +119,15 @@ function applyRule(
 function periodOf(rule: Exclude<(typeof RULES)[number], 'last'>, time: ZonedTime): string {
   const {year, month, day, hour} = time
   switch (rule) {
-    case 'hourly': {
+    case 'hourly':
       return `${year}/${month}/${day}/${hour}`
-    }
-
-    case 'daily': {
+    case 'daily':
       return `${year}/${month}/${day}`
-    }
-
-    case 'weekly': {
+    case 'weekly':
       return isoWeek(time)
-    }
-
-    case 'monthly': {
+    case 'monthly':
       return `${year}/${month}`
-    }
-
-    default: {
+    default:
       return String(year)
-    }
   }
 }

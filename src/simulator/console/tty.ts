@@ -107,39 +107,33 @@ export class Tty {
   private key(byte: number): void {
     switch (byte) {
       case RETURN:
-      case NEWLINE: {
+      case NEWLINE:
         this.show(Buffer.from('\r\n'))
         this.complete({kind: 'text', text: Buffer.from(this.line).toString('utf8')})
         break
-      }
 
       case BACKSPACE:
-      case DELETE: {
+      case DELETE:
         this.erase()
         break
-      }
 
-      case CTRL_U: {
+      case CTRL_U:
         while (this.line.length > 0) this.erase()
         break
-      }
 
-      case CTRL_C: {
+      case CTRL_C:
         this.echo('^C\r\n')
         this.complete({kind: 'interrupt'})
         break
-      }
 
-      case CTRL_D: {
+      case CTRL_D:
         if (this.line.length === 0) this.complete({kind: 'end'})
         break
-      }
 
-      default: {
+      default:
         this.line.push(byte)
         if (byte < 0x20 && byte !== TAB) this.echo(`^${String.fromCodePoint(byte + 0x40)}`)
         else if (!this.hidden) this.show(Buffer.from([byte]))
-      }
     }
   }
 

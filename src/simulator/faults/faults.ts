@@ -79,61 +79,52 @@ export class Faults {
       case 'drop':
       case 'delay':
       case 'truncate':
-      case 'answer': {
+      case 'answer':
         checkRequestFault(spec)
         this.requests.push({...counted, spec, matchesPath: pathPattern(spec.path ?? '/**')})
         break
-      }
 
       case 'task-fail':
       case 'task-hang':
       case 'task-kill':
       case 'task-warn':
-      case 'worker-fail': {
+      case 'worker-fail':
         checkOccurrences(spec)
         this.tasks.push({...counted, spec, matchesPath: () => true})
         break
-      }
 
-      case 'tickets-expired': {
+      case 'tickets-expired':
         expireTickets(this.world)
         break
-      }
 
       case 'boot-hang':
-      case 'init-missing': {
+      case 'init-missing':
         if (!this.world.store.of('guests').has(spec.vmid))
           throw new FaultError('not-found', `there is no guest ${spec.vmid}`)
         changeSystem(this.world, spec.vmid, {bootFault: spec.kind})
         break
-      }
 
-      case 'backup-damage': {
+      case 'backup-damage':
         damageBackup(this.world, spec)
         break
-      }
 
-      case 'backup-verify': {
+      case 'backup-verify':
         verifyBackups(this.world, spec.storage)
         break
-      }
 
-      case 'node-online': {
+      case 'node-online':
         this.forget('node-offline', spec.node)
         if (this.world.node(spec.node).power === 'off') await this.ground.powerOn(spec.node)
         break
-      }
 
-      case 'pvestatd-resume': {
+      case 'pvestatd-resume':
         this.forget('pvestatd-hang', spec.node)
         resumePvestatd(this.world, spec.node)
         break
-      }
 
-      default: {
+      default:
         await applyFault(this.ground, spec)
         this.world.store.of('faults').put(id, {id, spec})
-      }
     }
 
     this.lastId++

@@ -149,35 +149,28 @@ function checkUserGroup([, privileges, ...rest]: PermissionCheck, context: Permi
 function checkExpression(check: PermissionCheck, context: PermissionContext): PermissionResult {
   const [kind, ...operands] = check
   switch (kind) {
-    case 'and': {
+    case 'and':
       for (const operand of operands) {
         const result = checkExpression(operand as PermissionCheck, context)
         if (!result.ok) return result
       }
       return GRANTED
-    }
-    case 'or': {
+    case 'or':
       for (const operand of operands) {
         const result = checkAlternative(operand as PermissionCheck, context)
         if (result !== undefined) return result
       }
       return permissionDenied()
-    }
-    case 'perm': {
+    case 'perm':
       return checkPerm(check, context)
-    }
-    case 'perm-modify': {
+    case 'perm-modify':
       return checkPermModify(check, context)
-    }
-    case 'userid-param': {
+    case 'userid-param':
       return checkUserParam(check, context)
-    }
-    case 'userid-group': {
+    case 'userid-group':
       return checkUserGroup(check, context)
-    }
-    default: {
+    default:
       return failed('unknown permission test')
-    }
   }
 }
 

@@ -106,11 +106,10 @@ export class LocalManagers {
     const {type, vmid} = resource
     const base = `/nodes/{node}/${type}/{vmid}`
     switch (state) {
-      case 'started': {
+      case 'started':
         return isRunning ? 'nothing' : () => this.call(node, `POST ${base}/status/start`, {vmid})
-      }
 
-      case 'request_stop': {
+      case 'request_stop':
         if (!isRunning) return 'nothing'
         return () =>
           timeout === 0
@@ -120,17 +119,14 @@ export class LocalManagers {
                 forceStop: 1,
                 timeout: timeout ?? SHUTDOWN_SECONDS,
               })
-      }
 
       case 'migrate':
-      case 'relocate': {
+      case 'relocate':
         if (target === undefined || target === node) return 'nothing'
         return () => this.migrate(node, resource, target, state === 'migrate', isRunning)
-      }
 
-      default: {
+      default:
         return 'nothing'
-      }
     }
   }
 

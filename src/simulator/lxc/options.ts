@@ -59,30 +59,19 @@ export function optionExists(world: World, key: string): boolean {
 export function normalOption(call: Call, key: string, value: number | string): number | string {
   if (/^(?:rootfs|mp\d+)$/.test(key)) checkContentType(call.world, key, value)
   switch (key) {
-    case 'nameserver': {
+    case 'nameserver':
       return listItems(String(value)).join(' ')
-    }
-
-    case 'searchdomain': {
+    case 'searchdomain':
       return listItems(String(value)).join(' ')
-    }
-
-    case 'tags': {
+    case 'tags':
       return uniqueTags(call.world, String(value))
-    }
-
-    case 'unprivileged': {
+    case 'unprivileged':
       return die(`unable to modify read-only option: '${key}'`)
-    }
-
-    case 'hookscript': {
+    case 'hookscript':
       checkHookScript(call.world, String(value), call.node)
       return value
-    }
-
-    default: {
+    default:
       return value
-    }
   }
 }
 

@@ -164,7 +164,7 @@ function keepByType(
   kept: {[key: string]: Json},
 ): void {
   switch (given['type']) {
-    case 'bridge': {
+    case 'bridge':
       keep('bridge_ports', '')
       keep('bridge_stp', 'off')
       keep('bridge_fd', '0')
@@ -175,20 +175,17 @@ function keepByType(
       }
 
       break
-    }
 
-    case 'bond': {
+    case 'bond':
       keep('slaves', '')
       keep('bond_miimon', '100')
       keep('bond_mode', 'balance-rr')
       if (['802.3ad', 'balance-xor'].includes(String(kept['bond_mode']))) keep('bond_xmit_hash_policy', 'layer2')
       if (kept['bond_mode'] === 'active-backup') keep('bond-primary')
       break
-    }
 
-    default: {
+    default:
       break
-    }
   }
 }
 

@@ -58,20 +58,13 @@ export const qemuConsoleRoutes: Routes = {
 /** Runs one of a few supported commands of the QEMU monitor. */
 function monitor(call: Call, guest: GuestRecord, command: string): string {
   switch (command.trim()) {
-    case 'info status': {
+    case 'info status':
       return `VM status: ${guest.run?.paused ? 'paused' : 'running'}\r\n`
-    }
-
-    case 'info version': {
+    case 'info version':
       return `${qemuVersion(call.world)}\r\n`
-    }
-
-    case 'info name': {
+    case 'info name':
       return `${guestLimits(guest).name}\r\n`
-    }
-
-    default: {
+    default:
       return `unknown command: '${command.trim().split(/\s+/, 1)[0]}'\r\n`
-    }
   }
 }

@@ -14,40 +14,33 @@ const AGENT_VERSION = '9.2.0'
 export function defaultAnswer(world: World, guest: GuestRecord, command: string): Json {
   const {config, vmid, run} = guest
   switch (command) {
-    case 'fsfreeze-status': {
+    case 'fsfreeze-status':
       return run?.agent?.frozen ? 'frozen' : 'thawed'
-    }
 
     case 'fsfreeze-freeze':
-    case 'fsfreeze-thaw': {
+    case 'fsfreeze-thaw':
       return disksOf(guest).length
-    }
 
-    case 'fstrim': {
+    case 'fstrim':
       return {paths: [{path: '/', trimmed: 0, minimum: 0}]}
-    }
 
-    case 'get-fsinfo': {
+    case 'get-fsinfo':
       return disksOf(guest).map((name, index) => fileSystem(guest, name, index))
-    }
 
-    case 'get-host-name': {
+    case 'get-host-name':
       return {'host-name': hostName(guest)}
-    }
 
-    case 'get-memory-block-info': {
+    case 'get-memory-block-info':
       return {size: 134_217_728}
-    }
 
-    case 'get-memory-blocks': {
+    case 'get-memory-blocks':
       return Array.from({length: Math.max(1, Math.ceil(guestLimits(guest).maxmem / 134_217_728))}, (_, index) => ({
         'phys-index': index,
         online: true,
         'can-offline': index > 0,
       }))
-    }
 
-    case 'get-osinfo': {
+    case 'get-osinfo':
       return {
         id: 'debian',
         name: 'Debian GNU/Linux',
@@ -58,29 +51,24 @@ export function defaultAnswer(world: World, guest: GuestRecord, command: string)
         'kernel-release': '6.1.0-28-amd64',
         'kernel-version': '#1 SMP PREEMPT_DYNAMIC Debian 6.1.119-1 (2024-11-22)',
       }
-    }
 
-    case 'get-time': {
+    case 'get-time':
       return world.clock.nowMs() * 1_000_000
-    }
 
-    case 'get-timezone': {
+    case 'get-timezone':
       return {offset: 0, zone: 'UTC'}
-    }
 
-    case 'get-users': {
+    case 'get-users':
       return []
-    }
 
-    case 'get-vcpus': {
+    case 'get-vcpus':
       return Array.from({length: guestLimits(guest).maxcpu}, (_, index) => ({
         'logical-id': index,
         online: true,
         'can-offline': index > 0,
       }))
-    }
 
-    case 'info': {
+    case 'info':
       return {
         version: AGENT_VERSION,
         supported_commands: AGENT_COMMANDS.map((command) => ({
@@ -89,15 +77,12 @@ export function defaultAnswer(world: World, guest: GuestRecord, command: string)
           'success-response': true,
         })),
       }
-    }
 
-    case 'network-get-interfaces': {
+    case 'network-get-interfaces':
       return interfaces(vmid, config)
-    }
 
-    default: {
+    default:
       return {}
-    }
   }
 }
 

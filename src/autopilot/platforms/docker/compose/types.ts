@@ -155,27 +155,18 @@ export function problemsWithoutProject(containers: readonly Container[]): Contai
 function problemOf({isJob, isOptional, name}: ComposeService, container: Container): ContainerProblem | undefined {
   const {exitCode, health, restarts, status} = container
   switch (status) {
-    case 'running': {
+    case 'running':
       if (health === 'unhealthy') return {text: `${name} is unhealthy`, state: 'failed'}
       return health === 'starting' ? {text: `${name} is still starting`, state: 'starting'} : undefined
-    }
-
-    case 'created': {
+    case 'created':
       return {text: `${name} was not started`, state: 'failed'}
-    }
-
-    case 'restarting': {
+    case 'restarting':
       return {text: `${name} keeps restarting, with exit code ${exitCode}`, state: 'restarting'}
-    }
-
-    case 'exited': {
+    case 'exited':
       if ((isJob || isOptional || container.isFinishedJob === true) && exitCode === 0) return undefined
       return {text: `${name} exited with code ${exitCode}`, state: restarts ? 'restarting' : 'failed'}
-    }
-
-    default: {
+    default:
       return {text: `${name} is ${status}`, state: 'failed'}
-    }
   }
 }
 

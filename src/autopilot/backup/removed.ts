@@ -44,14 +44,16 @@ export async function findRemoved(autopilot: Autopilot, name: string): Promise<S
 /**
  * Fails with `already-exists` if a new service would continue, and later prune, the backups of a removed service that
  * had the same name but another folder.
+ * @param source the folder, or the file of a Compose project
  */
 export async function checkNotAdopting(
   autopilot: Autopilot,
   {host, name}: ServiceSettings,
-  folder: string,
+  source: string,
 ): Promise<Result<void, Failure>> {
   const {catalog, settings} = autopilot
   const service = removedService(name)
+  const folder = source.replace(/\/[^/]+\.ya?ml$/, '')
   await scanTarget(autopilot, primaryTarget(settings, service))
   const earlier = fileTargets(settings, service).flatMap((target) => existingReplicas(autopilot, target))
   const isOfFolder = ({components = [], host: address}: Receipt): boolean =>

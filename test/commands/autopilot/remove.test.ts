@@ -2,6 +2,9 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 import {parse} from 'yaml'
+import {Database} from '../../../src/autopilot/core/state/database.js'
+import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
+import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/run-command.js'
@@ -36,6 +39,15 @@ describe('autopilot remove, rename and uninstall', () => {
     fs.rmSync(at('photos/trip'), {recursive: true})
     await run('backup run photos')
     return (await backups('photos')).flatMap(({heldBy = []}) => heldBy).find((id) => /^[\da-f]{6}$/.test(id))!
+  }
+
+  /** Returns the service of each open or unsent alert about `photos`. */
+  async function pendingAlerts(): Promise<string[]> {
+    const database = Database.open(at('state/autopilot.db'), await loadSqlite())._unsafeUnwrap()
+    const {messages} = new AutopilotState(database, Date.now, process.pid)
+    const names = [...messages.open('backup').map(({name}) => name), ...messages.waiting(0).map(({service}) => service)]
+    database.close()
+    return names.filter((name) => name.startsWith('photos'))
   }
 
   beforeEach(() => {
@@ -88,14 +100,12 @@ describe('autopilot remove, rename and uninstall', () => {
 
   it('a removed service sends no more alerts, and its backups can be listed and restored', async () => {
     await backUp()
-    const alerts = `notifications: [{type: command, command: 'test -e ${at('online')} && cat >> ${at('alerts')}'}]\n`
-    folder.write(FILE, folder.read(FILE) + alerts)
+    folder.write(FILE, `${folder.read(FILE)}notifications: [{type: command, command: 'false'}]\n`)
     await loseFiles()
+    expect(await pendingAlerts()).to.deep.equal(['photos', 'photos'])
     await run('remove photos --yes')
-    folder.write('online', '')
+    expect(await pendingAlerts()).to.deep.equal([])
     await run('status')
-    const later = {runtime: {now: () => Date.now() + 3_600_000}}
-    await run('backup run', 0, later)
     expect((await backups()).map(({service}) => service)).to.deep.equal(Array.from({length: 4}, () => 'photos'))
 
     fs.rmSync(at('state'), {recursive: true})
@@ -103,8 +113,7 @@ describe('autopilot remove, rename and uninstall', () => {
     await run('restore photos --in-place --yes', EXIT_CODES.usage)
     await run(`restore photos --to ${at('out')}`)
     expect(fs.readdirSync(at('out'), {recursive: true}).join()).to.contain('cat.txt')
-    await run('backup run')
-    expect(fs.existsSync(at('alerts')) ? folder.read('alerts') : '').not.to.contain('photos')
+    expect(await pendingAlerts()).to.deep.equal([])
     await run('backup list phtos', 5)
   })
 

@@ -79,12 +79,13 @@ describe('the first hour', () => {
       ['Mail server', `127.0.0.1:${port}`],
       ['User name for the mail server'],
       ['packages in your containers', DOWN + DOWN],
-      ['second destination'],
+      ['second copy'],
       ['Password of'],
       ['Did it arrive'],
-      ['Write this to'],
+      ['Save this setup'],
       ['Where should the autopilot run'],
       ['first backup now', DOWN],
+      ['recovery kit for printing', DOWN],
     ]) {
       await terminal.sees(new RegExp(`${question}[^]*?\\u001B\\[\\d+G`))
       if (question === 'Did it arrive') expect(messages.get(address)).to.contain('test message')

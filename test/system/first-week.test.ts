@@ -146,18 +146,24 @@ for (const viewport of [PHONE, DESKTOP]) {
       const daemon = await user.starts('homelab autopilot init', [
         ['Back up a folder'],
         ['Folder to back up', '~/documents'],
-        ['Folder to store file backups', '~/backups'],
+        ['Where do you want to store', 'Another'],
+        ['Folder for the backups', '~/documents/backups'],
+        // That folder is refused, because it is inside the documents.
+        ['Folder for the backups', '~/backups'],
         ['How do you want to get alerts', DOWN + DOWN],
-        ['Copy the backups'],
-        ['Write this to'],
+        ['Where do you want to keep a second copy'],
+        ['Encrypt the backups'],
+        ['Save this setup'],
         ['Where should the autopilot run'],
         ['Make the first backup'],
+        ['Save the recovery kit', DOWN],
       ])
       expect(await daemon.sees(/http\S+login=/)).to.contain('first backup: done and verified')
 
-      await user.runs('homelab autopilot add folder', [['Folder to back up', '~/photos'], ['Service name']])
+      await user.runs('homelab autopilot add folder', [['Folder to back up', '~/photos'], ['Name for its backups']])
       await user.runs('homelab autopilot backup run photos')
       await user.runs('homelab autopilot add copy', [
+        ['Where do you want to keep a second copy', 'Another'],
         ['Folder or restic URL', '~/usb'],
         ['Is the disk always connected', DOWN],
         ['Encrypt the copies'],

@@ -192,6 +192,11 @@ export abstract class AutopilotCommand extends BaseCommand {
     throw new Forwarded(await this.unwrap(forward({command: this, typed, record, fileWords, connect})))
   }
 
+  /** Runs programs before there is a config file. */
+  protected get programs(): Programs {
+    return new Programs(programEnvironment(this.runtime.env), this.signal)
+  }
+
   /** Returns the config file's deployment record; undefined if the file is not deployed or does not exist. */
   protected deploymentRecord(): DeploymentRecord | undefined {
     const file = findAutopilotFile(this.environment, {file: this.file, onUnapproved() {}})

@@ -19,6 +19,8 @@ export interface DraftChoices {
   readonly root?: string | undefined
   /** The storage format for file backups. Default: `restic`. */
   readonly backend?: 'files' | 'restic'
+  /** The setting that encrypts the file backups, such as `repository_password_file`. */
+  readonly password?: Fields | undefined
   /** Guests that are not backed up. */
   readonly except?: readonly string[]
   readonly channels?: readonly Fields[]
@@ -58,6 +60,7 @@ export function escapeControls(text: string): string {
 export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoices): string {
   const {backend = 'restic', channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
   const {coverage, services = [], storage} = draft ?? {}
+  const password = Object.entries(choices.password ?? {})
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
   const lines = [
@@ -68,7 +71,8 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     `  schedule: "03:30"${coverage === undefined ? '' : '  # Proxmox jobs keep their own schedule and retention'}`,
     `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`,
     `  ${set('root', root, '/mnt/backups', 'folder on this machine for file backups')}`,
-    `  backend: ${backend}  # ${BACKEND_REMARKS[backend]}`,
+    `  backend: ${backend}  # ${BACKEND_REMARKS[password.length === 0 ? backend : 'encrypted']}`,
+    ...password.map(([key, value]) => `  ${key}: ${inline(value)}`),
     '  retention: {keep_last: 3, keep_daily: 14, keep_weekly: 8, keep_monthly: 6}',
     '  restore_testing: {enabled: true}  # tests every service once a month',
     ...(draft === undefined
@@ -114,6 +118,7 @@ function declarationLines(declarations: readonly Declaration[]): string[] {
 }
 
 const BACKEND_REMARKS = {
+  encrypted: 'stores only changes, encrypted with the password below',
   files: 'each backup is a full archive; use restic to store only changes',
   restic: 'stores only changes; the repository password is in restic.password in the backup.root folder',
 } as const

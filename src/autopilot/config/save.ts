@@ -71,11 +71,18 @@ export interface EditedFile {
   readonly unsaved: Pick<AutopilotOptions, 'serviceTexts' | 'text'>
 }
 
-/** Adds settings to the text of the file that defines their service, without saving it. Fails like `insertSetting`. */
-export function withInsertions(configFile: string, insertions: readonly Insertion[]): Result<EditedFile, Failure> {
+/**
+ * Adds settings to the text of the file that defines their service, without saving it. Fails like `insertSetting`.
+ * @param initial the text to start from if the file does not exist
+ */
+export function withInsertions(
+  configFile: string,
+  insertions: readonly Insertion[],
+  initial = '',
+): Result<EditedFile, Failure> {
   return safeTry(function* () {
     const file = fileWithService(configFile, insertions[0]?.service) ?? configFile
-    let text = existingText(file) ?? ''
+    let text = existingText(file) ?? initial
     for (const insertion of insertions) text = yield* insertSetting(text, insertion)
     return ok({file, text, unsaved: file === configFile ? {text} : {serviceTexts: new Map([[file, text]])}})
   })

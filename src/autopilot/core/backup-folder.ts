@@ -152,7 +152,8 @@ export function pathInShare(folder: string): string | undefined {
   return mount && `${mount.source}/${path.relative(mount.point, folder)}`
 }
 
-function mountTable(): string {
+/** Returns the contents of /proc/mounts; empty on systems without it. */
+export function mountTable(): string {
   try {
     return fs.readFileSync('/proc/self/mounts', 'utf8')
   } catch {

@@ -12,6 +12,7 @@ import {ScanBatch} from '../backup/scan.js'
 import {Survival} from '../restore/survival/survival.js'
 import {findLimitations} from '../platforms/limitations.js'
 import {lacksStorage, primaryTargets, UNSCHEDULED} from '../core/settings/target.js'
+import {readOnlyFolders} from './add/destination-check.js'
 import {accessLines, testAccess} from './deploy/try-access.js'
 import {reportSpace, reportUncovered, reportUnprotected} from '../cli/output/findings.js'
 import {databaseLines} from '../cli/output/databases.js'
@@ -82,6 +83,11 @@ export async function validateOnline(
         .map((found) => ({copies: found.length})),
     {parallel: 4, signal: autopilot.signal},
   )
+  const readOnly = (await readOnlyFolders(settings)).map((error) => ({
+    target: 'destination',
+    ok: false as const,
+    error,
+  }))
   const access = await testAccess(autopilot, batch)
   for (const warning of access.warnings) await command.warning(warning)
   const denied = access.results.flatMap((result) => (result.ok ? [] : result))
@@ -98,7 +104,7 @@ export async function validateOnline(
   const fitting = await reportSpace(command, destinations)
 
   const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))
-  const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...secrets, ...denied]
+  const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...readOnly, ...secrets, ...denied]
   const isValid = checked.every((result) => result.ok) && databases.every(({problem}) => problem === undefined)
   const lines = [
     ...previews.map((result) => (result.ok ? `${result.target}: to ${result.value.destination}` : failedText(result))),
@@ -109,6 +115,7 @@ export async function validateOnline(
         ? `${result.target}: ${result.value.copies === 1 ? '1 copy' : `${result.value.copies} copies`}`
         : failedText(result),
     ),
+    ...readOnly.map((problem) => failedText(problem)),
     ...secrets.map((result) => (result.ok ? `${result.target}: ready` : failedText(result))),
     ...accessLines(access),
     ...fitting,

@@ -3,6 +3,7 @@ import {checkbox, input, select} from '@inquirer/prompts'
 
 import {defined} from '../../domain/defined.js'
 import {printable} from '../output/text-width.js'
+import {wrapProse} from '../output/wrap.js'
 
 /** Answers by the argument (`name`) or flag (`--node`) that they belong to. Keys of all other questions start with `?`. */
 export type Answers = Readonly<Record<string, readonly string[]>>
@@ -32,6 +33,8 @@ export interface Question {
   readonly suggested?: string
   /** Validates a typed answer, and returns the error message if it is invalid. */
   readonly check?: (text: string, answers: Answers) => string | undefined
+  /** A slower check of a typed or selected answer. If it returns a reason, the question is asked again. */
+  readonly refusal?: (answer: string, answers: Answers) => Promise<string | undefined>
   readonly isMany?: boolean
   /** Message if there are no choices. Then the previous question is asked again. */
   readonly none?: (answers: Answers) => string
@@ -70,11 +73,19 @@ export async function askQuestions(
       if (last === undefined) return undefined
       at = last.at
       answers = last.before
-    } else {
-      asked.push({at, before: answers})
-      answers = {...answers, [question.key]: answer}
-      at += 1
+      continue
     }
+
+    const refusal = answer[0] === undefined ? undefined : await question.refusal?.(answer[0], answers)
+    if (refusal !== undefined) {
+      const text = wrapProse(`✘ ${printable(refusal)}`, process.stderr.columns)
+      process.stderr.write(`${styleText('red', text)}\n`)
+      continue
+    }
+
+    asked.push({at, before: answers})
+    answers = {...answers, [question.key]: answer}
+    at += 1
   }
 
   return answers

@@ -2,25 +2,24 @@ import {Flags, type Interfaces} from '@oclif/core'
 
 import {localPath} from '../../autopilot/setup/add/folders.js'
 import {currentContext} from '../../autopilot/cli/cluster-context.js'
-import {chooseBackend, passwordLines} from '../../autopilot/setup/init/backend.js'
-import {copiesOf, createTopic, mailChannels} from '../../autopilot/setup/init/choices.js'
-import {InitCommand, type Written} from '../../autopilot/setup/init/command.js'
+import {chooseBackend} from '../../autopilot/setup/init/backend.js'
+import {copiesOf, createTopic, mailChannels, rootPassword} from '../../autopilot/setup/init/choices.js'
+import {InitCommand} from '../../autopilot/setup/init/command.js'
 import {answerFlags, esxiFlags, startFlags} from '../../autopilot/setup/init/flags.js'
-import {draftGuests, reportGuests} from '../../autopilot/setup/init/guests.js'
-import {jobLines, missedGuestLines} from '../../autopilot/setup/init/jobs.js'
+import {draftGuests} from '../../autopilot/setup/init/guests.js'
+import {setupSummary, writtenOf, type Written} from '../../autopilot/setup/init/summary.js'
 import {draftText} from '../../autopilot/config/draft.js'
 import {existingText, newAutopilotFile} from '../../autopilot/config/load.js'
 import type {FoundService} from '../../autopilot/platforms/host-kind.js'
 import {AutopilotInventory} from '../../autopilot/platforms/proxmox/discovery.js'
 import {textsFlag} from '../../cli/flags.js'
-import {counted} from '../../domain/text/lines.js'
 
 type InitFlags = Interfaces.InferredFlags<typeof AutopilotInit.flags>
 
 export default class AutopilotInit extends InitCommand {
   static override summary = 'Create or update the autopilot config file.'
   static override description = [
-    'In a terminal, a setup wizard asks about guests, folders, alerts, updates and copies, and shows the config file before saving it. The wizard then makes a first backup, starts the autopilot as a service, and prints the dashboard link. Without a terminal, those steps need --start. The exit code is 9 if one of them fails.',
+    'In a terminal, a setup wizard asks about guests, folders, alerts, updates, copies and encryption. It checks each destination, and shows a summary before it saves. The wizard then makes a first backup, starts the autopilot as a service, and offers the recovery kit. Without a terminal, those steps need --start. The exit code is 9 if one of them fails.',
     'By default, the autopilot backs up every VM and container except templates, including guests that you create later. Without Proxmox VE, the wizard asks only about folders; in a script, use --root with --folder or --host.',
     'Guests in a Proxmox backup job get no second backup: the autopilot watches and tests the backups of the job. Guests that a job excludes are only monitored.',
     'Backups of files go to a restic repository, which stores only changes. If restic is missing, the setup wizard offers to install it. Without restic, the autopilot writes one full archive per backup.',
@@ -48,6 +47,7 @@ export default class AutopilotInit extends InitCommand {
     ),
     ...esxiFlags,
     ...startFlags,
+    'skip-test': Flags.boolean({description: 'Do not check the destinations, for example while a server is offline.'}),
     replace: Flags.boolean({
       description: 'Write a new autopilot config file for the current cluster, and keep a copy of the old file.',
     }),
@@ -68,11 +68,11 @@ export default class AutopilotInit extends InitCommand {
     if (before === undefined) {
       const written = await this.writeNew(file, hosted, flags)
       if (written === undefined) return this.present({file, written: false}, {text: 'nothing was written'})
-      return this.finish(written, flags)
+      return this.finish(written, flags, true)
     }
 
     const refreshed = await this.refresh(file, before, hosted, !flags.yes)
-    return refreshed === undefined ? {} : this.finish(refreshed, flags)
+    return refreshed === undefined ? {} : this.finish(refreshed, flags, false)
   }
 
   /** Returns undefined if the user declines the new config file. */
@@ -91,40 +91,40 @@ export default class AutopilotInit extends InitCommand {
     // Files and hosts can be backed up without Proxmox VE.
     const hasCluster = context !== undefined || (!this.isAsked && flags.host === undefined && root === undefined)
     const draft = hasCluster ? await draftGuests(this, await this.use(AutopilotInventory), flags) : undefined
+    const storesFiles = root !== undefined || hosted.length > 0 || /^[./~]/.test(flags['copy-to'] ?? '')
+    const secretsOf = (isSaved: boolean) => {
+      const passwords = {replaced: existingText(file), isSaved, environment}
+      return {password: rootPassword(root, flags, passwords), copies: this.unwrap(copiesOf(flags, passwords))}
+    }
+
+    const unsaved = secretsOf(false)
+    if (flags.encrypt && flags.backend === 'files') this.fail('usage', '--encrypt needs --backend restic')
+    const wanted = flags.backend ?? (unsaved.password && 'restic')
+    const choice = {...flags, backend: wanted, root, storesFiles, isAsked: this.isAsked, uid: environment.uid}
+    const backend = await chooseBackend(this, choice, this.programs)
+    const choices = {context: context?.name, hosted, root, backend, except, updates}
+    const planned = await this.unwrap(this.draftSettings(file, draft, {...choices, ...unsaved}))
+    const warnings = flags['skip-test'] ? [] : await this.requireDestinations(planned)
+
     const mail = mailChannels(flags, await this.mailPassword(flags), environment)
     const topic = this.unwrap(createTopic(flags, environment))
     const channels = topic === undefined ? mail : [{type: 'ntfy', url_file: topic.file}, ...mail]
-    const copies = this.unwrap(copiesOf(flags, existingText(file), environment))
-    const storesFiles = root !== undefined || hosted.length > 0 || copies.some((copy) => 'root' in copy)
-    const choice = {...flags, root, storesFiles, isAsked: this.isAsked, uid: environment.uid}
-    const backend = await chooseBackend(this, choice, this.programs)
-    const text = draftText(draft, {context: context?.name, hosted, root, backend, except, updates, channels, copies})
-    const settings = await this.unwrap(this.load({file, text}))
-    await this.warnOfSimulator(settings)
-    await this.testChannels(settings, topic)
-    if (!(await this.create(file, text))) return undefined
+    const complete = await this.unwrap(this.draftSettings(file, draft, {...choices, ...unsaved, channels}))
+    await this.warnOfSimulator(complete)
+    await this.testChannels(complete, topic)
 
-    const storage = draft?.storage
-    const guests = draft?.services ?? []
-    await reportGuests(this, guests, storage)
-    if (storage !== undefined) await this.warnIfNoSpace(storage, except)
-    await this.prepareCopies(settings)
-    for (const line of await passwordLines(settings, copies)) this.note(line)
-    await this.reportFileSpace(settings)
-
-    const used = [storage, ...guests.map((guest) => guest.job?.storage ?? guest.storage)]
-    const storages = [...new Set(used.filter((name) => name !== undefined))]
-    const where = storages.length === 0 ? root : `storage ${storages.join(' and ')}`
-    const destination = where === undefined ? 'no storage for backups found' : `backups go to ${where}`
-    const services = guests.length + hosted.length
-    const jobs = [...new Set(guests.flatMap(({job}) => job?.id ?? []))]
-    const lines = [
-      `${file} written: ${counted(services, 'service')}, ${destination}`,
-      ...(draft === undefined ? [] : [...jobLines(draft), ...missedGuestLines(draft)]),
-    ]
-    return {
-      result: {file, services, ...(storage !== undefined && {storage}), ...(jobs.length > 0 && {jobs})},
-      summary: lines.join('\n'),
+    await this.reportRisks(complete, draft, except)
+    for (const warning of warnings) await this.warning(warning)
+    if (this.isAsked) {
+      this.note(`\n${setupSummary(complete, updates)}\n`)
+      if (!(await this.unwrap(this.prompt.confirm('Save this setup?', '--yes', true)))) return undefined
     }
+
+    const text = draftText(draft, {...choices, ...secretsOf(true), channels})
+    const settings = await this.unwrap(this.load({file, text}))
+    await this.create(file, text)
+    if (!flags['skip-test']) await this.prepareCopies(settings)
+
+    return writtenOf(file, draft, hosted.length, root)
   }
 }

@@ -6,6 +6,7 @@ import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {parse} from 'yaml'
+import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {startCluster} from '../../helpers/cluster.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/run-command.js'
@@ -61,7 +62,7 @@ describe('autopilot add and autopilot edit', () => {
     await succeeds('add folder photos')
     expect(folder.read(FILE)).to.contain(original)
     const added = await succeeds('add copy ./usb --removable --json')
-    expect(added.stderr).to.contain('the same disk as the primary backups')
+    expect(added.stderr).to.contain(`the same disk as the backups in ${at('backups')}`)
     expect(config().backup.copies).to.deep.equal([{name: 'usb', root: at('usb'), max_age: '10d'}])
     await succeeds(added.json().next.replace('homelab autopilot ', ''))
     await succeeds('backup verify --from usb')
@@ -90,17 +91,57 @@ describe('autopilot add and autopilot edit', () => {
     expect(stderr).not.to.contain('hunter22')
   })
 
-  it('refuses a destination that would break a backup, or exclude files from it', async () => {
-    folder.write('photos/2025/dog.txt', 'a dog')
+  it('refuses a destination inside the files to back up or around them, also through a link', async () => {
+    fs.mkdirSync(at('photos/2025'))
+    fs.symlinkSync(at('photos/2025'), at('link'))
+    folder.write('usb/music/song.txt', 'a song')
     await succeeds('add folder photos')
-    await isRefused('add copy ./', 2, 'overlaps the files to back up')
-    await isRefused('add copy ./photos', 2, 'overlaps the files to back up')
-    await isRefused('add copy ./photos/2025', 2, 'dog.txt')
-    expect(fs.readdirSync(at('photos/2025'))).to.deep.equal(['dog.txt'])
+    await isRefused('add copy ./', 2, `it contains ${at('photos')}`)
+    await isRefused('add copy ./photos/2025', 2, `it is inside ${at('photos')}`)
+    await isRefused('add copy ./link', 2, `it is inside ${at('photos')}`)
+    expect(fs.readdirSync(at('photos/2025'))).to.deep.equal([])
+    await succeeds('add copy ./usb')
+    await isRefused('add folder usb/music', 2, `it contains ${at('usb/music')}`)
     folder.write(FILE, 'backup: {schedule: daily}\n')
-    await isRefused('add folder photos --root photos/2025', 2, 'dog.txt')
-    fs.mkdirSync(at('photos/empty'))
-    await succeeds('add folder photos --root photos/empty')
+    await isRefused('add folder photos --root link', 2, `--exclude ${at('link')}`)
+    await succeeds(`add folder photos --root photos/2025 --exclude ${at('photos/2025')}`)
+  })
+
+  it('refuses a folder whose first backup does not fit', async () => {
+    const {bavail, bsize} = fs.statfsSync(folder.path)
+    fs.truncateSync(at('photos/cat.txt'), 2 * bavail * bsize)
+    await isRefused('add folder photos', EXIT_CODES['no-capacity'], 'the first backup needs about')
+    await succeeds('add folder photos --skip-test')
+    await isRefused('add copy ./usb', EXIT_CODES['no-capacity'], `will not fit in ${at('usb')}`)
+    expect(fs.readdirSync(at('usb'))).to.deep.equal([])
+  })
+
+  it('creates the config file if add folder is the first command, but only once the folder is accepted', async () => {
+    fs.rmSync(at(FILE))
+    // Without restic, which the PATH of this machine may have.
+    folder.write('bin/.keep', '')
+    for (const name of fs.readdirSync('/usr/bin').filter((program) => program !== 'restic'))
+      fs.symlinkSync(`/usr/bin/${name}`, at(`bin/${name}`))
+    const options = {env: {PATH: at('bin')}}
+    const {exitCode, stderr} = await autopilot('add folder photos --name pics', options)
+    expect(stderr).to.contain('homelab autopilot add folder photos --name pics --root ~/backups')
+    expect(exitCode).to.equal(2)
+    expect((await autopilot('add folder photos --root photos/backups', options)).exitCode).to.equal(2)
+    await succeeds('add folder photos --root backups --dry-run', options)
+    expect(fs.existsSync(at(FILE))).to.equal(false)
+
+    const added = await succeeds('add folder photos --root backups --json', options)
+    expect(added.stderr).to.contain(`is on the same disk as ${at('photos')}`)
+    expect(config().backup).to.include({root: at('backups'), backend: 'files'})
+    await succeeds(added.json().next.replace('homelab autopilot ', ''), options)
+  })
+
+  it('validate --online fails for a destination folder that cannot be written', async () => {
+    // A file, because root could write to a read-only folder.
+    folder.write(FILE, `backup: {root: ${at('photos/cat.txt')}}\n`)
+    const {exitCode, stdout} = await autopilot('validate --online')
+    expect(stdout).to.contain(`cannot write to ${at('photos/cat.txt')}`)
+    expect(exitCode).to.equal(10)
   })
 
   it('refuses a folder that no schedule would back up', async () => {
@@ -212,12 +253,10 @@ describe('autopilot add and autopilot edit', () => {
       await isRefused('add copy ./usb', 8, 'the simulator cannot transfer backups', {env: cluster.env})
       const {exitCode, stderr} = await autopilot('add copy ./usb', options)
       expect(exitCode).not.to.equal(0)
-      expect(stderr).to.match(/cannot copy the backups of VMs and containers to usb: .*Permission denied/)
+      expect(stderr).to.match(/cannot copy the backups of VMs and containers to \S+usb: .*Permission denied/)
       expect(stderr).to.contain('ssh-copy-id')
-      expect(stderr).to.contain('add --service photos')
+      expect(stderr).to.contain(`add copy ${at('usb')} --service photos`)
       expect([config().backup.copies, fs.readdirSync(at('usb'))]).to.deep.equal([undefined, []])
-      expect(stderr).not.to.contain('deduplicates')
-      expect((await autopilot('add copy ./usb --encrypt', options)).stderr).to.contain('deduplicates guest archives')
       await isRefused('add copy ./usb --service fotos', 5, '"fotos" not found', options)
       await succeeds('add copy ./usb --service photos', options)
       await succeeds('backup run photos', options)

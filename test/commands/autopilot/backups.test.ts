@@ -628,8 +628,8 @@ describe('autopilot', () => {
 
   it('init names the new config file in the command that it suggests', async () => {
     const flags = ['--file', 'my lab.yaml', '--root', 'backups', '--backend', 'restic']
-    const {stderr, stdout} = await cluster.run(['autopilot', 'init', ...flags], {configDir: home})
-    expect(stderr).to.contain("homelab autopilot recovery-kit --file 'my lab.yaml'")
+    const {stdout} = await cluster.run(['autopilot', 'init', ...flags], {configDir: home})
+    expect(stdout).to.contain("homelab autopilot recovery-kit --file 'my lab.yaml'")
     expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml' ")
   })
 

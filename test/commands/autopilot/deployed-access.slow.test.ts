@@ -27,7 +27,7 @@ describe('the access of a deployed autopilot', () => {
   it('the deployed privileges allow every operation on VMs and containers with the config file from init', async () => {
     lab = await DeployedLab.start({pveVersion: '9.2'})
     const run = (...argv: string[]) => succeeds(lab.inContainer(...argv))
-    const folders = ['--root', `${lab.archives.folder}/files`, '--copy-to', `${lab.archives.folder}/usb`]
+    const folders = ['--root', `${lab.archives.folder}/files`, '--copy-to', `${lab.archives.folder}/usb`, '--skip-test']
     await succeeds(lab.onLaptop('init', '--yes', '--backend', 'files', '--updates', 'apply', ...folders))
     // `init` only sets up updates for containers, and zstd may not be installed.
     const text = lab.laptop

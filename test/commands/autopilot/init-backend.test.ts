@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
+import {parse} from 'yaml'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runCommand} from '../../helpers/run-command.js'
 
@@ -27,16 +28,23 @@ describe('the backend that autopilot init writes', () => {
     return {stderr, backend: /backend: (\w+)/.exec(fs.readFileSync(at('homelab-autopilot.yaml'), 'utf8'))?.[1]}
   }
 
-  it('init chooses restic if it is installed, and prints where the password is stored', async () => {
+  it('init chooses restic if it is installed', async () => {
     program('restic')
-    const {backend, stderr} = await init()
-    expect(backend).to.equal('restic')
-    expect(stderr).to.contain(at('backups/restic.password')).and.to.contain('recovery-kit')
+    expect((await init()).backend).to.equal('restic')
+  })
+
+  it('init --encrypt keeps the password away from the backups, and --replace keeps using it', async () => {
+    program('restic')
+    const passwordFile = (): string => parse(folder.read('homelab-autopilot.yaml')).backup.repository_password_file
+    await init('--encrypt')
+    expect(passwordFile()).to.equal(at('secrets/autopilot-backups'))
+    await init('--replace')
+    expect(passwordFile()).to.equal(at('secrets/autopilot-backups'))
   })
 
   it('a recovery kit printed before the first service is added contains the copy password and the signing key', async () => {
     program('restic')
-    await init('--copy-to', 'rest:http://127.0.0.1:9/')
+    await init('--copy-to', 'rest:http://127.0.0.1:9/', '--skip-test')
     const kit = await runCommand(['autopilot', 'recovery-kit', '--yes', '--json'], {configDir: folder.path})
     const {files} = kit.json()
     for (const file of ['secrets/backup-key', 'secrets/autopilot-copies'])
@@ -47,7 +55,7 @@ describe('the backend that autopilot init writes', () => {
   it('init --replace keeps the password of a repository that the old config file uses', async () => {
     program('restic')
     async function passwordFor(url: string): Promise<string> {
-      await init('--replace', '--copy-to', url)
+      await init('--replace', '--copy-to', url, '--skip-test')
       const [, file] = /repository_password_file: "?([^\s",}]+)/.exec(folder.read('homelab-autopilot.yaml'))!
       return fs.readFileSync(file!, 'utf8')
     }

@@ -42,11 +42,38 @@ echo $! > ${at('pid')}`)
     expect(exitCode).to.equal(9)
   })
 
+  const initWith = (flags: string) =>
+    runCommand(`autopilot init --folder photos --backend files ${flags}`.split(' '), {configDir: home.path})
+
   it('does not call a first backup complete if it lacks files', async () => {
     home.write('photos/2025/dog.txt', 'a dog')
-    const words = 'autopilot init --folder photos --root photos/2025 --backend files --first-backup'.split(' ')
-    const {stdout} = await runCommand(words, {configDir: home.path})
+    const {stdout} = await initWith('--root photos/2025 --first-backup --skip-test')
     expect(stdout).to.contain('first backup: done, with warnings for photos')
+  })
+
+  it('saves nothing if a destination is refused', async () => {
+    for (const flags of ['--root photos/backups', '--root backups --copy-to ./photos/usb']) {
+      const {exitCode, stderr} = await initWith(`${flags} --notify phone`)
+      expect(stderr).to.contain(`it is inside ${at('photos')}`)
+      expect(exitCode).to.equal(2)
+      for (const name of ['homelab-autopilot.yaml', 'secrets', 'backups'])
+        expect(fs.existsSync(at(name))).to.equal(false)
+    }
+  })
+
+  it('says "done and verified" after a backup and its copy, and ends with the recovery kit', async () => {
+    fs.mkdirSync(at('usb'))
+    const {exitCode, stdout} = await initWith('--root backups --copy-to ./usb --first-backup')
+    expect(stdout).to.contain('first backup: done and verified')
+    expect(stdout.trimEnd().split('\n').at(-1)).to.contain('homelab autopilot recovery-kit')
+    expect(exitCode).to.equal(0)
+  })
+
+  it('reports a failed copy first, and exits with code 9', async () => {
+    home.write('usb/photos', 'a file where the folder of the copies should be')
+    const {exitCode, stdout} = await initWith('--root backups --copy-to ./usb --first-backup')
+    expect(stdout).to.match(/^first backup: the copy failed/)
+    expect(exitCode).to.equal(9)
   })
 
   it('reports that no daemon runs on a machine without systemd, and that the first backup failed', async () => {

@@ -107,7 +107,9 @@ describe('the storage prompt of autopilot init', () => {
     except?: string[],
   ): Promise<string | undefined> {
     const typed = {args: {}, argv: [], flags: {except}}
-    const question = initQuestions(facts, typed, {} as AppEnvironment).find(({key}) => key === '--storage')
+    const question = initQuestions(facts, typed, {} as AppEnvironment, async () => undefined).find(
+      ({key}) => key === '--storage',
+    )
     return (await question?.choices?.({}))?.[0]?.text
   }
 

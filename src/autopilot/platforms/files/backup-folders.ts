@@ -64,7 +64,7 @@ export function namesOf(file: string, paths: readonly string[]): string[] {
 }
 
 /** Resolves the symbolic links in a path whose last segments may not exist yet. */
-function realPath(file: string): string {
+export function realPath(file: string): string {
   try {
     return fs.realpathSync(file)
   } catch {

@@ -1,13 +1,15 @@
 import {Flags} from '@oclif/core'
-import {ok, safeTry, type Result} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import type {Typed} from '../../../cli/ask-missing.js'
 import {dryRunFlag} from '../../../cli/flags.js'
+import {replaceFile} from '../../../config/replace-file.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Secret} from '../../../domain/text/secret.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {inline} from '../../config/draft.js'
 import type {Insertion} from '../../config/insert.js'
-import {loadAutopilot} from '../../config/load.js'
+import {existingText, loadAutopilot, newAutopilotFile, type AutopilotOptions} from '../../config/load.js'
 import {
   changeConfig,
   checkEditable,
@@ -21,6 +23,7 @@ import type {KnownGuest} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {AutopilotCommand} from '../../cli/command.js'
 import {localZone} from '../../../domain/time/zone.js'
+import {refusalOf} from './questions.js'
 
 export const addFlags = {
   ...dryRunFlag,
@@ -45,8 +48,9 @@ export interface Addition {
   /**
    * Tests the new config entry before it is saved, and returns a sentence that says what worked. In a dry run, it must
    * change nothing.
+   * @param warnings receives the warnings to show before the entry is saved
    */
-  test(autopilot: Autopilot, isDryRun: boolean): PromiseLike<Result<string, Failure>>
+  test(autopilot: Autopilot, isDryRun: boolean, warnings: string[]): PromiseLike<Result<string, Failure>>
   /**
    * The next step to suggest after `autopilot add` succeeds: a description, and the arguments for `homelab autopilot`.
    */
@@ -71,6 +75,15 @@ export abstract class AddCommand extends AutopilotCommand {
   /** The files in which the secrets of the new config entry were saved, by config key. */
   protected savedSecrets: Readonly<Record<string, string>> = {}
 
+  /** The text that a new config file starts with. Set only by commands that create the file if there is none. */
+  protected initialText: string | undefined
+
+  protected override load(more: Partial<AutopilotOptions> = {}): ResultAsync<AutopilotSettings, Failure> {
+    const file = newAutopilotFile(this.environment, this.file)
+    if (this.initialText === undefined || existingText(file) !== undefined) return super.load(more)
+    return super.load({...more, file, text: this.initialText})
+  }
+
   /** The name of the container in which the autopilot runs; undefined if it runs on this machine. */
   protected get container(): string | undefined {
     return (this.globals as {readonly local?: boolean}).local ? undefined : this.deploymentRecord()?.name
@@ -92,6 +105,17 @@ export abstract class AddCommand extends AutopilotCommand {
 
   /** Returns the settings as they would be after adding a config entry. The entry's secrets are not written to disk. */
   protected async settingsWith(addition: Addition): Promise<AutopilotSettings> {
+    return this.unwrap(await this.trySettingsWith(addition))
+  }
+
+  /** Tests an entry while the user is still answering questions. Returns why it would be refused, if it would. */
+  protected async refusal(addition: Addition, flags: Typed['flags']): Promise<string | undefined> {
+    const settings = await this.trySettingsWith(addition)
+    if (settings.isErr() || flags['skip-test'] === true) return refusalOf(settings)
+    return refusalOf(await this.test(addition, settings.value, true, []))
+  }
+
+  private async trySettingsWith(addition: Addition): Promise<Result<AutopilotSettings, Failure>> {
     const variables: Record<string, string> = {}
     const secretKeys: Record<string, string> = {}
     for (const [key, secret] of Object.entries(addition.secrets ?? {})) {
@@ -101,7 +125,7 @@ export abstract class AddCommand extends AutopilotCommand {
     }
 
     const guests = await this.knownGuests()
-    return (await this.unwrap(this.candidate(addition, secretKeys, guests, variables))).settings
+    return this.candidate(addition, secretKeys, guests, variables).map(({settings}) => settings)
   }
 
   /** Tests a new config entry, saves it, and suggests which command to run next. */
@@ -109,8 +133,9 @@ export abstract class AddCommand extends AutopilotCommand {
     const {name, noun} = addition
     const dryRun = flags['dry-run']
     const settings = await this.settingsWith(addition)
-    this.unwrap(checkEditable(settings.file, this.environment))
-    const tested = flags['skip-test'] ? [] : [await this.test(addition, settings, dryRun)]
+    const isFirst = this.initialText !== undefined
+    if (!isFirst) this.unwrap(checkEditable(settings.file, this.environment))
+    const tested = flags['skip-test'] ? [] : [await this.testOrFail(addition, settings, dryRun)]
     const guests = await this.knownGuests()
     const {file, insertions} = await this.unwrap(
       dryRun
@@ -129,16 +154,29 @@ export abstract class AddCommand extends AutopilotCommand {
     const [purpose, words] =
       this.container === undefined ? addition.next : ['apply the change to the deployed autopilot', 'deploy']
     const next = `homelab autopilot ${words}${this.fileWords}`
-    const text = [...tested, `added ${noun} ${name} to ${file}`, `To ${purpose}: ${next}`].join('\n')
+    const schedule = isFirst ? [`To back up every night: homelab autopilot install --start${this.fileWords}`] : []
+    const text = [...tested, `added ${noun} ${name} to ${file}`, ...schedule, `To ${purpose}: ${next}`].join('\n')
     return this.present({...result, next}, {text})
   }
 
-  private async test(addition: Addition, settings: AutopilotSettings, isDryRun: boolean): Promise<string> {
+  private async test(
+    addition: Addition,
+    settings: AutopilotSettings,
+    isDryRun: boolean,
+    warnings: string[],
+  ): Promise<Result<string, Failure>> {
     const autopilot = await this.openWith(settings, isDryRun ? 'read' : 'create')
-    this.progress.start(`test ${addition.noun} ${addition.name}`)
-    const tested = await addition.test(autopilot, isDryRun)
+    this.progress.start(`test the ${addition.noun}`)
+    const tested = await addition.test(autopilot, isDryRun, warnings)
     this.progress.stop()
     if (this.signal.aborted) this.fail('interrupted', 'interrupted; nothing was added')
+    return tested
+  }
+
+  private async testOrFail(addition: Addition, settings: AutopilotSettings, isDryRun: boolean): Promise<string> {
+    const warnings: string[] = []
+    const tested = await this.test(addition, settings, isDryRun, warnings)
+    for (const warning of warnings) await this.warning(warning)
     if (tested.isOk()) return tested.value
     const {hint = 'Fix the cause and try again, or add --skip-test'} = tested.error
     return this.fail({...tested.error, hint: `Nothing was added. ${hint}`})
@@ -150,7 +188,8 @@ export abstract class AddCommand extends AutopilotCommand {
     return this.candidate(addition, fileKeys(files), guests).map((candidate) => {
       for (const [key, secret] of Object.entries(addition.secrets ?? {}))
         writeSecret(files[key]!, secret.reveal(), environment)
-      overwriteConfig(candidate.file, candidate.text, environment)
+      if (existingText(candidate.file) === undefined) replaceFile(candidate.file, candidate.text, environment.unique())
+      else overwriteConfig(candidate.file, candidate.text, environment)
       this.savedSecrets = files
       return candidate
     })
@@ -176,10 +215,11 @@ export abstract class AddCommand extends AutopilotCommand {
     const environment = {...this.environment, env: {...this.environment.env, ...variables}}
     const options = {timeZone: localZone(), signal: this.signal, guests, onUnapproved() {}}
     const loaded = this.load(options)
+    const {initialText} = this
     return safeTry(async function* () {
       const current = yield* loaded
       const insertions = yield* addition.insertions(current, secretKeys)
-      const {file, text, unsaved} = yield* withInsertions(current.file, insertions)
+      const {file, text, unsaved} = yield* withInsertions(current.file, insertions, initialText)
       const settings = yield* loadAutopilot(environment, {...options, ...unsaved, file: current.file}).mapErr(
         (invalid): Failure => ({
           ...invalid,

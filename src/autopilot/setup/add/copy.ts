@@ -1,34 +1,26 @@
 import {createHash, randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
-import {ok, safeTry, type Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {Secret} from '../../../domain/text/secret.js'
-import type {Autopilot} from '../../core/autopilot.js'
-import {GUESTS_IN_RESTIC} from '../../backup/catalog/forecast.js'
-import type {Async} from '../../core/drivers/payload.js'
-import {adoptCommand, openMarkedFolder} from '../../destinations/marker.js'
-import {ensureRepository, findRepository, locate} from '../../destinations/restic/open.js'
 import {existingText} from '../../config/load.js'
 import {writeSecret} from '../../config/save.js'
-import {AutopilotInventory} from '../../platforms/proxmox/discovery.js'
 import {validName} from '../../core/settings/known-guest.js'
 import {hasPasswordInUrl, repositoryAddress} from '../../core/settings/location.js'
-import type {AutopilotSettings, BackupSettings, DestinationSettings} from '../../core/settings/settings.js'
-import {copyTargets, destinationsOf, isInCluster} from '../../core/settings/target.js'
-import {backupFolders} from '../../platforms/files/backup-folders.js'
-import {isFolderResponsive, isSameAddress} from '../../core/backup-folder.js'
-import {checkSeparate, checkWritable, isSameDisk, localPath} from './folders.js'
-import {checkGuestCopies} from './guest-copies.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {destinationsOf} from '../../core/settings/target.js'
+import {isSameAddress} from '../../core/backup-folder.js'
+import {DISK_FOLDER} from './disks.js'
+import {localPath} from './folders.js'
 
 /**
  * How old the newest backup on a removable disk may be before it counts as overdue. It assumes that the disk is
  * connected about once a week.
  */
 export const REMOVABLE_MAX_AGE = '10d'
-
-const EXISTING_REPOSITORY = 'The destination already has a restic repository. Pass its password with --password-file'
 
 /** The address of a destination for backup copies. `key` is the config key that the address is written under. */
 export interface CopyAddress {
@@ -61,7 +53,9 @@ export function parseDestination(typed: string, environment: AppEnvironment): Re
  * `sftp`.
  */
 export function destinationName({address, key}: CopyAddress): string {
-  return validName(key === 'repository' ? address.split(':')[0]! : path.basename(address), 'copy')
+  if (key === 'repository') return validName(address.split(':')[0]!, 'copy')
+  const folder = path.basename(address) === DISK_FOLDER ? path.dirname(address) : address
+  return validName(path.basename(folder), 'copy')
 }
 
 export function newRepositoryPassword(): Secret {
@@ -105,102 +99,14 @@ export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddr
   return fail('already-exists', `${address} already ${use}`, {hint: 'Choose another disk, server or storage'})
 }
 
-/** Returns a warning if a folder for backup copies is on the system disk, or shares a disk with another destination. */
-export async function sharedDiskWarning(
-  folder: string,
+/** Avoids `backup copy` where it would fail: a service has no backup yet, or the daemon is making the same copy. */
+export function stepAfterCopy(
+  {catalog, state}: Autopilot,
   name: string,
-  settings: AutopilotSettings,
-): Promise<string | undefined> {
-  const others = destinationsOf(settings).filter((other) => other.name !== name)
-  const disks = others.map((other) => ({
-    folder: folderOf(other.backup),
-    label: `the same disk as ${other.isPrimary ? 'the primary backups' : other.name}`,
-  }))
-  for (const disk of [...disks, {folder: '/', label: 'the system disk'}]) {
-    if (disk.folder === undefined || !(await isFolderResponsive(disk.folder)) || !isSameDisk(folder, disk.folder))
-      continue
-    return `${folder} is on ${disk.label}, so the copies would be lost too if that disk fails. If you meant to use a different disk, mount it there and run: ${adoptCommand({name})}`
-  }
-
-  return undefined
-}
-
-/**
- * Checks that a destination can store backup copies, and initializes it unless the autopilot is in read-only mode.
- * Fails with:
- * - `not-found` if the folder or storage is missing
- * - `permission` if the folder is read-only
- * - `refused` if the disk is not mounted
- * - the failures of `checkSeparate` and restic
- */
-export function prepareDestination(autopilot: Autopilot, destination: DestinationSettings): Async<void> {
-  const {backup} = destination
-  const create = autopilot.installation.folderUse === 'create'
-  const folder = folderOf(backup)
-  const repository = repositoryAddress(backup)
-  return safeTry(async function* () {
-    if (backup.storage !== undefined) {
-      const cluster = await autopilot.cluster()
-      const found = await cluster.asyncAndThen((pve) => pve.service(AutopilotInventory).draft(backup.storage))
-      const asFolder = `If you meant a folder, use ./${backup.storage}`
-      yield* found.mapErr((failed) => ({...failed, hint: [asFolder, failed.hint].filter(Boolean).join('. ')}))
-    }
-
-    if (repository !== undefined) yield* await autopilot.programs.run({command: 'restic', args: ['version']})
-    if (folder !== undefined) {
-      yield* openMarkedFolder(folder, destination, autopilot, {create: false})
-      yield* checkConnected(folder)
-      yield* checkWritable(folder)
-      const folders = await backupFolders({backup, copies: []})
-      for (const service of autopilot.settings.services) yield* await checkSeparate(service, folders, autopilot)
-      yield* openMarkedFolder(folder, destination, autopilot, {create})
-    }
-
-    if (repository !== undefined) {
-      const site = yield* locate(autopilot, destination, repository, create)
-      const opened = yield* create ? ensureRepository(autopilot, site) : findRepository(autopilot, site)
-      // If the restic repository already exists, read from it to check that the password is right.
-      if (opened !== undefined) yield* opened.repository.identify()
-    }
-
-    return ok()
-  }).mapErr((failed) => (failed.message.includes('wrong password') ? {...failed, hint: EXISTING_REPOSITORY} : failed))
-}
-
-/**
- * Fails with `not-found` if a destination folder is missing and would be created on the system disk. That usually means
- * that the intended disk is not mounted.
- */
-function checkConnected(folder: string): Result<void, Failure> {
-  if (fs.existsSync(folder) || !isSameDisk(folder, '/')) return ok()
-  return fail('not-found', `${folder} does not exist`, {hint: 'Mount its disk or create the folder, and try again'})
-}
-
-function folderOf({repository, root}: BackupSettings): string | undefined {
-  return repository !== undefined && path.isAbsolute(repository) ? repository : root
-}
-
-/**
- * Tests and prepares a new backup destination, and returns a success message. Passes on the failures of
- * `checkGuestCopies` and `prepareDestination`.
- */
-export function testCopy(
-  command: {warning(text: string): Promise<void>},
-  autopilot: Autopilot,
-  {address, isDeployed, key, name}: CopyAddress & {readonly name: string; readonly isDeployed: boolean},
-  isDryRun: boolean,
-): Async<string> {
-  const destination = autopilot.settings.copies.find((candidate) => candidate.name === name)!
-  return safeTry(async function* () {
-    const guests = autopilot.settings.services.filter((service) => service.backup && isInCluster(service))
-    const isRestic = key !== 'storage' && destination.backup.backend === 'restic'
-    if (isRestic && copyTargets({copies: [destination]}, guests).length > 0) await command.warning(GUESTS_IN_RESTIC)
-    // Check that this machine can read the guest backups that are to be copied. That is irrelevant if the autopilot is
-    // deployed in a container, because the container makes the copies.
-    if (!isDeployed) yield* checkGuestCopies(autopilot, destination)
-    yield* prepareDestination(autopilot, destination)
-    const warning = key === 'root' ? await sharedDiskWarning(address, name, autopilot.settings) : undefined
-    if (warning !== undefined) await command.warning(warning)
-    return ok(`${address} is ${isDryRun ? 'reachable' : 'ready for copies'}`)
-  })
+  services: readonly ServiceSettings[],
+): readonly [purpose: string, words: string] {
+  const hasBackups = services.length > 0 && services.every((service) => catalog.hasReplicas(service.name))
+  if (!hasBackups) return ['back up and copy now', 'backup run']
+  if (state.daemons.find() === undefined) return ['copy your backups now', `backup copy --to ${name}`]
+  return ['see the copies that the daemon starts within a minute', 'logs']
 }

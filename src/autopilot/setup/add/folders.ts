@@ -3,14 +3,9 @@ import path from 'node:path'
 import {ok, safeTry, type Result} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {query, tagged} from '../../core/programs/paths.js'
 import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
-import {kindOf} from '../../platforms/service-kinds.js'
-import type {ServiceSettings} from '../../core/settings/settings.js'
-import {excludedFolders, filesBesideBackups, foldersInside} from '../../platforms/files/backup-folders.js'
-import {isSameAddress} from '../../core/backup-folder.js'
 
 /**
  * Shell script that checks that a folder exists and is readable. It searches only three levels deep, so that a large
@@ -49,41 +44,8 @@ export function checkReadable(folder: string, host: RemoteHost | undefined, prog
   })
 }
 
-/**
- * Fails with `usage` if a destination folder overlaps a service's files, so that its backups would fail or skip files.
- * @param folders destination folders on this machine, from `backupFolders`
- */
-export async function checkSeparate(
-  service: ServiceSettings,
-  folders: readonly string[],
-  {programs, settings}: Autopilot,
-): Promise<Result<void, Failure>> {
-  if (service.host !== undefined || !service.backup || folders.length === 0) return ok()
-  const paths = (await kindOf(service).layout?.paths(service, programs))?.unwrapOr(service.paths) ?? []
-  const hint = 'Store the backups in a new, empty folder'
-  for (const folder of folders) {
-    if (excludedFolders(service, paths, [folder]).isErr() || paths.some((own) => isSameAddress(folder, own))) {
-      const message = `the backups of ${service.name} cannot be stored in ${folder}, which overlaps the files to back up`
-      return fail('usage', message, {hint})
-    }
-
-    const inside = foldersInside(paths, [folder])
-    const [file] = await filesBesideBackups(inside, settings.services, undefined, programs).unwrapOr([])
-    if (file !== undefined)
-      return fail(
-        'usage',
-        `the backups of ${service.name} would skip ${file}, because that path is inside a backup folder`,
-        {
-          hint,
-        },
-      )
-  }
-
-  return ok()
-}
-
 /** Returns a folder if it exists, or else its closest parent that does. */
-export function closestExisting(folder: string): string {
+function closestExisting(folder: string): string {
   return fs.existsSync(folder) ? folder : closestExisting(path.dirname(folder))
 }
 

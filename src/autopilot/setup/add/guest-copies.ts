@@ -1,8 +1,10 @@
 import {err, ok, safeTry} from 'neverthrow'
 import {notSimulated} from '../../../domain/shell/simulation.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
+import {withoutLogin} from '../../core/settings/location.js'
 import type {DestinationSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget} from '../../core/settings/target.js'
 import {tryNode} from '../deploy/try-access.js'
@@ -17,7 +19,9 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
   const services = settings.services.filter(({backup}) => backup)
   const guests = copyTargets({copies: [destination]}, services.filter(isInCluster)).map(({service}) => service)
   const others = services.filter((service) => !isInCluster(service)).map(({name}) => `--service ${name}`)
-  const withoutGuests = `To copy only file backups, add ${others.join(' ') || '--service NAME'}`
+  const address = withoutLogin(destination.backup.repository ?? destination.backup.root ?? '')
+  const words = `${shellWord(address)} ${others.join(' ') || '--service NAME'}`
+  const withoutGuests = `To copy only file backups: homelab autopilot add copy ${words}`
   return safeTry(async function* () {
     // If the copy destination is a Proxmox storage, Proxmox VE writes to it directly. The autopilot then needs no
     // access to the guests' backup files.
@@ -39,7 +43,7 @@ export function checkGuestCopies(autopilot: Autopilot, destination: DestinationS
     return ok()
   }).mapErr((failed) => ({
     ...failed,
-    message: `cannot copy the backups of VMs and containers to ${destination.name}: ${failed.message}`,
+    message: `cannot copy the backups of VMs and containers to ${address}: ${failed.message}`,
     hint: [failed.hint, withoutGuests].filter(Boolean).join('. '),
   }))
 }

@@ -2,14 +2,14 @@ import fs from 'node:fs'
 import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Typed} from '../../../cli/ask-missing.js'
-import type {Answers, Question} from '../../../cli/terminal/questions.js'
+import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {webAddress} from '../../core/settings/fields.js'
 import {destinationName, parseDestination} from './copy.js'
-import {checkWritable, localPath} from './folders.js'
+import {diskChoices} from './disks.js'
+import {localPath} from './folders.js'
 
 /** The address of the public ntfy notification server. */
-
 export const PUBLIC_NTFY = 'https://ntfy.sh'
 
 /** Makes a prompt ask for free text instead of showing a list of choices. */
@@ -33,21 +33,69 @@ export function folderQuestion(key: string, environment: AppEnvironment, isLocal
   }
 }
 
-export function rootQuestion(environment: AppEnvironment): Question {
-  return {
-    ...typedAnswer,
-    key: '--root',
-    ask: 'Folder to store file backups in, e.g. /mnt/backups:',
-    check: (text) => problemOf(checkWritable(localPath(text, environment))),
-  }
+/** Returns why a destination cannot be used, or undefined if it can. */
+export type Refusal = NonNullable<Question['refusal']>
+
+const OTHER = '?other'
+
+/** Returns a list of destinations, and the prompt for a destination that the list lacks. Both set `key`. */
+function destinationQuestions(
+  key: string,
+  list: {readonly ask: string; choices(answers: Answers): Promise<readonly Choice[]>},
+  other: {readonly text: string; readonly ask: string},
+  refusal: Refusal,
+): Question[] {
+  const chosen = (answers: Answers): string | undefined => answers[`?${key}`]?.[0]
+  return [
+    {
+      key: `?${key}`,
+      ask: list.ask,
+      when: (answers) => answers[key] === undefined,
+      choices: async (answers) => [...(await list.choices(answers)), {value: OTHER, text: other.text}],
+      refusal: async (answer, answers) => (answer === OTHER ? undefined : refusal(answer, answers)),
+    },
+    {key, when: (answers) => ![undefined, OTHER].includes(chosen(answers)), follows: (answers) => [chosen(answers)!]},
+    {...typedAnswer, key, ask: other.ask, when: (answers) => chosen(answers) === OTHER, refusal},
+  ]
 }
 
-export function destinationQuestion(key: string, environment: AppEnvironment): Question {
+/** Returns the prompts for `--root`. */
+export function rootQuestions(refusal: Refusal): Question[] {
+  const list = {ask: 'Where do you want to store the backups of files?', choices: () => diskChoices()}
+  const other = {text: 'Another folder', ask: 'Folder for the backups, e.g. ~/backups:'}
+  return destinationQuestions('--root', list, other, refusal)
+}
+
+/**
+ * Returns the prompts for the destination of copies.
+ * @param first the choices that are listed before the disks
+ */
+export function copyDestinationQuestions(
+  key: string,
+  first: (answers: Answers) => readonly Choice[],
+  refusal: Refusal,
+): Question[] {
+  const list = {
+    ask: 'Where do you want to keep a second copy?',
+    choices: async (answers: Answers) => [...first(answers), ...(await diskChoices())],
+  }
+  const other = {text: 'Another folder, or a server', ask: 'Folder or restic URL, e.g. sftp:me@nas:/copies:'}
+  return destinationQuestions(key, list, other, refusal)
+}
+
+/** Formats a failure as the reason for asking a question again. */
+export function refusalOf(result: Result<unknown, Failure>): string | undefined {
+  return result.isErr() ? [result.error.message, result.error.hint].filter(Boolean).join('. ') : undefined
+}
+
+export function encryptQuestion(noun: 'backups' | 'copies'): Question {
   return {
-    ...typedAnswer,
-    key,
-    ask: 'Folder or restic URL for the copies, e.g. /mnt/usb:',
-    check: (text) => problemOf(parseDestination(text, environment)),
+    key: '--encrypt',
+    ask: `Encrypt the ${noun}?`,
+    choices: () => [
+      {value: '', text: 'No', details: `anyone who has the disk can read the ${noun}`},
+      {value: 'yes', text: 'Yes', details: 'needs restic; only your printed recovery kit opens them elsewhere'},
+    ],
   }
 }
 
@@ -76,26 +124,19 @@ export function ntfyServerQuestion(key: string): Question {
   }
 }
 
-/**
- * Returns the prompts of `autopilot add copy`. If the destination was given on the command line, nothing is asked and
- * defaults are used.
- */
-export function copyQuestions(typed: Typed, environment: AppEnvironment): Question[] {
-  if (typed.args['destination'] !== undefined) return []
+/** Returns the prompts of `autopilot add copy`, for a command line without a destination. */
+export function copyQuestions(
+  typed: Typed,
+  storages: readonly Choice[],
+  refusal: Refusal,
+  environment: AppEnvironment,
+): Question[] {
   const parsed = (answers: Answers) => parseDestination(answers['destination']?.[0] ?? '', environment)
   const isFolder = (answers: Answers): boolean => parsed(answers).unwrapOr(undefined)?.key === 'root'
   const questions: Question[] = [
-    destinationQuestion('destination', environment),
+    ...copyDestinationQuestions('destination', () => storages, refusal),
     {...removableQuestion, when: isFolder},
-    {
-      key: '--encrypt',
-      ask: 'Encrypt the copies?',
-      when: isFolder,
-      choices: () => [
-        {value: '', text: 'No', details: 'anyone who has the disk can read the copies'},
-        {value: 'yes', text: 'Yes', details: 'restoring needs the restic password in your printed recovery kit'},
-      ],
-    },
+    {...encryptQuestion('copies'), when: isFolder},
     {
       ...typedAnswer,
       key: '--name',
@@ -104,8 +145,4 @@ export function copyQuestions(typed: Typed, environment: AppEnvironment): Questi
     },
   ]
   return unanswered(questions, typed)
-}
-
-function problemOf(result: Result<unknown, Failure>): string | undefined {
-  return result.isErr() ? result.error.message : undefined
 }

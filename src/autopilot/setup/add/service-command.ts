@@ -5,34 +5,34 @@ import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
+import {draftText} from '../../config/draft.js'
+import {existingText, findAutopilotFile} from '../../config/load.js'
 import {checkNotAdopting} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Insertion} from '../../config/insert.js'
-import {isWithin} from '../../core/programs/paths.js'
 import {addressOf, hostOf} from '../../core/programs/program.js'
 import type {Fields} from '../../platforms/service-kind.js'
 import {sshAddress} from '../../core/settings/fields.js'
 import {validName} from '../../core/settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {primaryTarget, storesFiles} from '../../core/settings/target.js'
-import {backupFolders} from '../../platforms/files/backup-folders.js'
+import {chooseBackend} from '../init/backend.js'
 import {AddCommand, addFlags, checkName, type Addition} from './command.js'
-import {checkReadable, checkSeparate, checkWritable, localPath} from './folders.js'
-import {rootQuestion, typedAnswer, unanswered} from './questions.js'
+import {checkDestination} from './destination-check.js'
+import {checkReadable, localPath} from './folders.js'
+import {rootQuestions, typedAnswer, unanswered} from './questions.js'
 
 export const serviceFlags = {
   name: textFlag('Name of the new service. Default: the name of the folder.', 'NAME'),
   host: textFlag('SSH host that has the folder, e.g. root@nas. Default: this machine.', 'HOST'),
   exclude: textsFlag('Exclude files by a name pattern such as *.tmp, or an absolute path. Can be repeated.', 'PATTERN'),
-  root: textFlag(
-    'Folder on this machine in which to store file backups. Required if the config file has no backup folder yet.',
-    'DIR',
-  ),
+  root: textFlag('Folder on this machine in which to store file backups. Required for the first folder.', 'DIR'),
   ...addFlags,
 }
 
-interface ServiceFlags {
+export interface ServiceFlags {
   readonly name?: string | undefined
   readonly host?: string | undefined
   readonly exclude?: readonly string[] | undefined
@@ -40,7 +40,7 @@ interface ServiceFlags {
 }
 
 /** The properties of a new service that depend on whether it is a folder or a Compose project. */
-interface NewService {
+export interface NewService {
   readonly noun: string
   readonly type: string
   readonly folder: string
@@ -55,19 +55,62 @@ export abstract class AddServiceCommand extends AddCommand {
   /** Returns the prompt for the new service's path. Used only if the command line gives no path. */
   protected abstract pathQuestion(host: string | undefined): Question
 
+  /** Describes the service for a path that the user has entered. */
+  protected abstract newService(typed: string, flags: ServiceFlags): NewService
+
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
-    const {backup} = await this.fileSettings()
+    const flags = typed.flags as ServiceFlags
+    const hasRoot = flags.root !== undefined || (this.hasConfig() && storesFiles((await this.fileSettings()).backup))
+    const refusal = (folder: string, root: string | undefined): Promise<string | undefined> => {
+      if (this.initialText !== undefined || !this.hasConfig()) this.startConfig(root, 'files')
+      // The name is asked separately, and a taken one must not count against the folders.
+      const trial = {...flags, root, name: 'new-service'}
+      return this.refusal(this.serviceAddition(this.newService(folder, trial), trial), typed.flags)
+    }
+
+    const folder: Question = {
+      ...this.pathQuestion(hostFlag(flags)),
+      refusal: async (answer) => (hasRoot ? refusal(answer, flags.root) : undefined),
+    }
     const name: Question = {
       ...typedAnswer,
       key: '--name',
-      ask: 'Service name:',
+      ask: 'Name for its backups:',
       usual: (answers) => serviceName(localPath(answers['path']?.[0] ?? '', this.environment)),
     }
     const questions = [
-      ...(typed.args['path'] === undefined ? [this.pathQuestion(hostFlag(typed.flags)), name] : []),
-      ...(storesFiles(backup) ? [] : [rootQuestion(this.environment)]),
+      ...(typed.args['path'] === undefined ? [folder, name] : []),
+      ...(hasRoot ? [] : rootQuestions((root, answers) => refusal(answers['path']![0]!, root))),
     ]
     return unanswered(questions, typed)
+  }
+
+  protected hasConfig(): boolean {
+    const found = findAutopilotFile(this.environment, {file: this.file, onUnapproved() {}})
+    return found.isOk() && existingText(found.value) !== undefined
+  }
+
+  private startConfig(root: string | undefined, backend: 'files' | 'restic'): void {
+    this.initialText = draftText(undefined, {root: root && localPath(root, this.environment), backend})
+  }
+
+  /**
+   * Prepares a new config file if there is none. Ends the command with the complete command line if nothing says where
+   * the backups go.
+   */
+  protected async prepareConfig({root, 'dry-run': dryRun}: ServiceFlags & {'dry-run': boolean}): Promise<void> {
+    const {environment, programs, prompt} = this
+    const hasConfig = this.hasConfig()
+    if (root === undefined && !(hasConfig && storesFiles((await this.fileSettings()).backup))) {
+      const line = shellLine([this.config.bin, ...this.commandWords, ...this.argv, '--root'])
+      this.fail('usage', 'no folder for the backups is set yet', {
+        hint: `Name one, preferably on another disk: ${line} ~/backups`,
+      })
+    }
+
+    if (hasConfig) return
+    const choice = {root: localPath(root!, environment), storesFiles: true, uid: environment.uid}
+    this.startConfig(root, await chooseBackend(this, {...choice, isAsked: prompt.possible && !dryRun}, programs))
   }
 
   /** Returns the absolute path of the folder on its host. */
@@ -106,16 +149,15 @@ export abstract class AddServiceCommand extends AddCommand {
           .andThen(() => rootInsertions(current, root))
           .map((insertions) => [...insertions, {keys: ['services'], value: [entry]}])
       },
-      test: (autopilot) => this.testService(service, autopilot),
+      test: (autopilot, _, warnings) => this.testService(service, autopilot, warnings),
       next: ['back it up now', `backup run ${name}`],
     }
   }
 
-  private testService({folder, name}: NewService, autopilot: Autopilot): Async<string> {
+  private testService({folder, name}: NewService, autopilot: Autopilot, warnings: string[]): Async<string> {
     const {drivers, programs, settings} = autopilot
     const service = settings.services.find((candidate) => candidate.name === name)!
     const isDeployed = this.container !== undefined
-    const warn = (text: string): Promise<void> => this.warning(text)
     return safeTry(async function* () {
       if (!service.backup) {
         return fail('conflict', `${name} would not be backed up on schedule, because backup.enabled is false`, {
@@ -123,21 +165,15 @@ export abstract class AddServiceCommand extends AddCommand {
         })
       }
 
-      for (const warning of yield* checkReadable(folder, service.host, programs)) await warn(warning)
+      warnings.push(...(yield* checkReadable(folder, service.host, programs)))
       yield* drivers.source(service).check()
       // If the autopilot runs in its own container, the backup folder is there too, and cannot be checked from this
       // machine.
       if (isDeployed) return ok(`${folder} is readable`)
-      const destination = yield* drivers.destination(primaryTarget(settings, service))
-      const address = yield* destination.describe()
-      const {root} = settings.backup
-      if (root !== undefined && service.host === undefined && isWithin(folder, root))
-        return fail('usage', `${folder} is inside the backup folder ${root}`, {
-          hint: 'Choose a folder outside the backup folder',
-        })
-      yield* await checkSeparate(service, await backupFolders(settings), autopilot)
+      const target = primaryTarget(settings, service)
+      warnings.push(...(yield* checkDestination(autopilot, target.destination, {services: [service]})))
+      const address = yield* (yield* drivers.destination(target)).describe()
       yield* await checkNotAdopting(autopilot, service, folder)
-      if (destination.folder !== undefined) yield* checkWritable(destination.folder)
       return ok(`${folder} is readable, and its backups will go to ${address}`)
     })
   }
@@ -168,8 +204,5 @@ function rootInsertions({backup}: AutopilotSettings, root: string | undefined): 
     })
   }
 
-  if (root !== undefined) return ok([{keys: ['backup', 'root'], value: root}])
-  return fail('usage', 'the config file has no folder for file backups yet', {
-    hint: 'Choose one with --root, e.g. --root /mnt/backups',
-  })
+  return ok(root === undefined ? [] : [{keys: ['backup', 'root'], value: root}])
 }

@@ -1,11 +1,8 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import type {BaseCommand} from '../../../cli/base-command.js'
-import type {DraftChoices} from '../../config/draft.js'
-import {passwordFile} from '../../destinations/restic/login.js'
 import type {Programs} from '../../core/programs/program.js'
-import {repositoryAddress, withoutLogin} from '../../core/settings/location.js'
-import type {AutopilotSettings, BackupSettings} from '../../core/settings/settings.js'
+import type {BackupSettings} from '../../core/settings/settings.js'
 import {hasArchives} from '../../platforms/files/backup-folders.js'
 import {isFolderResponsive} from '../../core/backup-folder.js'
 
@@ -24,7 +21,7 @@ const INSTALLERS = [
 ] as const
 
 const WITHOUT_RESTIC =
-  'restic is not installed, so each backup of files is a full archive. With this retention policy, the archives need about 30 times the size of the files. To store only changes, install restic and set "backend: restic" before the first backup'
+  'restic is not installed, so each backup of files is a full archive, and about 30 are kept. To store only changes, install restic and set "backend: restic" before the first backup: homelab autopilot edit'
 
 interface BackendChoice {
   readonly backend?: Backend | undefined
@@ -32,7 +29,7 @@ interface BackendChoice {
   readonly root: string | undefined
   /** True if the new config file needs file-based backups. */
   readonly storesFiles: boolean
-  /** True if `autopilot init` is running interactively. */
+  /** True if the user may be asked whether to install restic. */
   readonly isAsked: boolean
   readonly uid: number | undefined
 }
@@ -106,33 +103,4 @@ async function existingBackend(root: string): Promise<Backend | undefined> {
   if (!(await isFolderResponsive(root))) return undefined
   if (fs.existsSync(path.join(root, 'restic', 'config'))) return 'restic'
   return hasArchives(root) ? 'files' : undefined
-}
-
-/**
- * Returns one line per restic repository of a new config file, saying where its password is stored.
- * @param drafted the entries of `backup.copies` in the new config file
- */
-export async function passwordLines(
-  {backup, copies}: AutopilotSettings,
-  drafted: NonNullable<DraftChoices['copies']>,
-): Promise<string[]> {
-  const lines: string[] = []
-  for (const [index, settings] of [backup, ...copies.map((copy) => copy.backup)].entries()) {
-    const address = repositoryAddress(settings)
-    if (address === undefined) continue
-    const given = drafted[index - 1]?.['repository_password_file']
-    // Skip a repository whose password comes from a command or an environment variable. The user set that up, and knows
-    // where the password is.
-    if (given === undefined && settings.repositoryPassword !== undefined) continue
-    if (typeof given !== 'string' && !(await isFolderResponsive(address))) continue
-    const passwordLocation =
-      typeof given === 'string'
-        ? `The password is in ${given}`
-        : `The first backup saves the password in ${passwordFile(address)}`
-    lines.push(
-      `the restic repository ${withoutLogin(address)} cannot be read without its generated password. ${passwordLocation}. The recovery kit includes the password. To print the kit: homelab autopilot recovery-kit`,
-    )
-  }
-
-  return lines
 }

@@ -20,6 +20,7 @@ export interface ChoiceFlags {
   readonly 'mail-password-file'?: string | undefined
   readonly 'copy-to'?: string | undefined
   readonly removable?: boolean | undefined
+  readonly encrypt?: boolean | undefined
 }
 
 /** A new ntfy topic, and the file that holds its URL. */
@@ -70,36 +71,49 @@ export function mailChannels(flags: ChoiceFlags, password: string | undefined, e
   ]
 }
 
+/** What decides the password of a restic repository in a new config file. */
+export interface Passwords {
+  /** The text of the existing config file, if it is being replaced. */
+  readonly replaced: string | undefined
+  /** False for a config that is only checked, whose passwords must not leave files behind. */
+  readonly isSaved: boolean
+  readonly environment: AppEnvironment
+}
+
 /**
  * Returns the `backup.copies` config entry for the `--copy-to` flag, if it was given. Fails with `usage` if the URL
  * contains a password.
- * @param replaced the text of the existing config file, if it is being replaced
  */
-export function copiesOf(
-  flags: ChoiceFlags,
-  replaced: string | undefined,
-  environment: AppEnvironment,
-): Result<Fields[], Failure> {
+export function copiesOf(flags: ChoiceFlags, passwords: Passwords): Result<Fields[], Failure> {
   if (flags['copy-to'] === undefined) return ok([])
   const options = flags.removable ? {max_age: REMOVABLE_MAX_AGE} : {}
-  return parseDestination(flags['copy-to'], environment).map(({address, key}) => {
-    if (key === 'root') return [{name: 'disk', root: address, ...options}]
+  return parseDestination(flags['copy-to'], passwords.environment).map(({address, key}) => {
     if (key === 'storage') return [{name: address, storage: address, ...options}]
-    return [{name: 'elsewhere', repository: address, ...passwordSetting(address, replaced, environment), ...options}]
+    const name = key === 'root' ? 'disk' : 'elsewhere'
+    if (key === 'root' && !flags.encrypt) return [{name, root: address, ...options}]
+    return [{name, repository: address, ...passwordSetting('autopilot-copies', address, passwords), ...options}]
   })
+}
+
+/** Returns the password setting for the backups in `root`; undefined if they are not encrypted. */
+export function rootPassword(root: string | undefined, flags: ChoiceFlags, passwords: Passwords): Fields | undefined {
+  if (root === undefined) return undefined
+  const earlier = repositoryEntry(root, passwords.replaced ?? '') ?? {}
+  const wasEncrypted = Object.keys(earlier).some((key) => key.startsWith('repository_password'))
+  return flags.encrypt || wasEncrypted ? passwordSetting('autopilot-backups', root, passwords) : undefined
 }
 
 /**
  * Returns the config setting for a restic repository's password. If the config file being replaced already has this
  * repository, its password is reused, because a new one would not open it.
  */
-function passwordSetting(address: string, replaced: string | undefined, environment: AppEnvironment): Fields {
+function passwordSetting(name: string, address: string, {environment, isSaved, replaced}: Passwords): Fields {
   const earlier = repositoryEntry(address, replaced ?? '') ?? {}
   const reference = Object.entries(earlier).find(([key]) => key.startsWith('repository_password_'))
   if (reference !== undefined) return Object.fromEntries([reference]) as Fields
   const plain = earlier['repository_password']
   const password = typeof plain === 'string' ? plain : new PendingPassword(address, environment).value.reveal()
-  return {repository_password_file: keepSecret('autopilot-copies', password, environment)}
+  return isSaved ? {repository_password_file: keepSecret(name, password, environment)} : {repository_password: password}
 }
 
 type Entry = Readonly<Record<string, unknown>>
@@ -111,7 +125,8 @@ type Entry = Readonly<Record<string, unknown>>
 function repositoryEntry(address: string, text: string): Entry | undefined {
   const sections = valuesOf(text).map((config) => (config as {backup?: Entry} | null)?.backup)
   const entries = sections.flatMap((backup) => [backup, backup?.['copies']].flat()) as (Entry | undefined)[]
-  return entries.find(
-    (entry) => typeof entry?.['repository'] === 'string' && isSameAddress(address, entry['repository']),
-  )
+  return entries.find((entry) => {
+    const own = entry?.['repository'] ?? entry?.['root']
+    return typeof own === 'string' && isSameAddress(address, own)
+  })
 }

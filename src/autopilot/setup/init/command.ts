@@ -1,49 +1,48 @@
+import {ok, safeTry, type Result} from 'neverthrow'
 import type {Typed} from '../../../cli/ask-missing.js'
-import type {Question} from '../../../cli/terminal/questions.js'
-import {EXIT_CODES} from '../../../domain/failure.js'
+import type {Answers, Question} from '../../../cli/terminal/questions.js'
+import {EXIT_CODES, type Failure} from '../../../domain/failure.js'
 import {byVmid} from '../../../domain/guest.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
 import {shortageText} from '../../destinations/estimate/capacity.js'
 import {StorageEstimates} from '../../destinations/estimate/storage.js'
-import {declarationsOf, draftText, inline} from '../../config/draft.js'
+import {declarationsOf, draftText, inline, type DraftChoices} from '../../config/draft.js'
 import {withServices} from '../../config/edit.js'
 import {existingText, findAutopilotFile, newAutopilotFile} from '../../config/load.js'
 import {refreshText} from '../../config/refresh.js'
 import {replaceConfig} from '../../config/save.js'
 import {AllGuests} from '../../platforms/proxmox/all-guests.js'
 import type {FoundService} from '../../platforms/host-kind.js'
-import {AutopilotInventory, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
+import {AutopilotInventory, draftOf, needsOwnBackup, type AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {uncoveredData} from '../../platforms/uncovered.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
-import {isInCluster} from '../../core/settings/target.js'
+import {destinationsOf, isInCluster} from '../../core/settings/target.js'
 import {sendTestAlert} from '../add/alert.js'
-import {prepareDestination, sharedDiskWarning} from '../add/copy.js'
-import {checkGuestCopies} from '../add/guest-copies.js'
+import {checkDestination, prepareDestination} from '../add/destination-check.js'
+import {localPath} from '../add/folders.js'
+import {refusalOf} from '../add/questions.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../../cli/cluster-context.js'
 import {reportSpace, reportUncovered} from '../../cli/output/findings.js'
-import type {ChoiceFlags, Topic} from './choices.js'
-import {DiscoveryCommand} from './discovery-command.js'
+import {copiesOf, type ChoiceFlags, type Topic} from './choices.js'
+import {DiscoveryCommand, folderService} from './discovery-command.js'
+import {reportGuests} from './guests.js'
 import {firstBackupArgs, jobLines} from './jobs.js'
 import {newOnHosts} from './new-on-hosts.js'
 import {phoneAccessText} from '../install/install.js'
 import {nextSteps} from './next-steps.js'
+import type {Written} from './summary.js'
 import {spaceFor, type ClusterFacts} from './space.js'
-import {askStartPlan, runStartPlan, type StartPlan} from './start.js'
+import {askStartPlan, kitLines, runStartPlan, type StartPlan} from './start.js'
 
 const WITHOUT_CLUSTER =
   'no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: homelab auth login'
 
-/** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
-export interface Written {
-  readonly result: {readonly file: string} & Readonly<Record<string, unknown>>
-  readonly summary: string
-}
-
 /** Base class for `autopilot init`, the command that creates the config file. */
 export abstract class InitCommand extends DiscoveryCommand {
-  /** True if the setup wizard ran. The wizard shows the config file before writing it. */
+  /** True if the setup wizard ran. The wizard shows a summary before it writes the config file. */
   protected isAsked = false
   protected override readonly needsCurrentFile = true
 
@@ -59,7 +58,69 @@ export abstract class InitCommand extends DiscoveryCommand {
     this.isAsked = true
     if (context === undefined) this.note(WITHOUT_CLUSTER)
     else this.clusterFacts = await this.readClusterFacts(file)
-    return initQuestions(this.clusterFacts, typed, this.environment)
+    return initQuestions(this.clusterFacts, typed, this.environment, (answers) => this.refusal(file, answers))
+  }
+
+  /** Checks the destinations that the user has named so far. Returns why one of them cannot be used. */
+  private async refusal(file: string, answers: Answers): Promise<string | undefined> {
+    const {clusterFacts, environment} = this
+    const [typedRoot] = answers['--root'] ?? []
+    const root = typedRoot && localPath(typedRoot, environment)
+    const passwords = {replaced: existingText(file), isSaved: false, environment}
+    const copies = copiesOf({'copy-to': answers['--copy-to']?.[0]}, passwords)
+    if (copies.isErr() || answers['--skip-test'] !== undefined) return refusalOf(copies)
+    const hosted = (answers['--folder'] ?? []).map((folder) => folderService(localPath(folder, environment)))
+    const draft = clusterFacts && draftOf(clusterFacts, answers['--storage']?.[0], [])
+    // The backend is chosen later. It changes only the warnings, which are shown after the last question.
+    const choices = {hosted, root, backend: 'files', copies: copies.value} as const
+    const settings = await this.draftSettings(file, draft, choices)
+    return refusalOf(settings.isOk() ? await this.checkDestinations(settings.value) : settings)
+  }
+
+  /** Returns the settings of an unsaved config file, with a service for each guest that `guests: all` will add. */
+  protected draftSettings(
+    file: string,
+    draft: AutopilotDraft | undefined,
+    choices: DraftChoices,
+  ): Async<AutopilotSettings> {
+    return this.load({file, text: draftText(draft, choices)}).map((settings) => {
+      const unlisted = (draft?.services ?? []).filter(({name}) => settings.services.every((own) => own.name !== name))
+      const guests = unlisted.map((guest) => ({...guest, backup: true, paths: [], exclude: []}))
+      return {...settings, services: [...settings.services, ...guests]}
+    })
+  }
+
+  /** Ends the command if a destination of an unsaved config file is refused. Returns the warnings. */
+  protected async requireDestinations(settings: AutopilotSettings): Promise<string[]> {
+    const checked = await this.checkDestinations(settings)
+    if (checked.isOk()) return checked.value
+    const {hint = 'Fix the cause and try again, or add --skip-test'} = checked.error
+    return this.fail({...checked.error, hint: `Nothing was saved. ${hint}`})
+  }
+
+  /** Warns about guests and Docker data that an unsaved config file would protect badly, or not at all. */
+  protected async reportRisks(
+    {services}: AutopilotSettings,
+    draft: AutopilotDraft | undefined,
+    except: readonly string[],
+  ): Promise<void> {
+    await reportGuests(this, draft?.services ?? [], draft?.storage)
+    if (draft?.storage !== undefined) await this.warnIfNoSpace(draft.storage, except)
+    await reportUncovered(this, await uncoveredData(services, this.programs))
+  }
+
+  /** Checks each destination of an unsaved config file, and returns the warnings. Fails like `checkDestination`. */
+  private async checkDestinations(settings: AutopilotSettings): Promise<Result<string[], Failure>> {
+    const autopilot = await this.openWith(settings, 'read')
+    this.progress.start('check the destinations')
+    const checked = await safeTry(async function* () {
+      const warnings: string[] = []
+      for (const destination of destinationsOf(settings))
+        warnings.push(...(yield* checkDestination(autopilot, destination)))
+      return ok(warnings)
+    })
+    this.progress.stop()
+    return checked
   }
 
   /**
@@ -71,10 +132,9 @@ export abstract class InitCommand extends DiscoveryCommand {
     const {guests, storages} = await this.unwrap((await this.pve()).repository(Inventory).resources())
     for (const line of jobLines(draft)) this.note(line)
     this.progress.start('estimate the size of the backups')
-    const settings = await this.unwrap(this.load({file, text: draftText(draft, {})}))
-    const services = draft.services
-      .filter((service) => needsOwnBackup(service))
-      .map((service) => ({...service, backup: true, paths: [], exclude: []}))
+    const settings = await this.unwrap(this.draftSettings(file, draft, {}))
+    const own = new Set(draft.services.filter((service) => needsOwnBackup(service)).map(({name}) => name))
+    const services = settings.services.filter(({name}) => own.has(name))
     const autopilot = await this.openWith(settings, 'read')
     const {results} = await autopilot.part(StorageEstimates).all(services, {signal: this.signal})
     this.progress.stop()
@@ -91,7 +151,7 @@ export abstract class InitCommand extends DiscoveryCommand {
    * Warns about storages on which the backups will not fit. Does nothing unless the setup wizard ran, because only the
    * wizard estimates backup sizes.
    */
-  protected async warnIfNoSpace(storage: string | undefined, except: readonly string[]): Promise<void> {
+  private async warnIfNoSpace(storage: string | undefined, except: readonly string[]): Promise<void> {
     if (this.clusterFacts === undefined) return
     const {rooms, unknown} = spaceFor(this.clusterFacts, storage, except)
     for (const room of rooms) if (room.missingBytes !== undefined) await this.warning(shortageText(room))
@@ -105,7 +165,7 @@ export abstract class InitCommand extends DiscoveryCommand {
    * Lists the Docker data that no service backs up, and reports whether the file backups will fit into the backup
    * folder.
    */
-  protected async reportFileSpace(settings: AutopilotSettings): Promise<void> {
+  private async reportFileSpace(settings: AutopilotSettings): Promise<void> {
     await reportUncovered(this, await uncoveredData(settings.services, this.programs))
     if (settings.backup.root === undefined) return
     const services = settings.services.filter((service) => service.backup && !isInCluster(service))
@@ -142,36 +202,18 @@ export abstract class InitCommand extends DiscoveryCommand {
     }
   }
 
-  /**
-   * Tests and prepares the copy destinations that the user entered in the setup wizard. A failure only causes a
-   * warning.
-   */
+  /** Marks the disks of the copy destinations, and creates their repositories. A failure only causes a warning. */
   protected async prepareCopies(settings: AutopilotSettings): Promise<void> {
-    if (!this.isAsked) return
     for (const copy of settings.copies) {
-      const autopilot = await this.openWith(settings, 'create')
-      const readable = await checkGuestCopies(autopilot, copy)
-      if (readable.isErr()) await this.warning(readable.error.message)
-      const prepared = await prepareDestination(autopilot, copy)
-      const {root} = copy.backup
-      const warning = prepared.isErr()
-        ? `cannot store copies in ${copy.name} yet: ${prepared.error.message}`
-        : root && (await sharedDiskWarning(root, copy.name, settings))
-      if (warning !== undefined) await this.warning(warning)
+      const prepared = await prepareDestination(await this.openWith(settings, 'create'), copy)
+      if (prepared.isErr()) await this.warning(`cannot store copies in ${copy.name} yet: ${prepared.error.message}`)
     }
   }
 
-  /** Writes a new config file. The setup wizard shows the file first. Returns false if the user declines it. */
-  protected async create(file: string, text: string): Promise<boolean> {
-    const replaced = existingText(file)
-    if (this.isAsked) {
-      this.runtime.stderr.write(`\n${text}\n`)
-      if (!(await this.unwrap(this.prompt.confirm(`Write this to ${file}?`, '--yes', true)))) return false
-    }
-
-    await this.write(file, replaced, text)
+  /** Writes a new config file, and keeps a copy of the one that it replaces. */
+  protected async create(file: string, text: string): Promise<void> {
+    await this.write(file, existingText(file), text)
     await this.usesSimulator(file)
-    return true
   }
 
   /**
@@ -264,34 +306,36 @@ export abstract class InitCommand extends DiscoveryCommand {
   protected async finish(
     {result, summary}: Written,
     flags: {start: boolean; 'first-backup'?: boolean},
+    isNew: boolean,
   ): Promise<object> {
     const {fileWords} = this
     const {file} = result
     const settings = await this.unwrap(this.load({file}))
-    const autopilot = await this.openWith(settings, 'read')
+    const autopilot = await this.withAllGuests(await this.openWith(settings, 'read'))
     // Pass `--file` to the follow-up commands if they would otherwise pick a different config file, such as one in the
     // current folder.
     const isFound = findAutopilotFile(this.environment, {file: undefined, onUnapproved() {}}).unwrapOr('') === file
     const fileArgs = isFound ? [] : ['--file', file]
-    const backupArgs = await firstBackupArgs(await this.withAllGuests(autopilot))
-    const setup = {command: this, autopilot, backupArgs, fileArgs, fileWords}
+    const backupArgs = await firstBackupArgs(autopilot)
+    const setup = {command: this, autopilot, home: this.environment.home, backupArgs, fileArgs, fileWords}
     const daemon = flags.start ? 'install' : undefined
     const firstBackup = flags['first-backup'] ?? (flags.start || undefined)
     const plan: StartPlan = this.isAsked
       ? await askStartPlan(setup, {daemon, firstBackup})
-      : {daemon, firstBackup: firstBackup === true}
+      : {daemon, firstBackup: firstBackup === true, savesKit: false}
     const proof = await runStartPlan(setup, plan)
     const isRunning = autopilot.state.daemons.find() !== undefined || this.deploymentRecord() !== undefined
     const steps = nextSteps(settings, {...plan, backupArgs, isRunning}, fileWords)
     const isLocal = plan.daemon === 'serve' || (plan.daemon === 'install' && isRunning)
     const phone = isLocal && settings.channels.length > 0 ? [phoneAccessText(this.environment, fileWords)] : []
-    const text = [summary, ...proof.lines, ...phone, '', ...steps].join('\n')
+    const kit = isNew ? ['', ...(await kitLines(setup, plan.savesKit))] : []
+    const text = [...proof.failures, summary, ...proof.lines, ...phone, '', ...steps, ...kit].join('\n')
     if (plan.daemon === 'serve') {
       this.note(`${text}\n`)
       await this.handOver('autopilot:serve', fileArgs)
     }
 
-    if (!proof.isOk) this.endWith(EXIT_CODES.partial)
+    if (proof.failures.length > 0) this.endWith(EXIT_CODES.partial)
     return this.present({...result, ...proof.fields}, {text, nameKey: 'file'})
   }
 

@@ -3,8 +3,7 @@ import {loadContext} from '../../../cli/connect.js'
 import {draftText, servicesOnHosts} from '../../config/draft.js'
 import {existingText} from '../../config/load.js'
 import type {FoundService, HostSetup} from '../../platforms/host-kind.js'
-import {programEnvironment} from '../../core/programs/environment.js'
-import {Programs} from '../../core/programs/program.js'
+import type {Programs} from '../../core/programs/program.js'
 import {checkReadable, localPath} from '../add/folders.js'
 import {serviceName} from '../add/service-command.js'
 import {AutopilotCommand} from '../../cli/command.js'
@@ -15,6 +14,11 @@ import {esxiLogin, type EsxiFlags} from '../../platforms/esxi/login.js'
 import {keepSecret} from './choices.js'
 
 type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
+
+/** Returns the service that backs up a folder on this machine, given by its absolute path. */
+export function folderService(folder: string): FoundService {
+  return {type: 'generic', name: serviceName(folder), settings: {backup_paths: [folder]}}
+}
 
 /** The steps of `autopilot init` that find services outside of the cluster. */
 export abstract class DiscoveryCommand extends AutopilotCommand {
@@ -39,11 +43,7 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
       for (const warning of warnings) await this.warning(warning)
     }
 
-    const found = folders.map((folder) => ({
-      type: 'generic',
-      name: serviceName(folder),
-      settings: {backup_paths: [folder]},
-    }))
+    const found = folders.map((folder) => folderService(folder))
     return this.withDatabases(file, found, this.programs)
   }
 
@@ -99,9 +99,5 @@ export abstract class DiscoveryCommand extends AutopilotCommand {
   protected async usesSimulator(file?: string): Promise<boolean> {
     const context = await loadContext(this.environment, this.globals.context, () => {})
     return isSimulated(context.unwrapOr(undefined), this.environment, file)
-  }
-
-  protected get programs(): Programs {
-    return new Programs(programEnvironment(this.runtime.env), this.signal)
   }
 }

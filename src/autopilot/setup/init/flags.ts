@@ -29,6 +29,10 @@ export const answerFlags = {
       'How to store file backups: in a restic repository, which stores only changes, or as one full archive per backup (files). Default: restic if it is installed.',
     options: ['restic', 'files'] as const,
   })(),
+  encrypt: Flags.boolean({
+    description:
+      'Encrypt the backups in the folders of --root and --copy-to, with passwords that stay on this machine.',
+  }),
   'install-restic': Flags.boolean({
     description:
       'Install restic with the package manager of this machine if it is missing. --yes alone never installs restic.',

@@ -9,12 +9,14 @@ import {storageLabel} from '../../destinations/estimate/capacity.js'
 import {exceptMatcher} from '../../config/guest-services.js'
 import {draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
 import {nameList} from '../../core/settings/notification.js'
+import {storageChoices} from '../add/disks.js'
 import {
-  destinationQuestion,
+  copyDestinationQuestions,
+  encryptQuestion,
   folderQuestion,
   ntfyServerQuestion,
   removableQuestion,
-  rootQuestion,
+  rootQuestions,
   unanswered,
 } from '../add/questions.js'
 import {spaceFor, type ClusterFacts} from './space.js'
@@ -22,11 +24,13 @@ import {spaceFor, type ClusterFacts} from './space.js'
 /**
  * Returns the questions for a new config file.
  * @param cluster undefined for a setup without Proxmox VE
+ * @param refusal returns why the destinations among the answers cannot be used
  */
 export function initQuestions(
   cluster: ClusterFacts | undefined,
   typed: Typed,
   environment: AppEnvironment,
+  refusal: (answers: Answers) => Promise<string | undefined>,
 ): Question[] {
   const except = (typed.flags['except'] ?? []) as string[]
   const isReadOnly = cluster?.coverage?.isReadOnly === true
@@ -35,12 +39,32 @@ export function initQuestions(
       ? []
       : clusterQuestions(cluster, except)),
     ...folderQuestions(cluster !== undefined || typed.flags['host'] !== undefined, environment),
+    ...rootQuestions((root, answers) => refusal({...answers, '--root': [root], '--copy-to': []})).map((question) => ({
+      ...question,
+      when: (answers: Answers) => hasFiles(answers) && question.when?.(answers) !== false,
+    })),
     ...alertQuestions(),
     ...(cluster === undefined || isReadOnly ? [] : [updates]),
-    ...copyQuestions(cluster, environment),
+    ...copyDestinationQuestions(
+      '--copy-to',
+      (answers) => [
+        {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add copy'},
+        ...storageChoices(cluster?.storages ?? [], answers['--storage']?.[0] ?? cluster?.best),
+      ],
+      (copy, answers) => refusal({...answers, '--copy-to': [copy]}),
+    ),
+    {...removableQuestion, when: copiesToFolder},
+    {
+      ...encryptQuestion('backups'),
+      when: (answers: Answers) =>
+        answers['--backend']?.[0] !== 'files' && (answers['--root'] !== undefined || copiesToFolder(answers)),
+    },
   ]
   return unanswered(questions, typed)
 }
+
+const hasFiles = (answers: Answers): boolean => (answers['--folder'] ?? answers['--host']) !== undefined
+const copiesToFolder = (answers: Answers): boolean => /^[./~]/.test(answers['--copy-to']?.[0] ?? '')
 
 /**
  * Returns the setup wizard's prompts for backing up a folder.
@@ -57,7 +81,6 @@ function folderQuestions(hasOtherServices: boolean, environment: AppEnvironment)
       choices: () => (hasOtherServices ? [no, yes] : [yes, no]),
     },
     {...folderQuestion('--folder', environment), when: (answers) => answers['?folder']?.[0] === 'yes'},
-    {...rootQuestion(environment), when: (answers) => (answers['--folder'] ?? answers['--host']) !== undefined},
   ]
 }
 
@@ -192,33 +215,4 @@ function storageChoice(name: string, cluster: ClusterFacts, except: readonly str
     text: `${name}  ${formatSize(free)} free, ${problems.join(', ') || 'the backups fit'}`,
     details: `the backups will need about ${formatSize(needed)}${otherStoragesNote}${localStorageNote}`,
   }
-}
-
-function copyQuestions(cluster: ClusterFacts | undefined, environment: AppEnvironment): readonly Question[] {
-  const others = (answers: Answers): readonly string[] =>
-    [
-      ...new Set(cluster?.storages.flatMap(({shared, storage, type}) => (shared || type === 'pbs' ? storage : []))),
-    ].filter((name) => name !== (answers['--storage']?.[0] ?? cluster?.best))
-  return [
-    {
-      key: '?copy',
-      ask: 'Copy the backups to a second destination?',
-      when: (answers) => answers['--copy-to'] === undefined,
-      choices: (answers) => [
-        {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add copy'},
-        ...(others(answers).length > 0
-          ? [{value: 'storage', text: `The storage ${others(answers).join(' or ')}`}]
-          : []),
-        {value: 'typed', text: 'A disk, or another server', details: 'e.g. /mnt/usb, or sftp:me@example.org:/homelab'},
-      ],
-    },
-    {
-      key: '--copy-to',
-      ask: 'Storage for the copies:',
-      when: (answers) => answers['?copy']?.[0] === 'storage',
-      choices: (answers) => others(answers).map((name) => ({value: name, text: name})),
-    },
-    {...destinationQuestion('--copy-to', environment), when: (answers) => answers['?copy']?.[0] === 'typed'},
-    {...removableQuestion, when: (answers) => /^[./~]/.test(answers['--copy-to']?.[0] ?? '')},
-  ]
 }

@@ -1,3 +1,4 @@
+import path from 'node:path'
 import type {Config} from '@oclif/core'
 import type {BaseCommand} from '../../../cli/base-command.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
@@ -6,7 +7,8 @@ import {EXIT_CODES} from '../../../domain/failure.js'
 import {until} from '../../../domain/time/until.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
-import type {ServiceResult} from '../../backup/backup.js'
+import {backupVerdict, copyVerdict, serviceStatus} from '../../backup/catalog/status.js'
+import {copyTargets} from '../../core/settings/target.js'
 import {dashboardLogin} from '../../cli/login-link.js'
 import {programFor} from '../deploy/container-plan.js'
 import {hasSystemd} from '../install/install.js'
@@ -19,11 +21,14 @@ export interface StartPlan {
   readonly firstBackup: boolean
   /** The command that starts the daemon; undefined if the user starts it later. */
   readonly daemon: 'deploy' | 'install' | 'serve' | undefined
+  readonly savesKit: boolean
 }
 
 export interface Setup {
   readonly command: BaseCommand
   readonly autopilot: Autopilot
+  /** The user's home folder. */
+  readonly home: string
   /** The services of the first backup: empty for all, and undefined if there is nothing to back up. */
   readonly backupArgs: readonly string[] | undefined
   /** The flags that select the config file, passed to the follow-up commands that `autopilot init` runs. */
@@ -35,7 +40,7 @@ export interface Setup {
 /**
  * The outcome of a setup step (making the first backup, or starting the daemon), as JSON fields and as lines of text.
  */
-export interface Proof {
+interface Proof {
   readonly fields: object
   readonly lines: readonly string[]
   readonly isOk: boolean
@@ -78,6 +83,16 @@ export async function askStartPlan(
           {value: '', text: 'Later'},
         ],
       },
+      {
+        key: '?kit',
+        ask: 'Save the recovery kit for printing?',
+        // A deployed autopilot would write the file in its container.
+        when: (known) => known['?daemon']?.[0] !== 'deploy',
+        choices: () => [
+          {value: 'now', text: 'Now', details: 'one page with the steps and passwords to restore on a new machine'},
+          {value: '', text: 'Later'},
+        ],
+      },
     ],
     {},
     command.signal,
@@ -85,14 +100,18 @@ export async function askStartPlan(
   return {
     daemon: given.daemon ?? (answers?.['?daemon']?.[0] as StartPlan['daemon']),
     firstBackup: given.firstBackup ?? answers?.['?backup']?.[0] === 'now',
+    savesKit: answers?.['?kit']?.[0] === 'now',
   }
 }
 
 /**
  * Makes the first backup, and deploys or installs the daemon. A daemon that runs in the foreground is left for the
- * caller to start, because it would keep this function from returning.
+ * caller to start, because it would keep this function from returning. Returns the lines of failed steps as `failures`.
  */
-export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPlan): Promise<Proof> {
+export async function runStartPlan(
+  setup: Setup,
+  {daemon, firstBackup}: StartPlan,
+): Promise<{fields: object; lines: readonly string[]; failures: readonly string[]}> {
   const proofs: Proof[] = []
   // Deploy before the first backup. The backup then runs in the autopilot's container, which proves that the container
   // has the access it needs.
@@ -103,33 +122,64 @@ export async function runStartPlan(setup: Setup, {daemon, firstBackup}: StartPla
   if (daemon === 'install') proofs.push(await install(setup))
   return {
     fields: Object.assign({}, ...proofs.map(({fields}) => fields)),
-    lines: proofs.flatMap(({lines}) => lines),
-    isOk: proofs.every(({isOk}) => isOk),
+    lines: proofs.flatMap(({isOk, lines}) => (isOk ? lines : [])),
+    failures: proofs.flatMap(({isOk, lines}) => (isOk ? [] : lines)),
   }
 }
 
+/** Saves the recovery kit in the home folder if the user wants that, and returns the last lines of the setup. */
+export async function kitLines(setup: Setup, savesKit: boolean): Promise<string[]> {
+  const file = path.join(setup.home, 'homelab-recovery-kit.html')
+  const isSaved = savesKit && (await runStep(setup, 'recovery-kit', '--html', '--to', file, '--yes')) === 0
+  return [
+    'Last step: print the recovery kit, and keep it away from this machine.',
+    'You need it to restore your backups if this machine is lost.',
+    isSaved
+      ? `  Print ${file}, then delete it.`
+      : `  homelab autopilot recovery-kit${setup.fileWords} --html > kit.html`,
+  ]
+}
+
 async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
-  const {state, timing} = setup.autopilot
+  const {autopilot, fileWords} = setup
+  const {settings, state, timing} = autopilot
   const start = timing.now()
-  const isOk = (await runStep(setup, 'backup:run', ...names)) === 0
-  const results = state
-    .backupAttempts(start)
-    .map(({service}) => state.lastStep(service, 'backup')?.result as ServiceResult | undefined)
-  const outcome = isOk
-    ? backupOutcome(results.filter((result) => result !== undefined))
-    : `failed, see above. To try again: homelab autopilot backup ${['run', ...names].join(' ')}${setup.fileWords}`
-  return {fields: {firstBackup: isOk ? 'ok' : 'failed'}, lines: [`first backup: ${outcome}`], isOk}
+  const proof = (outcome: string, isOk: boolean): Proof => ({
+    fields: {firstBackup: isOk ? 'ok' : 'failed'},
+    lines: [`first backup: ${outcome}`],
+    isOk,
+  })
+  if ((await runStep(setup, 'backup:run', ...names)) !== 0) {
+    const words = ['run', ...names].join(' ')
+    return proof(`failed, see above. To try again: homelab autopilot backup ${words}${fileWords}`, false)
+  }
+
+  const done = new Set(state.backupAttempts(start).map(({service}) => service))
+  // `backup run` succeeds even if its copies fail.
+  const targets = copyTargets(
+    settings,
+    settings.services.filter(({name}) => done.has(name)),
+  )
+  const failed = targets.filter(({name}) => state.lastStep(name, 'copy')?.outcome === 'failed')
+  if (failed.length === 0) return proof(backupOutcome(autopilot, done), true)
+  const count = targets.length === 1 ? 'the copy failed' : `${failed.length} of ${targets.length} copies failed`
+  return proof(`${count}, see above. To try again: homelab autopilot backup copy${fileWords}`, false)
 }
 
 /**
- * Summarizes a successful first backup in a few words. `results` is empty if there was nothing to back up, or if the
- * backup ran in the autopilot's container.
+ * Summarizes a successful first backup in a few words.
+ * @param done the services that were backed up; empty if the backup ran in the autopilot's container
  */
-function backupOutcome(results: readonly ServiceResult[]): string {
-  if (results.length === 0) return 'see the result above'
-  const warned = results.filter(({leftOut = [], warnings = []}) => leftOut.length + warnings.length > 0)
-  if (warned.length === 0) return 'done and verified'
-  return `done, with warnings for ${warned.map(({service}) => service).join(', ')}; see above`
+function backupOutcome(autopilot: Autopilot, done: ReadonlySet<string>): string {
+  const statuses = serviceStatus(autopilot, autopilot.timing.now()).filter(({name}) => done.has(name))
+  if (statuses.length === 0) return 'see the result above'
+  const namesOf = (some: typeof statuses): string => some.map(({name}) => name).join(', ')
+  const warned = statuses.filter(({leftOut = [], warnings = []}) => leftOut.length + warnings.length > 0)
+  if (warned.length > 0) return `done, with warnings for ${namesOf(warned)}; see above`
+  const unverified = statuses.filter(
+    (status) => backupVerdict(status) !== 'ok' || status.copies?.some((copy) => copyVerdict(status, copy) !== 'ok'),
+  )
+  return unverified.length === 0 ? 'done and verified' : `done, but not yet verified for ${namesOf(unverified)}`
 }
 
 async function deploy(setup: Setup): Promise<Proof> {

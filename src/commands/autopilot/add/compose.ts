@@ -2,7 +2,13 @@ import path from 'node:path'
 import {Args} from '@oclif/core'
 
 import type {Addition} from '../../../autopilot/setup/add/command.js'
-import {AddServiceCommand, serviceFlags, serviceName} from '../../../autopilot/setup/add/service-command.js'
+import {
+  AddServiceCommand,
+  serviceFlags,
+  serviceName,
+  type NewService,
+  type ServiceFlags,
+} from '../../../autopilot/setup/add/service-command.js'
 import {proposeDatabases} from '../../../autopilot/setup/init/databases.js'
 import {databaseLines} from '../../../autopilot/cli/output/databases.js'
 import {discoverApplications} from '../../../autopilot/platforms/docker/discovery.js'
@@ -31,27 +37,28 @@ export default class AutopilotAddCompose extends AddServiceCommand {
     return {key: 'path', ask: 'Folder of the Compose project:', choices: () => this.newProjects(host)}
   }
 
+  protected override newService(typed: string, flags: ServiceFlags & {project?: string | undefined}): NewService {
+    const {project} = flags
+    const compose = this.folderOf(typed, flags)
+    return {
+      noun: 'Compose project',
+      type: 'docker',
+      folder: compose,
+      name: flags.name ?? project ?? serviceName(projectFolder(compose)),
+      settings: {compose, ...defined({project})},
+      isSame: (other) =>
+        projectFolder(other.compose ?? '') === projectFolder(compose) &&
+        (other.project === project || project === undefined),
+    }
+  }
+
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotAddCompose)
-    const {project} = flags
-    const compose = this.folderOf(args.path, flags)
-    const name = flags.name ?? project ?? serviceName(projectFolder(compose))
-    const additionWith = (consistency?: 'pause'): Addition =>
-      this.serviceAddition(
-        {
-          noun: 'Compose project',
-          type: 'docker',
-          folder: compose,
-          name,
-          settings: {compose, ...defined({project, consistency})},
-          isSame: (other) =>
-            projectFolder(other.compose ?? '') === projectFolder(compose) &&
-            (other.project === project || project === undefined),
-        },
-        flags,
-      )
-    const needsPause = !flags['skip-test'] && (await this.needsPause(additionWith()))
-    return this.add(additionWith(needsPause ? 'pause' : undefined), flags)
+    const service = this.newService(args.path, flags)
+    await this.prepareConfig(flags)
+    const needsPause = !flags['skip-test'] && (await this.needsPause(this.serviceAddition(service, flags)))
+    const settings = {...service.settings, ...(needsPause && {consistency: 'pause'})}
+    return this.add(this.serviceAddition({...service, settings}, flags), flags)
   }
 
   /** Lists the databases of the project. Returns true if one has no dump, so that it must be paused during backups. */
@@ -69,13 +76,14 @@ export default class AutopilotAddCompose extends AddServiceCommand {
 
   /** Returns the projects of a host that are not in the config file yet. If there are none, the path is typed. */
   private async newProjects(host: string | undefined): Promise<Choice[]> {
-    const {programs, settings} = await this.open()
+    const autopilot = this.hasConfig() ? await this.open() : undefined
+    const programs = autopilot?.programs ?? this.programs
     const found = await discoverApplications(host === undefined ? undefined : hostOf(host), programs).unwrapOr([])
     const folders = found.flatMap((application) =>
       'compose' in application.settings ? application.settings.compose : [],
     )
     return [...new Set(folders)]
-      .filter((folder) => !settings.services.some(({compose}) => compose === folder))
+      .filter((folder) => !autopilot?.settings.services.some(({compose}) => compose === folder))
       .map((folder) => ({value: folder, text: folder}))
   }
 }

@@ -1,4 +1,5 @@
-import {Args, Flags} from '@oclif/core'
+import {Args, Flags, type Interfaces} from '@oclif/core'
+import {ok, safeTry} from 'neverthrow'
 
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {
@@ -7,22 +8,27 @@ import {
   parseDestination,
   PendingPassword,
   REMOVABLE_MAX_AGE,
-  testCopy,
+  stepAfterCopy,
+  type CopyAddress,
 } from '../../../autopilot/setup/add/copy.js'
+import {checkDestination, prepareDestination} from '../../../autopilot/setup/add/destination-check.js'
+import {copyStorages} from '../../../autopilot/setup/add/disks.js'
 import {localPath} from '../../../autopilot/setup/add/folders.js'
-import {copyQuestions} from '../../../autopilot/setup/add/questions.js'
-import type {ServiceSettings} from '../../../autopilot/core/settings/settings.js'
+import {copyQuestions, refusalOf} from '../../../autopilot/setup/add/questions.js'
 import {destinationsOf} from '../../../autopilot/core/settings/target.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
 import {defined} from '../../../domain/defined.js'
+import type {Secret} from '../../../domain/text/secret.js'
+
+type CopyFlags = Interfaces.InferredFlags<typeof AutopilotAddCopy.flags>
 
 export default class AutopilotAddCopy extends AddCommand {
   static override summary = 'Add a second destination for backups, such as a USB disk.'
   static override description = [
-    'Checks that the destination is writable, prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
+    'Checks that the destination is writable, large enough and outside the files to back up. Then prepares it, and adds it to the config file. The autopilot then copies each new backup there. The command warns if a folder is on the same disk as the backups.',
     'Copying VMs and containers to a folder or restic repository needs SSH access to the nodes, which the command also tests. To leave the guests out, select other services with --service.',
     'Copies in a remote repository are always encrypted. Without --password-file, the command generates the password. Print the recovery kit afterwards, because you cannot restore encrypted copies without the password.',
   ].join('\n\n')
@@ -46,24 +52,45 @@ export default class AutopilotAddCopy extends AddCommand {
     ...addFlags,
   }
 
+  /** The password from `--password-file`, which can be read only once if it comes from stdin. */
+  private password: Secret | undefined
+
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
-    await this.fileSettings()
-    return copyQuestions(typed, this.environment)
+    if (typed.args['destination'] !== undefined) return []
+    const storages = await copyStorages(await this.open())
+    const refusal = async (answer: string): Promise<string | undefined> => {
+      const copy = parseDestination(answer, this.environment)
+      if (copy.isErr()) return refusalOf(copy)
+      // The name is asked later, and a taken one must not count against the destination.
+      const {addition} = await this.additionOf(copy.value, {...(typed.flags as CopyFlags), name: 'new-destination'})
+      return this.refusal(addition, typed.flags)
+    }
+
+    return copyQuestions(typed, storages, refusal, this.environment)
   }
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotAddCopy)
-    const {'environment-file': variables, 'password-file': passwordFile} = flags
     const copy = this.unwrap(parseDestination(args.destination, this.environment))
+    const {addition, generated} = await this.additionOf(copy, flags)
+    const result = await this.add(addition, flags)
+    const saved = this.savedSecrets['repository_password']
+    if (saved === undefined) return result
+    generated?.remove()
+    this.note(`the copies need the password in ${saved}. To print it for safekeeping: homelab autopilot recovery-kit`)
+    return result
+  }
+
+  private async additionOf(copy: CopyAddress, flags: CopyFlags) {
+    const {'environment-file': variables, 'password-file': passwordFile} = flags
     const {address, key} = copy
     const name = flags.name ?? destinationName(copy)
     const isEncrypted = key === 'repository' || flags.encrypt || passwordFile !== undefined
     if (key === 'storage' && isEncrypted) this.fail('usage', `cannot encrypt the Proxmox VE storage ${address}`)
     if (key === 'root') this.refuseIfDeployed(address, 'Use a restic URL such as sftp:USER@HOST:/PATH, or a storage')
-    const given =
-      passwordFile === undefined
-        ? undefined
-        : await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
+    if (passwordFile !== undefined)
+      this.password ??= await this.unwrap(secretFrom('--password-file', passwordFile, this.runtime))
+    const given = this.password
     const generated = isEncrypted && given === undefined ? new PendingPassword(address, this.environment) : undefined
     const {settings} = await this.open()
     const backedUp = settings.services.filter(({backup}) => backup)
@@ -84,26 +111,19 @@ export default class AutopilotAddCopy extends AddCommand {
           .andThen(() => checkName('destination', name, destinationsOf(current)))
           .map(() => [{keys: ['backup', 'copies'], value: [entry]}])
       },
-      test: (autopilot, isDryRun) => {
-        if (!isDryRun) generated?.save()
-        return testCopy(this, autopilot, {...copy, name, isDeployed: this.container !== undefined}, isDryRun)
+      test: (autopilot, isDryRun, warnings) => {
+        const destination = autopilot.settings.copies.find((other) => other.name === name)!
+        const isDeployed = this.container !== undefined
+        return safeTry(async function* () {
+          warnings.push(...(yield* checkDestination(autopilot, destination, {isDeployed})))
+          if (isDryRun) return ok(`${address} is reachable`)
+          generated?.save()
+          yield* prepareDestination(autopilot, destination)
+          return ok(`${address} is ready for copies`)
+        })
       },
-      next: await this.nextStep(name, services),
+      next: stepAfterCopy(await this.open(), name, services),
     }
-    const result = await this.add(addition, flags)
-    const saved = this.savedSecrets['repository_password']
-    if (saved === undefined) return result
-    generated?.remove()
-    this.note(`the copies need the password in ${saved}. To print it for safekeeping: homelab autopilot recovery-kit`)
-    return result
-  }
-
-  /** Avoids `backup copy` where it would fail: a service has no backup yet, or the daemon is making the same copy. */
-  private async nextStep(name: string, services: readonly ServiceSettings[]): Promise<Addition['next']> {
-    const {catalog, state} = await this.open()
-    const hasBackups = services.length > 0 && services.every((service) => catalog.hasReplicas(service.name))
-    if (!hasBackups) return ['back up and copy now', 'backup run']
-    if (state.daemons.find() === undefined) return ['copy your backups now', `backup copy --to ${name}`]
-    return ['see the copies that the daemon starts within a minute', 'logs']
+    return {addition, generated}
   }
 }

@@ -1,15 +1,25 @@
 import {Args} from '@oclif/core'
 
 import {folderQuestion} from '../../../autopilot/setup/add/questions.js'
-import {AddServiceCommand, serviceFlags, serviceName} from '../../../autopilot/setup/add/service-command.js'
+import {
+  AddServiceCommand,
+  serviceFlags,
+  serviceName,
+  type NewService,
+  type ServiceFlags,
+} from '../../../autopilot/setup/add/service-command.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 
 export default class AutopilotAddFolder extends AddServiceCommand {
   static override summary = 'Add a folder to the backups.'
   static override description =
-    'Checks that the folder exists and is readable, and adds a service for it to the config file. Comments in the config file are kept. A running daemon picks up the change by itself.'
+    'Checks that the folder is readable and that its backups fit, and adds it to the config file. This can be your first command: it needs neither Proxmox VE nor root, and creates the config file if there is none. A running daemon picks up the change by itself.'
   static override examples = [
-    '<%= config.bin %> <%= command.id %> /srv/photos',
+    {
+      description: 'Back up your first folder',
+      command: '<%= config.bin %> <%= command.id %> ~/photos --root /mnt/backups',
+    },
+    '<%= config.bin %> <%= command.id %> /srv/documents',
     {
       description: 'Back up a folder on another host over SSH',
       command: '<%= config.bin %> <%= command.id %> /tank/documents --host root@nas',
@@ -22,20 +32,22 @@ export default class AutopilotAddFolder extends AddServiceCommand {
     return folderQuestion('path', this.environment, host === undefined)
   }
 
+  protected override newService(typed: string, flags: ServiceFlags): NewService {
+    const folder = this.folderOf(typed, flags)
+    return {
+      noun: 'folder',
+      type: 'generic',
+      folder,
+      name: flags.name ?? serviceName(folder),
+      settings: {backup_paths: [folder]},
+      isSame: ({paths}) => paths.includes(folder),
+    }
+  }
+
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotAddFolder)
-    const folder = this.folderOf(args.path, flags)
-    const addition = this.serviceAddition(
-      {
-        noun: 'folder',
-        type: 'generic',
-        folder,
-        name: flags.name ?? serviceName(folder),
-        settings: {backup_paths: [folder]},
-        isSame: ({paths}) => paths.includes(folder),
-      },
-      flags,
-    )
-    return this.add(addition, flags)
+    const service = this.newService(args.path, flags)
+    await this.prepareConfig(flags)
+    return this.add(this.serviceAddition(service, flags), flags)
   }
 }

@@ -1,0 +1,62 @@
+import fs from 'node:fs'
+import path from 'node:path'
+import type {Choice} from '../../../cli/terminal/questions.js'
+import type {NodeStorage} from '../../../domain/storage/storage.js'
+import {formatSize} from '../../../domain/text/size.js'
+import {Inventory} from '../../../services/lookup/inventory.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import {freeBytes, isFolderResponsive, mountedDisks, mountTable} from '../../core/backup-folder.js'
+import {isInCluster} from '../../core/settings/target.js'
+import {checkWritable, isSameDisk} from './folders.js'
+
+/** The folder that is suggested on a disk, so that the backups stay apart from the disk's other files. */
+export const DISK_FOLDER = 'homelab-backups'
+
+const SYSTEM_MOUNT = /^\/(?:boot|dev|efi|etc|proc|run(?!\/media\/)|snap|sys|usr|var)(?:\/|$)/
+
+/**
+ * Returns a choice for each mounted disk or share other than the system disk, the one with the most free space first.
+ * @param mounts the contents of /proc/mounts
+ */
+export async function diskChoices(mounts = mountTable()): Promise<Choice[]> {
+  const disks: {point: string; free: number}[] = []
+  for (const point of mountedDisks(mounts)) {
+    if (SYSTEM_MOUNT.test(point) || !(await isFolderResponsive(point))) continue
+    const free = freeBytes(point)
+    // Containers also mount single files.
+    if (free === undefined || !fs.existsSync(`${point}/`)) continue
+    if (['/', ...disks.map((disk) => disk.point)].some((other) => isSameDisk(point, other))) continue
+    disks.push({point, free})
+  }
+
+  if (disks.length === 0) return [{value: 'no-disk', text: 'A second disk', obstacle: 'none is mounted'}]
+  return disks
+    .sort((a, b) => b.free - a.free)
+    .map(({free, point}) => {
+      const folder = path.join(point, DISK_FOLDER)
+      const obstacle = checkWritable(folder).isOk() ? undefined : 'not writable'
+      return {value: folder, text: `${point}  ${formatSize(free)} free`, details: `in ${folder}`, obstacle}
+    })
+}
+
+/** Returns a choice for each Proxmox storage that can hold backups and survives the loss of a node. */
+export function storageChoices(storages: readonly NodeStorage[], except: string | undefined): Choice[] {
+  const usable = storages.filter(
+    ({available, content, shared, storage, type}) =>
+      available && content.includes('backup') && (shared || type === 'pbs') && storage !== except,
+  )
+  const byName = new Map(usable.map((storage) => [storage.storage, storage]))
+  return [...byName.values()].map(({storage, totalBytes = 0, usedBytes = 0}) => ({
+    value: storage,
+    text: `Proxmox storage ${storage}  ${formatSize(totalBytes - usedBytes)} free`,
+    details: 'holds only VMs and containers',
+  }))
+}
+
+/** Returns the choices of Proxmox storages for copies; empty without guests, or if the cluster is unreachable. */
+export async function copyStorages(autopilot: Autopilot): Promise<Choice[]> {
+  const {backup, services} = autopilot.settings
+  if (!services.some((service) => isInCluster(service))) return []
+  const found = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources())
+  return found.isOk() ? storageChoices(found.value.storages, backup.storage) : []
+}

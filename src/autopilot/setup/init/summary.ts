@@ -1,0 +1,64 @@
+import {counted} from '../../../domain/text/lines.js'
+import {withoutLogin} from '../../core/settings/location.js'
+import {nameList} from '../../core/settings/notification.js'
+import type {AutopilotSettings, BackupSettings} from '../../core/settings/settings.js'
+import {isEncrypted, isInCluster} from '../../core/settings/target.js'
+import type {AutopilotDraft} from '../../platforms/proxmox/discovery.js'
+import {jobLines, missedGuestLines} from './jobs.js'
+
+/** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
+export interface Written {
+  readonly result: {readonly file: string} & Readonly<Record<string, unknown>>
+  readonly summary: string
+}
+
+/**
+ * Describes a new config file after it was saved.
+ * @param hosted the number of services outside the cluster
+ */
+export function writtenOf(
+  file: string,
+  draft: AutopilotDraft | undefined,
+  hosted: number,
+  root: string | undefined,
+): Written {
+  const {services: guests = [], storage} = draft ?? {}
+  const used = [storage, ...guests.map((guest) => guest.job?.storage ?? guest.storage)]
+  const storages = [...new Set(used.filter((name) => name !== undefined))]
+  const where = storages.length === 0 ? root : `storage ${storages.join(' and ')}`
+  const destination = where === undefined ? 'no storage for backups found' : `backups go to ${where}`
+  const services = guests.length + hosted
+  const jobs = [...new Set(guests.flatMap(({job}) => job?.id ?? []))]
+  const lines = [
+    `${file} written: ${counted(services, 'service')}, ${destination}`,
+    ...(draft === undefined ? [] : [...jobLines(draft), ...missedGuestLines(draft)]),
+  ]
+  return {
+    result: {file, services, ...(storage !== undefined && {storage}), ...(jobs.length > 0 && {jobs})},
+    summary: lines.join('\n'),
+  }
+}
+
+/** Describes a new config file in a few lines, for the user to confirm. */
+export function setupSummary({backup, channels, copies, services}: AutopilotSettings, updates?: string): string {
+  const backedUp = services.filter((service) => service.backup)
+  const guests = backedUp.filter((service) => isInCluster(service))
+  const others = backedUp.filter((service) => !isInCluster(service)).map(({name}) => name)
+  const data = [...(guests.length === 0 ? [] : [counted(guests.length, 'guest')]), ...others]
+  const rows = [
+    ['Back up', nameList(data) || 'nothing yet'],
+    ['To', addressText(backup) || 'no destination yet'],
+    ['When', `every night at ${backup.schedule}`],
+    ['Copies', copies.map((copy) => addressText(copy.backup)).join(', ') || 'none'],
+    ['Alerts', channels.map(({type}) => type).join(', ') || 'none'],
+    ...(updates === undefined ? [] : [['Updates', updates === 'apply' ? 'installed at night' : 'reported']]),
+  ]
+  return rows.map(([label, text]) => `  ${`${label}:`.padEnd(9)} ${text}`).join('\n')
+}
+
+function addressText(backup: BackupSettings): string {
+  const {repository, root, storage} = backup
+  const address = repository === undefined ? root : withoutLogin(repository)
+  const files = address === undefined ? [] : [`${address} (${isEncrypted(backup) ? 'encrypted' : 'not encrypted'})`]
+  return [...(storage === undefined ? [] : [`storage ${storage}`]), ...files].join(' and ')
+}

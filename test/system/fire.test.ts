@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 import type {RecoveryReport} from '../../src/autopilot/restore/recover/report.js'
+import {EXIT_CODES} from '../../src/domain/failure.js'
 import {unmappedDifferences} from '../helpers/autopilot/fire/compare.js'
 import {recover, type Recovery} from '../helpers/autopilot/fire/kills.js'
 import {FireLab, type Homelab} from '../helpers/autopilot/fire/lab.js'
@@ -35,18 +36,19 @@ const DIFFERENCES: Readonly<Record<string, RegExp>> = {
   '/nodes/phoenix/lxc/200/config hookscript': /\(200\): the guest is restored without hookscript/,
 }
 
+/** The new node lacks some devices and files of the old one, so the recovery ends as incomplete. */
 function reportOf({outcome}: Recovery): RecoveryReport {
-  expect(outcome.exitCode, outcome.stdout + outcome.stderr).to.equal(0)
+  expect(outcome.exitCode, outcome.stdout + outcome.stderr).to.equal(EXIT_CODES.partial)
   return JSON.parse(outcome.stdout)
 }
 
 /** Returns the lines of a report that do not depend on the time. */
-function linesOf({manual, mapping, services, steps}: RecoveryReport): string[] {
+function linesOf({failures, manual, mapping, services, steps, warnings}: RecoveryReport): string[] {
   return [
     ...services.map(({backupTime, service, status}) => `${service} is ${status}, as of ${backupTime}`),
     ...steps.map(({status, step}) => `${step}: ${status}`),
     ...mapping.map(({from, kind, to}) => `${kind} ${from} -> ${to}`),
-    ...manual.map(({message, subject}) => `${subject}: ${message}`),
+    ...[...failures, ...warnings, ...manual].map(({message, subject}) => `${subject}: ${message}`),
   ].sort()
 }
 
@@ -81,6 +83,10 @@ describeAsRoot('recovery after a fire', function () {
   it('a login and the kit bring the guests, the files, the database and the autopilot back on an empty node @smoke', async () => {
     expect(old.orders.trim().split('\n')).to.have.length(1000)
     await expectRunningHomelab(recovered)
+    const {failures, manual, services} = reportOf(recovery)
+    for (const {message, status} of services) expect(status, message).to.be.oneOf(['healthy', 'unchecked'])
+    expect(failures.map(({message}) => message).join('\n')).to.contain('restored without hostpci0')
+    expect(manual.map(({message}) => message).join('\n')).not.to.match(/restored without|is not restored/)
   })
 
   it('the recovered cluster differs from the old one only in the mapping and in what the report names', () => {

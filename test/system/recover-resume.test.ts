@@ -56,11 +56,13 @@ describe('a recovery that is killed while Proxmox VE restores a guest', function
       meddle?.(request, ...rest) ?? (request.path.endsWith('/storage/nas/content') ? {answer} : undefined)
     expect((await rebuilt.run(recover)).exitCode).not.to.equal(0)
     rebuilt.cluster.meddle = meddle
-    const report = await rebuilt.must(recover)
+    const {exitCode, stdout: report} = await rebuilt.run(recover)
     expect(arrivals).to.have.length(1)
     expect(rebuilt.archives.names()).to.deep.equal([])
 
     expect(await send(rebuilt.cluster, 'GET /storage/nas')).to.include({nodes: 'phoenix'})
+    expect(exitCode, report).to.equal(9)
+    expect(JSON.parse(report).services[0].status).to.be.oneOf(['healthy', 'unchecked'])
     expect(report).to.contain('is restored without mp0: /mnt/films does not exist')
     const restored = await send(rebuilt.cluster, 'GET /nodes/phoenix/lxc/200/config')
     expect(restored).to.include({mp1: '/mnt/music,mp=/music,ro=1'}).and.not.have.property('mp0')

@@ -2,11 +2,24 @@ import {confirm, type ChangeFlags} from '../../cli/change.js'
 import {saveSecret} from '../../cli/resource/secrets.js'
 import {stagedRecords} from '../../cli/resource/staged-records.js'
 import {EXIT_CODES} from '../../domain/failure.js'
+import {Inventory} from '../../services/lookup/inventory.js'
+import {isWithin} from '../core/programs/paths.js'
+import {PRIMARY} from '../core/settings/target.js'
+import {nodeShell} from '../platforms/proxmox/volume-files.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {rememberRecoveryFile} from '../config/load.js'
 import type {HeldBackup} from '../restore/recover/backups.js'
-import {planWithGuests} from '../restore/recover/guests.js'
-import {recordedPlan, resultOf} from '../restore/recover/records.js'
+import {planWithGuests, sshObstacle} from '../restore/recover/guests.js'
+import {
+  checkMoves,
+  homeMove,
+  movableFolders,
+  movedPath,
+  parseMoves,
+  typedPath,
+  type Moves,
+} from '../restore/recover/moves.js'
+import {lastMoves, recordedPlan, resultOf} from '../restore/recover/records.js'
 import {recoveryReport} from '../restore/recover/report.js'
 import {RecoveryRuns, type RecoveryOptions} from '../restore/recover/runs.js'
 import {searchStorages} from '../restore/recover/search.js'
@@ -57,12 +70,59 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     if (missing.length === 0) return []
     const nodeMap = map.filter((entry) => entry.startsWith('node:'))
     const {mapping} = await this.unwrap(planWithGuests(autopilot, bundle, [], nodeMap))
+    // The storages may be lost too. Their guests then come from the copies, so check SSH before the first change.
+    const usesCopies = bundle.destination !== PRIMARY && bundle.guests.length > 0
+    const nodes = usesCopies ? (await this.unwrap(pve.repository(Inventory).resources('node'))).nodes : []
+    for (const {node} of nodes) {
+      const obstacle = await sshObstacle(pve, node, nodeShell(autopilot))
+      if (obstacle !== undefined) await this.warning(`${obstacle.message}. ${obstacle.hint}`)
+    }
+
     const names = missing.map(({storage}) => storage).join(', ')
     await confirm(this, `Add ${names} to the storages of this cluster, to search for backups?`, flags)
     for (const {message, subject} of await this.unwrap(addStorages(pve, bundle, mapping)))
       await this.warning(`cannot add ${subject}: ${message}`)
     const remaining = new Set((await this.unwrap(missingStorages(pve, bundle))).map(({storage}) => storage))
     return missing.map(({storage}) => storage).filter((storage) => !remaining.has(storage))
+  }
+
+  /**
+   * Decides where the folders of this machine go. Returns undefined if the config file on this machine stays in use.
+   * @param mayAsk true to let the user change the proposal
+   */
+  protected async chooseFolders(
+    {settings, state}: Autopilot,
+    {bundle, move}: OpenedRecovery,
+    {map, only}: RecoveryRequest,
+    mayAsk: boolean,
+  ): Promise<Moves | undefined> {
+    const {environment} = this
+    const mapped = this.unwrap(parseMoves(map, settings, environment))
+    const isMapped = (folder: string): boolean => Object.keys(mapped).some((from) => isWithin(folder, from))
+    if (move === undefined) {
+      if (Object.keys(mapped).length === 0) return undefined
+      this.fail('usage', `--map: cannot move folders, because this recovery installs no config file`, {
+        hint: 'Pass the path of the backup folder to --from, or use --kit',
+      })
+    }
+
+    const proposed = Object.entries(lastMoves(state) ?? homeMove(bundle.home, environment))
+    const moves = {...Object.fromEntries(proposed.filter(([from]) => !isMapped(from))), ...mapped}
+    const selected = settings.services.filter(({name}) => only.length === 0 || only.includes(name))
+    const open = movableFolders(selected).filter((folder) => !isMapped(folder))
+    if (mayAsk && open.length > 0) {
+      const lineOf = (folder: string): string => [...new Set([folder, movedPath(folder, moves)])].join(' -> ')
+      this.note(['Your files will be restored to:', ...open.map((folder) => `  ${lineOf(folder)}`)].join('\n'))
+      const isAccepted = await this.unwrap(this.prompt.confirm('Use these folders?', '--yes', true))
+      for (const folder of isAccepted ? [] : open) {
+        const question = `Path for ${folder} (Enter for ${movedPath(folder, moves)}):`
+        const answer = (await this.unwrap(this.prompt.text(question, '--map'))).trim()
+        if (answer !== '') moves[folder] = typedPath(answer, environment)
+      }
+    }
+
+    this.unwrap(checkMoves(movableFolders(settings.services), moves))
+    return moves
   }
 
   /** Asks whether to start the recovery. Ends the command otherwise, and names the storages that it has added. */

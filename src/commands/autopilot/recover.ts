@@ -9,7 +9,7 @@ import {openRecovery} from '../../autopilot/restore/recover/open.js'
 import {planText} from '../../autopilot/cli/output/recovery.js'
 import {rememberRecoveryFile} from '../../autopilot/config/load.js'
 import type {HeldBackup} from '../../autopilot/restore/recover/backups.js'
-import {involvesGuests, planRecovery} from '../../autopilot/restore/recover/plan.js'
+import {checkPlan, involvesGuests, planRecovery} from '../../autopilot/restore/recover/plan.js'
 import {recordedPlan, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
 import {RecoveryRuns} from '../../autopilot/restore/recover/runs.js'
 import type {RecoveryRequest, RecoverySource} from '../../autopilot/restore/recover/types.js'
@@ -21,18 +21,18 @@ export default class AutopilotRecover extends RecoveryCommand {
   static override description = [
     'Shows one plan, and then restores the cluster settings, the guests, the files and the Docker services to the cluster of the current context. The services are started in the order of `depends_on`, and the autopilot config file is installed last. A recovery never overwrites an existing guest or a folder with other data.',
     'The plan offers every guest that has a backup on a storage of the cluster, even if the autopilot did not make it. Guests that were deleted before the disaster are marked, and never started. `--storage` needs no recovery kit and no config file.',
-    'To continue an interrupted or incomplete recovery, run the same command again. The exit code is 9 unless every selected service is recovered. With `--dry-run`, the exit code is 10 if the plan would not recover everything.',
+    'To continue an interrupted or incomplete recovery, run the same command again. The exit code is 9 unless every selected service and setting is back. With `--dry-run`, the exit code is 10 if the plan would not recover everything.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> --kit kit.yaml --dry-run',
     '<%= config.bin %> <%= command.id %> --storage pbs',
     '<%= config.bin %> <%= command.id %> --kit kit.yaml --map storage:local-lvm=local-zfs',
-    '<%= config.bin %> <%= command.id %> --from /mnt/usb/backups --only nextcloud',
+    '<%= config.bin %> <%= command.id %> --from /mnt/usb --map folder:/srv/photos=/home/ann/Photos',
   ]
   static override flags = {
-    kit: Flags.string({description: 'Path to the recovery kit file.', exclusive: ['from'], helpValue: 'FILE'}),
+    kit: Flags.string({description: 'Path to the recovery kit file.', helpValue: 'FILE'}),
     from: textFlag(
-      'Recover from this destination instead of a kit: its name in the config file, a folder or a restic repository.',
+      'Recover from this folder, restic repository or destination in the config file. With --kit: the current path of the backup folder.',
       'DESTINATION',
     ),
     storage: Flags.string({
@@ -41,7 +41,7 @@ export default class AutopilotRecover extends RecoveryCommand {
       exclusive: ['from', 'kit'],
       helpValue: 'STORAGE',
     }),
-    map: textsFlag('Replace a storage, bridge or node, e.g. storage:local-lvm=local-zfs.', 'KIND:FROM=TO'),
+    map: textsFlag('Replace a folder, storage, bridge or node, e.g. storage:local-lvm=local-zfs.', 'KIND:FROM=TO'),
     only: textsFlag('Recover only these services and the services that they depend on.', 'SERVICE'),
     ...dryRunFlag,
     ...confirmFlags,
@@ -61,6 +61,13 @@ export default class AutopilotRecover extends RecoveryCommand {
     const unfinished = this.#unfinished(autopilot)
     const recorded = unfinished === undefined ? undefined : recordedPlan(autopilot.state, unfinished)
     const continues = unfinished !== undefined && recorded !== undefined && isDeepStrictEqual(recorded.request, request)
+    const mayAsk = this.prompt.possible && !flags.yes && !flags['dry-run']
+    const moves = await this.chooseFolders(autopilot, opened, request, mayAsk && !continues)
+    if (moves !== undefined && Object.keys(moves).length > 0) {
+      opened = await this.unwrap(opened.move!(moves))
+      autopilot = await this.openRecovered(opened)
+    }
+
     let addedStorages: string[] = []
     if (involvesGuests(autopilot.settings, request)) {
       if (!continues && !flags['dry-run'])
@@ -80,19 +87,11 @@ export default class AutopilotRecover extends RecoveryCommand {
       return flags['dry-run'] ? this.showPlan(recorded) : carryOut(unfinished)
     }
 
-    const mayAsk = this.prompt.possible && !flags.yes && !flags['dry-run']
     const prefersHeld = mayAsk ? (service: string, held: HeldBackup) => this.prefersHeld(service, held) : undefined
-    const plan = await this.unwrap(planRecovery({autopilot, bundle: opened.bundle, request, prefersHeld}))
+    const plan = await this.unwrap(planRecovery({autopilot, bundle: opened.bundle, request, moves, prefersHeld}))
     if (flags['dry-run']) return this.showPlan(plan)
     this.note(planText(plan))
-    const [problem] = plan.problems
-    if (problem !== undefined) {
-      this.fail('refused', `cannot start the recovery: ${problem.subject}: ${problem.message}`, {
-        hint: problem.hint ?? 'Fix the problems listed in the plan, or change the plan with --map or --only',
-        details: {problems: plan.problems},
-      })
-    }
-
+    this.unwrap(checkPlan(plan, opened.configFile))
     await this.confirmStart(addedStorages, flags)
     this.#unfinished(autopilot)
     rememberRecoveryFile(this.environment, opened.configFile)
@@ -102,7 +101,8 @@ export default class AutopilotRecover extends RecoveryCommand {
   #source({from, kit, storage}: Partial<Record<'from' | 'kit' | 'storage', string | undefined>>): RecoverySource {
     const {cwd} = this.runtime
     if (storage !== undefined) return {storage}
-    if (kit !== undefined) return {kit: path.resolve(cwd, kit)}
+    if (kit !== undefined)
+      return {kit: path.resolve(cwd, kit), ...(from !== undefined && {from: path.resolve(cwd, from)})}
     if (from !== undefined) return {from: /^\.\.?(?:\/|$)/.test(from) ? path.resolve(cwd, from) : from}
     return this.fail('usage', 'missing backup source for the recovery', {
       hint: 'Use --kit FILE, --storage STORAGE or --from DESTINATION',

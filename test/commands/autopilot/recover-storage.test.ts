@@ -68,6 +68,20 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
     })
   }
 
+  it('reports a setting that is not back first and only once, and exits with 9', async () => {
+    await run('api post /nodes/pve1/qemu -d vmid=500 -d name=shop -d scsi0=local-lvm:1')
+    await run('backup run 500 --storage nas')
+    editBackups(500, (volume) =>
+      JSON.parse(JSON.stringify(volume).replace('"config":{', '"config":{"hookscript":"gone:snippets/a.sh",')),
+    )
+    await run('vm delete shop --yes')
+
+    await run('autopilot recover --storage nas --dry-run', 10)
+    const {stdout} = await run('autopilot recover --storage nas --yes', 9)
+    expect(stdout).to.match(/^The recovery is incomplete.*\n.*\n\nNot recovered:\n.*restored without hookscript/)
+    expect(stdout.match(/without hookscript|hookscript was/g)).to.have.length(1)
+  })
+
   it("adds the kit's storage, and finds a deleted guest on it", async () => {
     await createAndBackUp(500, 'shop', 'nas')
     await run('vm delete shop --yes')
@@ -125,10 +139,10 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
     await run('vm show shop')
   })
 
-  it('is incomplete, and says why, if the password and key of a backup server are missing', async () => {
+  it('stops, and says why, if the password and key of a backup server are missing', async () => {
     const config = {'homelab-autopilot.yaml': 'backup: {storage: pbs}\nguests: all\n'}
     write('kit.yaml', {config, storages: [{storage: 'pbs', type: 'pbs', options: PBS, keyFingerprint: 'aa:bb'}]})
-    const {stderr} = await run('autopilot recover --kit kit.yaml --yes', 9)
+    const {stderr} = await run('autopilot recover --kit kit.yaml --yes', 8)
     expect(stderr).to.contain('storage pbs: its password is in neither').and.contain('its encryption key is in neither')
   })
 

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {execFileSync} from 'node:child_process'
+import {execFileSync, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -11,6 +11,7 @@ import {PRINT_FILES} from '../../../src/domain/shell/node-commands.js'
 import {parseNodeFiles, withoutSecrets} from '../../../src/autopilot/restore/bundle/node-files.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {PROGRAM, RUNTIME} from '../../helpers/program.js'
 
 describe('the recovery bundle and the kit', () => {
   let cluster: TestCluster
@@ -115,6 +116,48 @@ describe('the recovery bundle and the kit', () => {
     expect(installed.backup.copies[0].root).to.equal(at('mounted'))
   })
 
+  it("moves folders to the new user's home or a chosen path, and continues their history", function () {
+    this.timeout(300_000)
+    // The home folder is read once in each process.
+    function as(user: 'new' | 'old', line: string, exitCode = 0): string {
+      const env = {PATH: process.env['PATH'], HOME: at(user), HOMELAB_CONFIG_DIR: at(user)}
+      const words = [PROGRAM, 'autopilot', ...line.split(' ')]
+      const {status, stderr, stdout} = spawnSync(RUNTIME, words, {cwd: home, env, encoding: 'utf8'})
+      expect(status, `${line}\n${stdout}${stderr}`).to.equal(exitCode)
+      return stdout + stderr
+    }
+
+    fs.mkdirSync(at('old/letters'))
+    fs.writeFileSync(at('old/letters/tax'), 'tax')
+    const services = [{name: 'files', type: 'generic', backup_paths: [at('old/letters'), at('photos')]}]
+    const backup = {root: at('usb/backups'), backend: 'files', compression: false}
+    fs.writeFileSync(at('old/homelab-autopilot.yaml'), JSON.stringify({backup, services}))
+    as('old', 'backup run')
+    as('old', 'recovery-kit --yes --to kit.yaml')
+    fs.rmSync(at('old'), {recursive: true})
+    fs.renameSync(at('usb'), at('mounted'))
+
+    const recover = 'recover --kit kit.yaml --from mounted --yes'
+    expect(as('new', recover, 8)).to.contain('nothing can be restored')
+    expect(fs.existsSync(at('new/homelab-autopilot.yaml'))).to.equal(false)
+    // A retry with another path must also update the installed config file.
+    as('new', `${recover} --map folder:${at('photos')}=~/mistake`)
+    for (const name of ['letters', 'mistake']) fs.rmSync(at(`new/${name}`), {recursive: true})
+    const output = as('new', `${recover} --map folder:${at('photos')}=~/pictures`)
+    expect(output)
+      .to.contain(`to ${at('new/letters')}`)
+      .and.contain(`to ${at('new/pictures')}`)
+    expect(fs.readFileSync(at('new/letters/tax'), 'utf8')).to.equal('tax')
+    expect(fs.existsSync(at('old'))).to.equal(false)
+
+    fs.rmSync(at('new/pictures/cat.jpg'))
+    as('new', 'backup restore files --yes')
+    expect(fs.readFileSync(at('new/pictures/cat.jpg'), 'utf8')).to.equal('cat')
+    expect(as('new', 'backup run')).not.to.match(/removed|missing/)
+    as('new', 'status')
+    expect(JSON.parse(as('new', 'backup list files --json'))).to.have.length(2)
+  })
+
   it('puts the config and the backup storages into the kit if no destination can hold a bundle', async () => {
     const config = {backup: {storage: 'nas'}, services: [{name: 'dns', type: 'lxc'}]}
     fs.writeFileSync(at('old/homelab-autopilot.yaml'), JSON.stringify(config))
@@ -122,6 +165,7 @@ describe('the recovery bundle and the kit', () => {
     const kit = readKit(at('kit.yaml'))._unsafeUnwrap()
     expect(kit.config).to.have.keys('homelab-autopilot.yaml')
     expect(kit).not.to.have.property('guests')
+    expect(fs.readFileSync(at('kit.yaml'), 'utf8')).to.contain('ssh-copy-id root@ADDRESS')
     expect(kit.storages?.map(({storage}) => storage)).to.include('nas')
     expect((await run('drill recover', 5)).stderr).to.contain('no destination holds a recovery bundle')
   })

@@ -5,34 +5,28 @@ import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {NameMapping, Note} from '../../restore/recover/cluster/types.js'
-import type {RecoveryReport, ServiceReport} from '../../restore/recover/report.js'
+import {sortNotes, type RecoveryReport, type ServiceReport} from '../../restore/recover/report.js'
 import {stoppedText} from '../../restore/recover/stored-guests.js'
 import type {PlannedService, RecoveryPlan} from '../../restore/recover/types.js'
 import {PRIMARY} from '../../core/settings/target.js'
 
-const HEADINGS: Readonly<Record<ServiceReport['status'], string>> = {
-  healthy: 'Recovered and healthy',
-  unchecked: 'Recovered, but health not checked',
-  incomplete: 'Restored, but data is missing',
-  unhealthy: 'Restored, but not working',
-  failed: 'Not recovered',
-  open: 'Not finished',
-}
+const DELETED = 'Deleted before the disaster, and not restored'
 
 /** True if a recovery plan has no problems and can restore every selected service. */
-export function isComplete({problems, services, unsearched = []}: RecoveryPlan): boolean {
+export function isComplete({manual, problems, services, unsearched = []}: RecoveryPlan): boolean {
   const isRestorable = services.every(({action, problem}) => action !== 'blocked' && problem === undefined)
-  return problems.length === 0 && unsearched.length === 0 && isRestorable
+  return problems.length === 0 && unsearched.length === 0 && sortNotes(manual).failures.length === 0 && isRestorable
 }
 
 /** Returns the JSON output for a recovery plan. */
 export function planDocument(plan: RecoveryPlan): object {
-  const {bundle, deleted = [], manual, mapping, problems, unsearched = [], warnings} = plan
-  const services = plan.services.map(({action, backup, discovery, guest, kind, name, problem, reason}) => ({
+  const {bundle, deleted = [], mapping, problems, unsearched = []} = plan
+  const {failures, manual, warnings} = sortNotes(plan.manual)
+  const services = plan.services.map(({action, backup, discovery, folders, guest, kind, name, problem, reason}) => ({
     service: name,
     kind,
     action,
-    ...defined({deleted: discovery?.deleted}),
+    ...defined({deleted: discovery?.deleted, folders}),
     ...defined({vmid: guest?.vmid, node: guest?.node, message: reason?.message ?? problem, hint: reason?.hint}),
     ...(backup && {
       backup: backup.id,
@@ -50,13 +44,15 @@ export function planDocument(plan: RecoveryPlan): object {
     unsearched,
     mapping,
     problems,
-    warnings,
+    failures,
+    warnings: [...plan.warnings, ...warnings],
     manual,
   }
 }
 
 export function planText(plan: RecoveryPlan): string {
-  const {bundle, manual, mapping, problems, request, services, warnings} = plan
+  const {bundle, deleted = [], mapping, problems, request, services, unsearched = []} = plan
+  const {failures, manual, warnings} = sortNotes(plan.manual)
   const restored = services.filter(({action}) => action === 'restore')
   const bytes = restored.reduce((sum, {backup}) => sum + (backup?.sizeBytes ?? 0), 0)
   const kept = services.filter(({action}) => action === 'keep').map(({name}) => name)
@@ -64,53 +60,57 @@ export function planText(plan: RecoveryPlan): string {
     'storage' in request.source
       ? `Guests with backups on storage ${request.source.storage}`
       : `Recovery bundle (config backup) from ${asTime(bundle.time)}, in ${bundle.destination}`,
+    ...section('Problems', problems.map(noteLine)),
+    ...section('Cannot be restored', [...services.flatMap(({reason}) => reason ?? []), ...failures].map(noteLine)),
+    ...section('Guests may be missing', unsearched.map(noteLine)),
     ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
     ...section('Existing guests that will be kept, without checking their disks', kept),
-    ...section('Cannot be restored', services.flatMap(({reason}) => reason ?? []).map(noteLine)),
-    ...omissions(plan),
+    ...section(DELETED, deleted.map(noteLine)),
     ...section('Mapping (to change it: --map KIND:FROM=TO)', mapping.map(mappedLine)),
-    ...section('Problems', problems.map(noteLine)),
-    ...section('Warnings', warnings.map(noteLine)),
+    ...section('Warnings', [...plan.warnings, ...warnings].map(noteLine)),
     ...section('Manual steps after the recovery', manual.map(noteLine)),
   ].join('\n')
 }
 
+/** Formats the report of a recovery, with everything that is not back first. */
 export function reportText(report: RecoveryReport): string {
-  const {manual, mapping, ok, services, steps, warnings} = report
+  const {deleted, failures, manual, mapping, ok, services, steps, unsearched, warnings} = report
   const kept = services.filter((service) => service.kept)
-  const others = services.filter((service) => !service.kept)
+  const linesOf = (wanted: ServiceReport['status'], isKept?: boolean): string[] =>
+    services
+      .filter((service) => service.status === wanted && (isKept === undefined || isKept === kept.includes(service)))
+      .map(serviceLine)
+  const stepLines = (isOk: boolean): string[] =>
+    steps
+      .filter(({status}) => isOk === (status === 'ok'))
+      .map(({message, step}) => `${step}: ${message ?? 'interrupted'}`)
+  const [healthy, unchecked] = [linesOf('healthy', false), linesOf('unchecked', false)]
   const keptCount = kept.length === 0 ? '' : ` Existing guests kept: ${kept.length}.`
-  const back = others.filter(({status}) => status === 'healthy' || status === 'unchecked')
-  const next = ok ? '' : ' The recovery is incomplete: fix the causes below, then run the same command again.'
   return [
-    `Services recovered: ${back.length} of ${services.length}.${keptCount}${next}`,
-    ...Object.entries(HEADINGS).flatMap(([status, heading]) =>
-      section(heading, others.filter((service) => service.status === status).map(serviceLine)),
-    ),
-    ...section('Kept, not restored', kept.map(serviceLine)),
-    ...omissions(report),
-    ...section(
-      'Other steps',
-      steps.map(({message, status, step}) => `${step}: ${status}${message === undefined ? '' : ` (${message})`}`),
-    ),
+    ...(ok ? [] : ['The recovery is incomplete: fix the causes below, then run the same command again.']),
+    `Services recovered: ${healthy.length + unchecked.length} of ${services.length}.${keptCount}`,
+    ...section('Not recovered', [...linesOf('failed'), ...stepLines(false), ...failures.map(noteLine)]),
+    ...section('Restored, but data is missing', linesOf('incomplete')),
+    ...section('Not working', linesOf('unhealthy')),
+    ...section('Not finished', linesOf('open')),
+    ...section('Guests may be missing', unsearched.map(noteLine)),
+    ...section('Recovered and healthy', healthy),
+    ...section('Recovered, but health not checked', unchecked),
+    ...section('Kept, not restored', [...linesOf('healthy', true), ...linesOf('unchecked', true)]),
+    ...section(DELETED, deleted.map(noteLine)),
+    ...section('Also done', stepLines(true)),
     ...section('Mapping', mapping.map(mappedLine)),
     ...section('Warnings', warnings.map(noteLine)),
     ...section('Manual steps', manual.map(noteLine)),
   ].join('\n')
 }
 
-function omissions({deleted = [], unsearched = []}: Pick<RecoveryPlan, 'deleted' | 'unsearched'>): string[] {
-  return [
-    ...section('Deleted before the disaster, and not restored', deleted.map(noteLine)),
-    ...section('Guests may be missing', unsearched.map(noteLine)),
-  ]
-}
-
 function section(heading: string, items: readonly string[]): string[] {
   return items.length === 0 ? [] : ['', `${heading}:`, ...items.map((item) => `  - ${item.replaceAll('\n', '\n    ')}`)]
 }
 
-function plannedLine({backup, discovery, guest, isLate, kind, name, problem, restoreRun}: PlannedService): string {
+function plannedLine(planned: PlannedService): string {
+  const {backup, discovery, folders = [], guest, isLate, kind, name, problem, restoreRun} = planned
   const details = [
     backup === undefined
       ? 'the backup to restore will be chosen once the backup storages are added to the cluster'
@@ -122,12 +122,14 @@ function plannedLine({backup, discovery, guest, isLate, kind, name, problem, res
     restoreRun && 'resumes the restore that an earlier recovery started',
     problem,
   ]
-  return `${name}: ${details.filter(Boolean).join(', ')}`
+  return [`${name}: ${details.filter(Boolean).join(', ')}`, ...folders.map((folder) => `to ${folder}`)].join('\n')
 }
 
-function serviceLine({ageSeconds, backupTime, hint, message = 'interrupted', service}: ServiceReport): string {
+function serviceLine(report: ServiceReport): string {
+  const {ageSeconds, backupTime, folders = [], hint, message = 'interrupted', service} = report
   const age = ageSeconds === undefined ? '' : `; data from ${asTime(backupTime)} (${formatDuration(ageSeconds)} old)`
-  return noteLine({subject: service, message: `${message}${age}`, ...defined({hint})})
+  const lines = [`${message}${age}`, ...folders.map((folder) => `in ${folder}`)]
+  return noteLine({subject: service, message: lines.join('\n'), ...defined({hint})})
 }
 
 function mappedLine({from, kind, reason, to}: NameMapping): string {

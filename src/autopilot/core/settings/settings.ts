@@ -59,6 +59,8 @@ export interface ServiceSettings {
    * the `backup_paths` setting.
    */
   readonly restorePaths?: readonly string[]
+  /** The current paths of folders, by the paths that they have in earlier backups. */
+  readonly movedPaths?: Readonly<Record<string, string>>
   readonly exclude: readonly string[]
   /**
    * Host paths of bind mounts to leave out of the backup. Other mounts below these paths are still backed up. Only for

@@ -20,7 +20,7 @@ import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
 import {withPreview} from './in-place/preview.js'
 import {reportOf, type Outcome, type Report} from './in-place/report.js'
 import {restoreFiles} from './in-place/restore.js'
-import {restorableOf, type Context} from './in-place/steps.js'
+import {restorableOf, rootsOf, type Context} from './in-place/steps.js'
 import {lastRestore, undoRestore} from './in-place/undo.js'
 import {checkDisks} from './mounts.js'
 import type {ServiceFiles} from './kind.js'
@@ -180,8 +180,8 @@ function checkInPlace(context: Context, {backup, isNamed, missing, part}: Restor
     const chosen = missing ?? (part === undefined ? [] : [part.path])
     if (chosen.length > 0) {
       const hint = `To restore all of ${service.name}, use --in-place without --path`
-      const current = yield* restorableOf(context).mapErr((failed) => ({...failed, hint}))
-      for (const file of chosen) if (file !== '/') yield* checkPart(context, file, current)
+      const current = yield* rootsOf(context).mapErr((failed) => ({...failed, hint}))
+      for (const file of chosen) if (file !== '/') yield* checkPart(context, file, [...current.keys()])
     }
 
     const {from, id, isUnauthenticated} = backup

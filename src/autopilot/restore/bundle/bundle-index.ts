@@ -35,6 +35,7 @@ const indexSchema = z.object({
   destination: name,
   config: z.array(z.object({path: configPath, text, binary: z.optional(z.enum(['data', 'program']))})),
   signingKey: z.optional(signingKey),
+  home: z.optional(text),
   guests: z.array(
     z.object({service: name, vmid: z.int(), type: guestType, node: name, wasRunning: z.boolean(), savedConfig: text}),
   ),

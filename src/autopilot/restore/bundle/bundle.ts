@@ -8,6 +8,11 @@ export interface Note {
   readonly message: string
   /** What the user should do next, usually a command to run. */
   readonly hint?: string
+  /**
+   * Sorts the notes of a recovery. `failure`: something is not back, so the recovery is incomplete. `warning`: the user
+   * has nothing to do. Any other note is a manual step.
+   */
+  readonly kind?: 'failure' | 'warning'
 }
 
 /** The facts about a guest that a recovery knows only from its backups on a Proxmox storage. */
@@ -94,6 +99,8 @@ export interface Bundle {
   readonly unsearched?: readonly Note[]
   /** Warnings about the backups on the storages. Set by `searchStorages`. */
   readonly warnings?: readonly Note[]
+  /** The home folder of the user who made the backups. */
+  readonly home?: string
   /** The API endpoints and SSH settings of the lost cluster, without credentials. */
   readonly context?: {readonly endpoints: readonly string[]; readonly ssh?: SshSettings}
   /** Set if the autopilot ran in its own container, created by the `autopilot deploy` command. */

@@ -96,6 +96,7 @@ export function collectBundle(
       version: 1,
       destination: destination.name,
       config: config.files,
+      home: environment.home,
       guests: yield* bundledGuests(autopilot),
       storages,
       nodeFiles: withSecrets ? [...nodes.files] : withoutSecrets(nodes.files),

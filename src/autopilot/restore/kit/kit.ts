@@ -26,6 +26,13 @@ import {tryWriting} from '../recover/working-config.js'
 const STDOUT = 1
 const COMMAND = 'homelab autopilot recover --kit kit.yaml'
 const PRINT = 'homelab autopilot recovery-kit'
+const CLUSTER_STEPS = [
+  {why: 'Install Proxmox VE, and log in', command: 'homelab auth login https://ADDRESS:8006'},
+  {
+    why: 'Allow SSH as root to each node, or no guest comes back from a copy (without a key, run ssh-keygen first)',
+    command: 'ssh-copy-id root@ADDRESS',
+  },
+]
 
 /** A recovery kit: everything a new machine needs to open one backup destination. */
 export interface Kit {
@@ -81,14 +88,13 @@ export function recoveryKit(
     const generated = destination && (await generatedPassword(autopilot, destination))
     const stored = settings.services.filter(({backup}) => backup).map((service) => service.name)
     const address = (content.repository ?? content.folder ?? '').replace(/\/\/[^/]*@/, '//')
-    const login = {why: 'Install Proxmox VE, and log in', command: 'homelab auth login https://ADDRESS:8006'}
     const kit: Kit = {
       computer: os.hostname(),
       at: new Date(timing.now()).toISOString(),
       places:
         destination === undefined ? [] : [{name: destination.name, address, services: destination.services ?? stored}],
       files: [{name: 'kit.yaml', text: kitYaml({...content, ...defined({generated_password: generated})})}],
-      steps: [...(settings.monitoring.cluster ? [login] : []), {why: 'Restore the homelab', command: COMMAND}],
+      steps: [...(settings.monitoring.cluster ? CLUSTER_STEPS : []), {why: 'Restore the homelab', command: COMMAND}],
       keys,
       risks: kitRisks(content, destination !== undefined && isEncrypted(destination.backup)),
       ...(hostNotes.length > 0 && {hostNotes}),

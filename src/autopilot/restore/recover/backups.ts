@@ -49,11 +49,11 @@ export function findBackups(
   service: ServiceSettings,
   {skipsPrimary = false, guest}: Search,
 ): Async<FoundBackups> {
-  const {catalog, installation, settings, timing} = autopilot
+  const {catalog, settings, timing} = autopilot
   const {backup: stored, vmid} = guest ?? {}
   // Unsigned backups are accepted in two cases: the user has agreed to recover without a signing key, or the backup is
   // on a Proxmox storage, which stores no signatures.
-  const hasKey = fs.existsSync(installation.keyFile ?? '')
+  const hasKey = hasSigningKey(autopilot)
   const unsigned = new Set<Backup>()
   const find = async (): Promise<Result<FoundBackups, Failure>> => {
     const found: Backup[] = []
@@ -102,6 +102,10 @@ export function findBackups(
     return ok({...choice, held: held.sort((a, b) => a.backup.time - b.backup.time)[0]})
   }
   return new ResultAsync(find())
+}
+
+export function hasSigningKey({installation}: Autopilot): boolean {
+  return fs.existsSync(installation.keyFile ?? '')
 }
 
 /**

@@ -17,9 +17,14 @@ const NO_JOBS: Note = {
  * Installs the recovered config file. Does not start the daemon, because only the user knows whether the previous
  * daemon has stopped. Fails with `refused` if a file cannot be written.
  */
-export function installAutopilot(opened: OpenedRecovery, {mapping}: RecoveryPlan): Result<StepResult, Failure> {
+export function installAutopilot(
+  opened: OpenedRecovery,
+  {mapping, request}: RecoveryPlan,
+): Result<StepResult, Failure> {
+  // With `--only`, the plan may lack parts of the mapping that the installed file already has.
+  const mayUpdate = request.only.length === 0
   return opened
-    .install((text) => withMapping(text, mapping))
+    .install((text) => withMapping(text, mapping), mayUpdate)
     .map((installed) => {
       if (installed === undefined) return {message: 'skipped, because a storage holds no config', manual: [NO_JOBS]}
       const {configFile, kept} = installed

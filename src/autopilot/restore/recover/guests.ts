@@ -13,6 +13,7 @@ import type {Bundle} from '../bundle/bundle.js'
 import {planCluster} from './cluster-plan.js'
 import {readSaved} from './cluster/saved.js'
 import type {ClusterPlan, GuestPlan, Note} from './cluster/types.js'
+import {FOLDER_PREFIX} from './moves.js'
 import type {PlannedService, RecoveryPlan} from './types.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 
@@ -45,7 +46,8 @@ export function planWithGuests(
   const ssh = cachedShell(nodeShell(autopilot))
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
-    const request = {exportFiles: bundle.exportFiles, guests: wanted.map(({saved}) => saved), map}
+    const names = map.filter((entry) => !entry.startsWith(FOLDER_PREFIX))
+    const request = {exportFiles: bundle.exportFiles, guests: wanted.map(({saved}) => saved), map: names}
     const cluster = yield* planCluster(pve, {...request, ssh})
     const guests: GuestPlan[] = []
     for (const guest of cluster.guests) {
@@ -61,7 +63,8 @@ export function planWithGuests(
         guest.state === 'exists'
           ? yield* restoreRoute(pve, saved.type, saved.savedConfig, guest.node, ssh, guest)
           : undefined
-      const obstacle = route?.via === 'refused' ? route.failure : await transferObstacle(pve, guest.node, ssh, backup)
+      const uploadObstacle = () => (backup?.volume === undefined ? undefined : sshObstacle(pve, guest.node, ssh))
+      const obstacle = route?.via === 'refused' ? route.failure : await uploadObstacle()
       const reason = obstacle && {subject, message: obstacle.message, ...defined({hint: obstacle.hint})}
       guests.push(
         reason === undefined ? guest : {...guest, reason, ...(guest.state === 'restore' && {state: 'blocked'})},
@@ -106,7 +109,7 @@ export function placeArchivedGuest(placing: Placing, savedConfig: string, notes:
     const renamed = [...Object.entries(placed.storages), ...Object.entries(placed.bridges)]
     for (const [from, to] of renamed) {
       const isKnown = from === to || plan.mapping.some((mapped) => mapped.from === from && mapped.to === to)
-      if (!isKnown) notes.push({subject: name, message: `uses ${to} instead of ${from}`})
+      if (!isKnown) notes.push({subject: name, message: `uses ${to} instead of ${from}`, kind: 'warning'})
     }
 
     notes.push(...cluster.manual.filter(({subject}) => subject.endsWith(`(${first.vmid})`)))
@@ -125,25 +128,18 @@ export function guestsWithoutBackups({deployment, exportFiles, guests}: Bundle):
       return {
         subject: `${kind} ${name === undefined ? id : `${String(name)} (${id})`}`,
         message: 'the guest was never backed up',
+        kind: 'warning',
       }
     })
 }
 
-/**
- * Returns why a guest's backup cannot be uploaded to its node, if it cannot. A backup that is stored outside the
- * Proxmox storages has to be uploaded over SSH.
- */
-async function transferObstacle(
-  pve: Pve,
-  node: string,
-  ssh: NodeShell,
-  backup: Backup | undefined,
-): Promise<Omit<Note, 'subject'> | undefined> {
-  const obstacle = backup?.volume === undefined ? undefined : await rootObstacle(pve, node, ssh)
+/** Returns why a guest's backup from a folder or restic repository cannot be uploaded to a node, if it cannot. */
+export async function sshObstacle(pve: Pve, node: string, ssh: NodeShell): Promise<Omit<Note, 'subject'> | undefined> {
+  const obstacle = await rootObstacle(pve, node, ssh)
   if (obstacle === undefined) return undefined
   return {
     message: `cannot send the backup to ${node}: ${obstacle}`,
-    hint: `Allow SSH as root to ${node}, for example with ssh-copy-id`,
+    hint: `A guest comes back from a copy only over SSH. Allow SSH as root to ${node}: ssh-copy-id root@ADDRESS`,
   }
 }
 

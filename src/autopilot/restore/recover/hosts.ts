@@ -9,6 +9,7 @@ import {isWithin, query} from '../../core/programs/paths.js'
 import type {BundledGuest} from '../bundle/bundle.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
+import {movedPath} from './moves.js'
 
 /**
  * Shell script that prints the host name, and then each given path that contains data. A folder with only `lost+found`
@@ -46,7 +47,9 @@ export interface HostSurvey {
 
 /** Returns the paths that restoring a service writes to on the service's host. */
 export function writtenPaths(service: ServiceSettings, backup: Backup | undefined): string[] {
-  const stored = (backup?.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
+  const stored = (backup?.components ?? [])
+    .filter(({leftOut}) => leftOut === undefined)
+    .map(({name}) => movedPath(name, service.movedPaths))
   const paths = new Set([...service.paths, ...stored, ...(service.compose === undefined ? [] : [service.compose])])
   const isData = (path: string): boolean => service.type !== 'docker' || !HOST_FILE.test(path)
   return [...paths].filter((path) => path.startsWith('/') && !isWithin(path, METADATA_FOLDER) && isData(path))

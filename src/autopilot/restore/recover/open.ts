@@ -8,6 +8,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {withCleanup, type Async} from '../../core/drivers/payload.js'
 import {recoveryFolder, SIGNING_KEY} from '../../config/load.js'
+import {withMoves, type Moves} from './moves.js'
 import type {RecoverySource} from './types.js'
 import {smallText} from '../kit/access.js'
 import type {BackupStorage, Bundle} from '../bundle/bundle.js'
@@ -18,7 +19,14 @@ import type {BundleIndex} from '../bundle/bundle-index.js'
 import {readConfig} from '../bundle/collect.js'
 import {readKit, type KitContent} from '../kit/file.js'
 import type {ConfigFile} from '../bundle/portable-config.js'
-import {accessFrom, loadConfig, readBundle, type StoredBundle, type RecoveryHost} from './read-bundle.js'
+import {
+  accessFrom,
+  backupFolderIn,
+  loadConfig,
+  readBundle,
+  type StoredBundle,
+  type RecoveryHost,
+} from './read-bundle.js'
 import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from './working-config.js'
 
 /**
@@ -27,7 +35,7 @@ import {adaptConfig, tryWriting, destinationConfig, installSsh, writeFiles} from
  */
 const GUESTS_FILE = 'services.d/recovered-guests.yaml'
 const STORED_GUESTS_FILE = 'services.d/recovered-stored-guests.yaml'
-const CHECK_KIT = 'Check the recovery kit for typing errors. If the backups have moved, change their address in the kit'
+const CHECK_KIT = 'Check the recovery kit for typing errors. If the backup disk has another path now, add --from FOLDER'
 
 export interface Installed {
   /** Path of the installed config file. */
@@ -47,8 +55,11 @@ export interface OpenedRecovery {
    * Installs the recovered config, secrets and backup signing key at their default paths. Safe to repeat. Returns
    * undefined if there is no config to install.
    * @param edit transforms the text of each config file
+   * @param mayUpdate true to replace config files that an earlier attempt installed, unless the user has edited them
    */
-  install(edit?: (text: string) => string): Result<Installed | undefined, Failure>
+  install(edit: (text: string) => string, mayUpdate: boolean): Result<Installed | undefined, Failure>
+  /** Writes new paths into the temporary config and the one to install. Absent if no config will be installed. */
+  readonly move?: (moves: Moves) => Async<OpenedRecovery>
 }
 
 /**
@@ -59,7 +70,13 @@ export interface OpenedRecovery {
 export function openRecovery(host: RecoveryHost, source: RecoverySource): Async<OpenedRecovery> {
   const {environment} = host
   return safeTry(async function* () {
-    if ('kit' in source) return openKit(host, yield* readKit(path.resolve(environment.cwd, source.kit)), CHECK_KIT)
+    if ('kit' in source) {
+      const kit = yield* readKit(path.resolve(environment.cwd, source.kit))
+      if (source.from === undefined) return openKit(host, kit, CHECK_KIT)
+      const {repository: _, ...secrets} = kit
+      return openKit(host, {...secrets, folder: backupFolderIn(path.resolve(environment.cwd, source.from))})
+    }
+
     if ('storage' in source) return openStorage(host, source.storage)
     const existing = await loadConfig(host, host.file)
     const settings = existing.unwrapOr(undefined)
@@ -144,19 +161,40 @@ function openKit(host: RecoveryHost, kit: KitContent, advice?: string): Async<Op
       ...(yield* unpackBundle(host, folder, stored, kit.storages ?? [])),
       lacks: [...lacks, ...stored.skipped],
     }
-    const configFile = yield* writeWorkingConfig(host, folder, files, bundle)
-    const install = (edit = (text: string) => text): Result<Installed, Failure> =>
-      writeFiles(
-        configFolder(environment),
-        files.map((file) => (isSettings(file) ? {...file, text: edit(file.text)} : file)),
-        'keep',
-        environment,
-      ).map((kept) => ({
-        configFile: path.join(configFolder(environment), AUTOPILOT_FILE),
-        kept,
-      }))
-    return ok({bundle, configFile, install})
+    const move = (moves: Moves): Async<OpenedRecovery> => {
+      const moved = edited(files, (text) => withMoves(text, moves, saved))
+      const install: OpenedRecovery['install'] = (edit, mayUpdate) =>
+        installFiles(host, folder, edited(moved, edit), mayUpdate)
+      return writeWorkingConfig(host, folder, moved, bundle).map((configFile) => ({bundle, configFile, install, move}))
+    }
+    return move({})
   })
+}
+
+/** Installs config files, and keeps a copy in the working folder, by which a retry recognizes unedited ones. */
+function installFiles(
+  {environment}: RecoveryHost,
+  folder: string,
+  files: readonly ConfigFile[],
+  mayUpdate: boolean,
+): Result<Installed, Failure> {
+  const [target, record] = [configFolder(environment), path.join(folder, 'installed')]
+  const isUnedited = (file: ConfigFile): boolean => {
+    const earlier = smallText(path.join(record, file.path))
+    return earlier !== undefined && earlier === smallText(path.join(target, file.path))
+  }
+  const settings = files.filter((file) => isSettings(file))
+  return safeTry(function* () {
+    yield* writeFiles(target, mayUpdate ? settings.filter(isUnedited) : [], 'replace', environment)
+    const kept = yield* writeFiles(target, files, 'keep', environment)
+    const written = settings.filter((file) => !kept.includes(path.join(target, file.path)))
+    yield* writeFiles(record, written, 'replace', environment)
+    return ok({configFile: path.join(target, AUTOPILOT_FILE), kept})
+  })
+}
+
+function edited(files: readonly ConfigFile[], edit: (text: string) => string): ConfigFile[] {
+  return files.map((file) => (isSettings(file) ? {...file, text: edit(file.text)} : file))
 }
 
 function withAdvice(failed: Failure, advice: string | undefined): Failure {
@@ -219,7 +257,7 @@ function unpackBundle(
   {exportFiles, index, time}: StoredBundle,
   fromKit: BundleIndex['storages'],
 ): Result<Bundle, Failure> {
-  const {context, deployment, destination, guests, lacks, nodeFiles = []} = index
+  const {context, deployment, destination, guests, home, lacks, nodeFiles = []} = index
   const files: ConfigFile[] = nodeFiles.map((file) => ({
     path: `nodes/${file.node}${file.path}`,
     text: file.base64,
@@ -244,7 +282,7 @@ function unpackBundle(
     guests,
     storages,
     lacks,
-    ...defined({context: known, deployment, nodeFolder}),
+    ...defined({context: known, deployment, home, nodeFolder}),
   }))
 }
 

@@ -1,32 +1,39 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {backupWarnings} from '../../backup/catalog/selection.js'
 import {OTHER_FILE} from '../../backup/scan.js'
 import type {Bundle, BundledGuest} from '../bundle/bundle.js'
+import {outermost} from '../../core/programs/paths.js'
 import {leftOutText} from '../../core/settings/component.js'
 import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, PRIMARY} from '../../core/settings/target.js'
 import {chooseAmong, type Choice} from '../choice.js'
-import {findBackups, restoreCommand, type HeldBackup} from './backups.js'
+import {findBackups, hasSigningKey, restoreCommand, type HeldBackup} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import {hasIntactGuest, surveyHost} from './hosts.js'
+import {hasIntactGuest, surveyHost, writtenPaths} from './hosts.js'
+import {isMovable, isWritable, type Moves} from './moves.js'
 import {recoveredHost} from './ownership.js'
 import {restoredWithGuest, earlierRestore} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
 import type {PlannedService, RecoveryPlan, RecoveryRequest} from './types.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 
+const MOVE_HINT = 'To choose another folder, add --map folder:OLD=NEW'
+
 export interface Planning {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
   readonly request: RecoveryRequest
+  /** The new paths that the settings of `autopilot` already have. Absent if this recovery cannot move folders. */
+  readonly moves?: Moves | undefined
   /**
    * True to plan only a rehearsal, which pretends that all guests and files are lost. A rehearsal that uses backup
    * copies also pretends that the primary destination is lost.
@@ -99,6 +106,7 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
       deleted: isWhole ? deletedGuests(bundle, selected) : [],
       unsearched: mayLackGuests ? unsearched : [],
       mapping: cluster?.mapping ?? [],
+      ...defined({moves: planning.moves}),
       problems: cluster?.problems ?? [],
       warnings: [
         ...[...choices].flatMap(([subject, {skipped}]) => (skipped === undefined ? [] : {subject, message: skipped})),
@@ -109,6 +117,32 @@ export function planRecovery(planning: Planning): Async<RecoveryPlan> {
       ],
       manual: [...manual, ...(cluster?.manual ?? []).filter((note) => !isAdded(note))],
     })
+  })
+}
+
+/**
+ * Fails with `refused` if a plan has a problem, or would bring no service back.
+ * @param configFile the temporary config file of the recovery
+ */
+export function checkPlan(
+  {problems, services, unsearched = []}: RecoveryPlan,
+  configFile: string,
+): Result<void, Failure> {
+  const isFutile = services.every(({action}) => action === 'blocked')
+  const causes = isFutile ? [...services.flatMap(({reason}) => reason ?? []), ...unsearched] : []
+  const [first] = [...problems, ...causes]
+  if (first === undefined) return ok()
+  const {
+    hint = 'Fix the problems listed in the plan, or change the plan with --map or --only',
+    message,
+    subject,
+  } = first
+  const title = problems.length > 0 ? 'cannot start the recovery' : 'nothing can be restored'
+  // No config file has been installed, so a suggested restore needs the temporary one.
+  const file = / restore \S+ --in-place/.test(hint) ? ` --file ${shellWord(configFile)}` : ''
+  return fail('refused', `${title}: ${subject}: ${message}`, {
+    hint: `${hint}${file}`,
+    details: {problems: [...problems, ...causes]},
   })
 }
 
@@ -200,22 +234,26 @@ async function chooseFor(
   }
 
   // Do not warn that the backup was made with a different config file. That is always the case in a recovery, which
-  // uses a temporary copy of the file.
-  const doubts = backupWarnings(backup, autopilot.timing.now(), backup.place).filter(
-    (doubt) => !doubt.endsWith(OTHER_FILE),
-  )
-  for (const message of doubts) manual.push({subject, message})
-  for (const component of backup.components ?? []) {
-    const {isIntended, leftOut, name, problem} = component
-    if (problem !== undefined) manual.push({subject, message: `${name}: ${problem}`})
-    else if (leftOut !== undefined && isIntended !== true) manual.push({subject, message: leftOutText({name, leftOut})})
+  // uses a temporary copy of the file. Without a signing key, the user has already agreed to trust the destination.
+  const {from: _from, isUnauthenticated: _isUnauthenticated, ...trusted} = backup
+  const doubts = backupWarnings(
+    hasSigningKey(autopilot) ? backup : trusted,
+    autopilot.timing.now(),
+    backup.place,
+  ).filter((doubt) => !doubt.endsWith(OTHER_FILE))
+  for (const {isIntended, leftOut, name, problem} of backup.components ?? []) {
+    if (problem !== undefined) doubts.push(`${name}: ${problem}`)
+    else if (leftOut !== undefined && isIntended !== true) doubts.push(leftOutText({name, leftOut}))
   }
+
+  for (const message of doubts)
+    if (choice.problem?.endsWith(message) !== true) manual.push({subject, message, kind: 'warning'})
 
   const {baselines: _baselines, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
   return ok({...choice, backup: needed})
 }
 
-function blocked(service: ServiceSettings, {hint, message}: Omit<Note, 'subject'>): PlannedService {
+function blocked(service: ServiceSettings, {hint, message}: Pick<Note, 'hint' | 'message'>): PlannedService {
   const {name} = service
   const kind = isInCluster(service) ? 'guest' : kindOf(service).system ? 'system' : 'files'
   return {name, kind, action: 'blocked', reason: {subject: name, message, ...defined({hint})}}
@@ -264,9 +302,15 @@ async function planFiles(
   const {drivers, settings, state, timing} = autopilot
   const {name} = service
   if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
-  const hint = `To restore it anyway: ${restoreCommand(name, backup.id)}`
-  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup}
+  const paths = outermost(writtenPaths(service, backup))
+  const folders = paths.map((folder) => (service.host === undefined ? folder : `${service.host.destination}:${folder}`))
+  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders}
   if (isRehearsal === true) return planned
+  const canMove = planning.moves !== undefined && isMovable(service)
+  const overwrite = `To restore it anyway: ${restoreCommand(name, backup.id)}`
+  const hint = canMove ? `${MOVE_HINT}. ${overwrite}` : overwrite
+  const forbidden = canMove ? paths.find((folder) => !isWritable(folder)) : undefined
+  if (forbidden !== undefined) return blocked(service, {message: `you may not write to ${forbidden}`, hint: MOVE_HINT})
   const survey = await surveyHost(autopilot, service, backup, [])
   const waitsForOthers =
     drivers.source(service).capabilities.startsService === true && dependsOn(settings, name).length > 0
@@ -316,7 +360,8 @@ function inStartOrder(services: readonly PlannedService[], settings: AutopilotSe
   return inDependencyOrder(names, needs).flatMap((name) => services.filter((service) => service.name === name))
 }
 
-function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[] {
+function generalNotes({autopilot, bundle, moves, request}: Planning): Note[] {
+  const {settings} = autopilot
   const unsaved =
     request.only.length > 0 ? [] : settings.services.filter((service) => !service.backup && !isInCluster(service))
   const notes: Note[] = [
@@ -325,9 +370,10 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
       message: `the recovery bundle (config backup) lacks ${missingItem}`,
     })),
     ...(request.only.length > 0 ? [] : guestsWithoutBackups(bundle)),
-    ...unsaved.map(({name}) => ({
+    ...unsaved.map(({name}): Note => ({
       subject: name,
       message: 'the service was never backed up, because the config file sets "backup: false"',
+      kind: 'warning',
     })),
   ]
   if (bundle.nodeFolder !== undefined) {
@@ -343,6 +389,12 @@ function generalNotes({autopilot: {settings}, bundle, request}: Planning): Note[
       subject: 'autopilot',
       message: `the recovery uses the backup copies in ${bundle.destination} instead of the primary destination, which may be lost`,
       hint: 'Reconnect or replace the primary backup destination. Then store new backups there: homelab autopilot backup run',
+    })
+  } else if (moves !== undefined && (Object.keys(moves).length > 0 || !hasSigningKey(autopilot))) {
+    notes.push({
+      subject: 'autopilot',
+      message: 'this machine has not made a backup yet',
+      hint: 'Run: homelab autopilot backup run',
     })
   }
 

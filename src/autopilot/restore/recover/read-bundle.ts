@@ -1,11 +1,12 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {err, ok, safeTry, type Result} from 'neverthrow'
+import {err, ok, Result, safeTry} from 'neverthrow'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {readTexts} from '../browse/exports.js'
+import {DESTINATION_MARKER} from '../../core/drivers/metadata.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {selectBackup} from '../../backup/catalog/selection.js'
 import {passwordFile, variablesFromShell} from '../../destinations/restic/login.js'
@@ -19,6 +20,7 @@ import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {destinationsOf, type Target} from '../../core/settings/target.js'
 import {BUNDLE_FOLDER, BUNDLE_INDEX, parseIndex, type BundleIndex} from '../bundle/bundle-index.js'
 import type {KitContent} from '../kit/file.js'
+import {hasSigningKey} from './backups.js'
 import {resticPassword} from './restic-password.js'
 import {destinationConfig} from './working-config.js'
 import {localZone} from '../../../domain/time/zone.js'
@@ -67,15 +69,16 @@ export async function accessFrom(
   existing: Result<AutopilotSettings, Failure>,
 ): Promise<Result<KitContent, Failure>> {
   const {cwd, env} = environment
-  const folder = path.resolve(cwd, from)
+  const typed = path.resolve(cwd, from)
   const isRemote = /^[a-z][a-z\d]+:/.test(from)
-  if (!isRemote && !fs.existsSync(folder)) {
+  if (!isRemote && !fs.existsSync(typed)) {
     const names = existing.map((settings) => destinationsOf(settings).map(({name}) => name)).unwrapOr([])
     const sources = ['a folder', 'a restic repository such as s3:https://host/bucket', ...names]
     const hint = `Use ${sources.join(', ')}, or --kit FILE`
     return fail('not-found', `--from: destination ${from} not found`, {hint})
   }
 
+  const folder = backupFolderIn(typed)
   const found = await resticPassword(environment, signal)
   if (found.isErr()) return err(found.error)
   const password = found.value
@@ -89,6 +92,14 @@ export async function accessFrom(
   return fail('config-invalid', `missing password for the repository ${withoutLogin(from)}`, {
     hint: 'Set RESTIC_PASSWORD or RESTIC_PASSWORD_FILE, or use --kit FILE',
   })
+}
+
+/** Returns the only backup folder directly below a folder, such as the top of a USB disk, or else the folder itself. */
+export function backupFolderIn(folder: string): string {
+  const isMarked = (candidate: string): boolean => fs.existsSync(path.join(candidate, DESTINATION_MARKER))
+  const names = Result.fromThrowable(() => fs.readdirSync(folder))().unwrapOr([])
+  const [first, other] = names.map((name) => path.join(folder, name)).filter((inner) => isMarked(inner))
+  return first === undefined || other !== undefined || isMarked(folder) ? folder : first
 }
 
 /** True if a folder holds a restic repository whose password is not stored next to it. */
@@ -118,7 +129,7 @@ export function readBundle(host: RecoveryHost, autopilot: Autopilot, target: Tar
       const index = files.isOk() ? parseIndex(files.value.get(BUNDLE_INDEX)) : undefined
       if (files.isErr() || index === undefined) continue
 
-      if (backup.isUnauthenticated) yield* await requireTrust(host, address)
+      if (backup.isUnauthenticated) yield* await requireTrust(host, address, hasSigningKey(autopilot))
       const exportFiles = new Map([...files.value].filter(([file]) => !file.startsWith(`${BUNDLE_FOLDER}/`)))
       const hasNewer = all.some(({time}) => time > backup.time)
       const skipped = hasNewer
@@ -137,12 +148,14 @@ function noBundle(address: string): Failure {
   })
 }
 
-async function requireTrust({trust}: RecoveryHost, address: string): Promise<Result<void, Failure>> {
-  const problem = `cannot verify the signature of the recovery bundle (config backup) in ${address}`
-  const risk =
-    'Anyone with write access to the destination may have added commands to the config in the recovery bundle'
-  if (await trust?.(`homelab ${problem}. ${risk}. Use the bundle anyway?`)) return ok()
-  return fail('refused', problem, {
-    hint: `${risk}. To verify the bundle, pass your recovery kit with --kit FILE, and check its signing_key for typing errors. Without a kit, run the command in a terminal, where you can accept the risk`,
+/** @param hasKey true if a signing key is known. The bundle then failed a check, instead of just lacking one. */
+async function requireTrust({trust}: RecoveryHost, address: string, hasKey: boolean): Promise<Result<void, Failure>> {
+  const risk = 'can run commands on this machine'
+  const question = hasKey
+    ? `The backups in ${address} do not match your signing key. Someone may have changed them, and their settings ${risk}. Use them anyway?`
+    : `Without your recovery kit, homelab cannot check who wrote the backups in ${address}. Their settings ${risk}. Have only people you trust been able to write there?`
+  if (await trust?.(question)) return ok()
+  return fail('refused', `cannot verify the signature of the recovery bundle (config backup) in ${address}`, {
+    hint: `Its settings ${risk}. Add --kit FILE, and check the kit's signing_key for typing errors. Without a kit, run the command in a terminal, and confirm that you trust these backups`,
   })
 }

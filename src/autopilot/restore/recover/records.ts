@@ -1,4 +1,5 @@
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
+import type {Moves} from './moves.js'
 import {restoreStep, STEPS, type RecoveryPlan, type StepResult} from './types.js'
 
 const RECENT_STEPS = 100
@@ -29,6 +30,11 @@ export function resultOf(state: AutopilotState, run: string, step: string): Step
 export function unfinishedRecovery(state: AutopilotState): string | undefined {
   const runs = state.stepsOf(STEPS.plan, RECENT_STEPS, ['recover']).flatMap(({run}) => state.runs(1, run))
   return runs.find(({endedAt}) => endedAt === undefined)?.id
+}
+
+/** Returns the new paths of folders in the latest recovery, so that a retry uses the same ones. */
+export function lastMoves(state: AutopilotState): Moves | undefined {
+  return state.stepsOf(STEPS.plan, 1, ['recover'])[0]?.result?.plan?.moves
 }
 
 /** Returns the command-line flags with which the user can resume a recovery. */

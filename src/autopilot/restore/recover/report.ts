@@ -23,6 +23,8 @@ export interface ServiceReport {
    */
   readonly kept?: true
   readonly deleted?: 'probably' | 'yes'
+  /** The folders that the files were restored to. */
+  readonly folders?: readonly string[]
   readonly vmid?: number
   readonly node?: string
   readonly backupTime?: string
@@ -33,10 +35,12 @@ export interface ServiceReport {
 
 export interface RecoveryReport {
   /**
-   * True if the recovery succeeded: every selected service was restored or still existed, none is unhealthy, and all
-   * other steps succeeded.
+   * True if the recovery succeeded: every selected service was restored or still existed, none is unhealthy, all
+   * other steps succeeded, and `failures` is empty.
    */
   readonly ok: boolean
+  /** The settings and files that are not back, apart from whole services. */
+  readonly failures: readonly Note[]
   readonly services: readonly ServiceReport[]
   /** The recovery steps that restore the cluster settings and install the autopilot's config file. */
   readonly steps: readonly {
@@ -68,21 +72,30 @@ export function recoveryReport(autopilot: Autopilot, run: string): RecoveryRepor
       ...defined({message: resultOf(state, run, service).message}),
     }))
   const notes = [...plan.manual, ...recorded.flatMap(({service}) => resultOf(state, run, service).manual ?? [])]
+  const {failures, manual, warnings} = sortNotes(notes)
   const isBack = services.every(({status}) => status === 'healthy' || status === 'unchecked')
   return {
-    ok: isBack && unsearched.length === 0 && steps.every(({status}) => status === 'ok'),
+    ok: isBack && failures.length === 0 && unsearched.length === 0 && steps.every(({status}) => status === 'ok'),
+    failures,
     services,
     steps,
     deleted,
     unsearched,
     mapping: plan.mapping,
-    warnings: plan.warnings,
-    manual: [...new Map(notes.map((note) => [`${note.subject}: ${note.message}`, note])).values()],
+    warnings: [...plan.warnings, ...warnings],
+    manual,
   }
 }
 
+/** Sorts notes by their kind, and removes repetitions. */
+export function sortNotes(notes: readonly Note[]): Record<'failures' | 'manual' | 'warnings', Note[]> {
+  const unique = [...new Map(notes.map((note) => [`${note.subject}: ${note.message}`, note])).values()]
+  const ofKind = (wanted: Note['kind']) => unique.filter(({kind}) => kind === wanted)
+  return {failures: ofKind('failure'), warnings: ofKind('warning'), manual: ofKind(undefined)}
+}
+
 function serviceReport({state, timing}: Autopilot, run: string, planned: PlannedService): ServiceReport {
-  const {backup, discovery, guest, kind, name} = planned
+  const {backup, discovery, folders, guest, kind, name} = planned
   const restore = state.step(run, restoreStep(name))?.outcome
   const restored = resultOf(state, run, restoreStep(name))
   if (restore === 'failed')
@@ -92,6 +105,7 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const {backupTime} = restored
   const back = defined({
     deleted: discovery?.deleted,
+    folders,
     vmid: guest?.vmid,
     node: guest?.node,
     backupTime: backupTime === undefined ? undefined : new Date(backupTime).toISOString(),

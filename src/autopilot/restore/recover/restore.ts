@@ -106,7 +106,11 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Async<
     const ofGuest = plan.services.find((other) => other.name === guest)?.backup
     if (ofGuest === undefined || !isNewer(ofGuest, backup)) return ok(undefined)
     const message = `the service's files were restored as part of the guest ${guest}, whose backup is newer than the service's`
-    return ok({message, backupTime: ofGuest.time, manual: [{subject: name, message, hint}]})
+    return ok<StepResult>({
+      message,
+      backupTime: ofGuest.time,
+      manual: [{subject: name, message, hint, kind: 'warning'}],
+    })
   })
 }
 
@@ -133,7 +137,12 @@ function outdatedNotes(work: ServiceWork, backup: Backup): Note[] {
     const isShared = paths.some((path) => written.some((other) => isWithin(path, other) || isWithin(other, path)))
     if (!isShared || newer === undefined || !isNewer(newer, backup)) return []
     const message = `restoring ${work.service.name} overwrote shared files of ${name} with older versions`
-    return {subject: name, message, hint: `To get the newer files back: ${restoreCommand(name, newer.id)}`}
+    return {
+      subject: name,
+      message,
+      hint: `To get the newer files back: ${restoreCommand(name, newer.id)}`,
+      kind: 'failure',
+    }
   })
 }
 
@@ -184,8 +193,10 @@ async function restoreFrom(
     return fail('interrupted', `the restore of ${name} was interrupted`)
 
   const time = restored.time ?? restored.source?.time
-  const messages = [...new Set([...(restored.differences ?? []).map(differenceText), ...(restored.warnings ?? [])])]
-  const manual: Note[] = [...replanned, ...messages.map((message) => ({subject: name, message}))]
+  // The plan already has a note for each setting that it leaves out.
+  const differences = (restored.differences ?? []).filter(({key}) => planned.guest?.without.includes(key) !== true)
+  const messages = [...differences.map(differenceText), ...(restored.warnings ?? [])]
+  const manual = [...replanned, ...messages.map((message): Note => ({subject: name, message, kind: 'warning'}))]
   if (planned.kind === 'files') manual.push(...outdatedNotes(work, backup))
   if (planned.kind === 'system') manual.push(systemNote(service, restored.target ?? ''))
   // If an earlier recovery attempt already started this restore, it may have used an older backup than the one now

@@ -1,12 +1,16 @@
 import type {Discovery} from '../bundle/bundle.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
+import type {Moves} from './moves.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 
 /**
  * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a
- * name from the config file, a folder, or a restic repository.
+ * name from the config file, a folder, or a restic repository. With a kit, `from` is the current path of its folder.
  */
-export type RecoverySource = {readonly kit: string} | {readonly storage: string} | {readonly from: string}
+export type RecoverySource =
+  | {readonly kit: string; readonly from?: string}
+  | {readonly storage: string}
+  | {readonly from: string}
 
 /** The command-line flags of a recovery. Running it again with the same flags resumes an interrupted recovery. */
 export interface RecoveryRequest {
@@ -35,6 +39,8 @@ export interface PlannedService {
   readonly backup?: Backup
   /** What is wrong with the backup. The service then does not count as recovered. */
   readonly problem?: string
+  /** The folders that the restore writes to, as `HOST:PATH` on other hosts. */
+  readonly folders?: readonly string[]
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
   readonly discovery?: Discovery
   /**
@@ -64,10 +70,12 @@ export interface RecoveryPlan {
   /** Storages that could not be searched, although no bundle lists their guests. The recovery is then incomplete. */
   readonly unsearched?: readonly Note[]
   readonly mapping: readonly NameMapping[]
+  /** The new paths of folders, from `--map`, the user's answers or a new home folder. */
+  readonly moves?: Moves
   /** Problems that prevent the recovery from starting. */
   readonly problems: readonly Note[]
   readonly warnings: readonly Note[]
-  /** Steps that the user has to do by hand. */
+  /** Manual steps, and the failures and warnings that are known in advance. `sortNotes` separates them. */
   readonly manual: readonly Note[]
 }
 

@@ -20,7 +20,7 @@ import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
 import type {Placement} from './roots.js'
 import {isIncluded, pathsOf, siteOf, type Request} from './scope.js'
 import {checkSpace, discardStaged, stage} from './staging.js'
-import {restorableOf, type Context} from './steps.js'
+import {rootsOf, type Context} from './steps.js'
 import {survey, type RestoreSite, type Survey} from './survey.js'
 import {moveIntoGaps} from './swap.js'
 import {databaseOf, innermost, parentOf, storedPath, upwardsFrom, type Tree} from './tree.js'
@@ -135,7 +135,8 @@ function fillGaps(context: Context, request: Request, source: BackupSource): Asy
 
 function findGaps(context: Context, request: Request, contents: Tree): Async<Gaps> {
   return safeTry(async function* () {
-    const allowed = new Map((yield* restorableOf(context)).map((path) => [toBytes(path), toBytes(path)]))
+    const roots = yield* rootsOf(context)
+    const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
     const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
     const {placement, site, skipped} = yield* siteOf(context, request, read)
     const {pathOf, tree} = placement

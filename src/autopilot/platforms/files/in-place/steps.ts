@@ -30,6 +30,14 @@ export function restorableOf({autopilot: {programs}, files, service}: Context): 
   return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
 }
 
+/** Maps the paths in a service's backups to its current folders, which may have moved. Fails like `restorableOf`. */
+export function rootsOf(context: Context): Async<ReadonlyMap<string, string>> {
+  return restorableOf(context).map((paths) => {
+    const moved = Object.entries(context.service.movedPaths ?? {}).filter(([, current]) => paths.includes(current))
+    return new Map([...moved, ...paths.map((path) => [path, path] as const)])
+  })
+}
+
 /**
  * Returns the steps that stop a service before a restore and start it afterwards. Passes on the failures of
  * `ServiceFiles.prepareRestore` and `restorableOf`.
@@ -54,8 +62,8 @@ export function stepsOf(context: Context, backup: StoredBackup | undefined): Asy
       if (stopsService) start = yield* await files.stop!(service, programs)
       return ok()
     })
-  return restorableOf(context).map((paths) => ({
-    roots: new Map(paths.map((path) => [path, path])),
+  return rootsOf(context).map((roots) => ({
+    roots,
     stopsService,
     stop,
     start: () => start(),

@@ -93,9 +93,10 @@ class LenientRun {
     private readonly options: ApplyOptions,
   ) {}
 
+  /** Records that a resource is not completely restored. By default, that is a failure. */
   note(resource: Desired, note: Omit<Note, 'subject'>): void {
     this.incomplete.add(keyOf(resource))
-    this.manual.push({subject: titleOf(resource), ...note})
+    this.manual.push({subject: titleOf(resource), kind: 'failure', ...note})
   }
 
   /** Applies a group of cluster resources together. If that fails, applies them one by one. */
@@ -187,10 +188,8 @@ class LenientRun {
     if (report.action === 'update' && !lacksReference && !UPDATED_KINDS.has(kind) && !BUILT_IN.has(keyOf(resource))) {
       const isDisabled = kind === 'storage' && keysOf(report) === 'enabled' && report.differences?.[0]?.before === false
       const message = `the existing settings are left unchanged; the old cluster had ${valuesOf(report)}`
-      this.note(
-        resource,
-        isDisabled ? disabledStorage(resource, 'the recovery could not access its disk or server') : {message},
-      )
+      const disabled = disabledStorage(resource, 'the recovery could not access its disk or server')
+      this.note(resource, isDisabled ? disabled : {message, kind: 'warning'})
       return undefined
     }
 

@@ -54,7 +54,7 @@ export function planHostFirewalls(
   const subject = 'firewall cluster'
   if (risk !== undefined && isSwitchedOn(settingsOf(target.present, 'firewall', CLUSTER) ?? {})) {
     const message = `the firewall is already on and keeps its current rules, because the saved rules could lock you out: ${risk}`
-    return {items: [], rules: [], manual: [{subject, message}]}
+    return {items: [], rules: [], manual: [{subject, message, kind: 'failure'}]}
   }
 
   const named = Object.entries(cluster).filter(([key]) => !['option', 'rules'].includes(splitKey(key).type))
@@ -69,6 +69,7 @@ export function firewallStaysOff(reason: string): Note {
     subject: 'firewall cluster',
     message: `the firewall stays off because ${reason}. Guest firewalls are inactive too`,
     hint: 'Review the rules, then run: homelab proxmox firewall options set --enabled',
+    kind: 'failure',
   }
 }
 

@@ -180,7 +180,9 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
 
     without.push(key)
     const hint = `When the device or path is available, run on ${host.node.name}: ${set} --${key} ${shellWord(value)}`
-    manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint})
+    // An installation image in a CD drive is rarely needed again.
+    const kind = value.includes('media=cdrom') ? 'warning' : 'failure'
+    manual.push({subject, message: `the guest is restored without ${key}: ${lack.reason}`, hint, kind})
   }
 
   if (guest.staysStopped === true && 'onboot' in values && values['onboot'] !== '0') {
@@ -197,6 +199,7 @@ async function checkLines(guest: SavedGuest, subject: string, host: Host) {
       subject,
       message:
         'the VM is restored without efidisk0: Proxmox VE backs up this disk only if the VM uses UEFI (bios: ovmf)',
+      kind: 'warning',
     })
   }
 

@@ -183,7 +183,12 @@ export class NetworkPlan {
     const hasParent = this.allOn(node).has(parent) && this.renamed(parent) === parent
     if (settings['type'] === 'vlan' && hasParent) this.add(oldNode, name, name)
     else if (networksOf(settings).length > 0 && !this.plannedOn(node).has(name))
-      this.note(node, name, `the interface does not get its old address ${networksOf(settings).join(' and ')}`)
+      this.note(
+        node,
+        name,
+        `the interface does not get its old address ${networksOf(settings).join(' and ')}`,
+        'warning',
+      )
   }
 
   /**
@@ -230,7 +235,7 @@ export class NetworkPlan {
     }
 
     this.plannedOn(node).set(name, applyPatch(base, patch))
-    if (lost.length > 0) this.note(node, name, `the interface is restored without ${lost.join('; ')}`)
+    if (lost.length > 0) this.note(node, name, `the interface is restored without ${lost.join('; ')}`, 'failure')
     return name
   }
 
@@ -262,9 +267,9 @@ export class NetworkPlan {
     return true
   }
 
-  private note(node: TargetNode, name: string, message: string): void {
+  private note(node: TargetNode, name: string, message: string, kind?: Note['kind']): void {
     const hint = `Review the network: homelab proxmox network list --node ${node.name}`
-    this.manual.push({subject: `interface ${node.name}/${name}`, message, hint})
+    this.manual.push({subject: `interface ${node.name}/${name}`, message, hint, ...(kind && {kind})})
   }
 }
 

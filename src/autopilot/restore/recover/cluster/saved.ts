@@ -40,7 +40,7 @@ export function readSaved(
 ): Result<{saved: SavedResource[]; manual: Note[]}, Failure> {
   if (files.size === 0) {
     const message = 'there is no cluster export, so users, permissions, jobs and the firewall cannot be restored'
-    return ok({saved: [], manual: [{subject: 'cluster', message}]})
+    return ok({saved: [], manual: [{subject: 'cluster', message, kind: 'warning'}]})
   }
 
   return parseExport(files).map(({resources, unreadable}) => {
@@ -48,11 +48,16 @@ export function readSaved(
     const manual: Note[] = unreadable.map(({id, kind, message}) => ({
       subject: `${kind} ${id ?? 'list'}`,
       message: `the cluster export lacks this resource: ${message}`,
+      kind: 'failure',
     }))
     for (const {document, title} of resources) {
       const valid = savedFrom(JSON.parse(JSON.stringify(document, numbersAsText)) as Document)
       if (valid === undefined)
-        manual.push({subject: title, message: 'this resource is not restored: its exported file is not valid'})
+        manual.push({
+          subject: title,
+          message: 'this resource is not restored: its exported file is not valid',
+          kind: 'failure',
+        })
       else saved.push(...valid)
     }
 

@@ -77,7 +77,7 @@ function addJob(saved: SavedResource, {nodes, saved: all, storages, target}: Tra
   const oldStorage = textOf(saved.settings, 'storage') || 'local'
   const storage = storages.rename(oldStorage)
   if (storage === undefined) {
-    selection.skip(saved, `the job's storage ${oldStorage} was not restored`)
+    selection.skip(saved, `the job's storage ${oldStorage} was not restored`, 'failure')
     return
   }
 

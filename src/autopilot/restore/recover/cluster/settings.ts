@@ -33,7 +33,7 @@ export class Selection {
    */
   add(resource: SavedResource): void {
     if (Object.values(resource.settings).some(isMasked)) {
-      this.skip(resource, 'the required secrets are not in the cluster export')
+      this.skip(resource, 'the required secrets are not in the cluster export', 'failure')
       return
     }
 
@@ -46,8 +46,9 @@ export class Selection {
       )
   }
 
-  skip(resource: SavedResource, reason: string): void {
-    this.note(resource, `this resource is not restored: ${reason}`)
+  /** Leaves a resource out. By default that is no failure, because the resource has no use in the new cluster. */
+  skip(resource: SavedResource, reason: string, kind: 'failure' | 'warning' = 'warning'): void {
+    this.manual.push({subject: titleOf(resource), message: `this resource is not restored: ${reason}`, kind})
   }
 
   note(resource: SavedResource, message: string, hint?: string): void {
@@ -61,8 +62,8 @@ export class Selection {
   without(resource: SavedResource, keys: readonly string[], reason: string): SavedResource {
     const found = keys.filter((key) => key in resource.settings)
     const droppedSettings = found.map((key) => `${key} (${textOf(resource.settings, key)})`)
-    if (found.length > 0)
-      this.note(resource, `this resource is restored without ${droppedSettings.join(', ')}: ${reason}`)
+    const message = `this resource is restored without ${droppedSettings.join(', ')}: ${reason}`
+    if (found.length > 0) this.manual.push({subject: titleOf(resource), message, kind: 'failure'})
     return patched(resource, Object.fromEntries(found.map((key) => [key, null])))
   }
 }
@@ -142,7 +143,7 @@ function addSdn(resource: SavedResource, {network, nodes, target}: Translation, 
   const name = id.slice(id.indexOf('/') + 1)
   const networks = target.nodes.flatMap(({interfaces}) => [...interfaces.values()].flatMap(networksOf))
   if (kind === 'sdn-subnet' && 'gateway' in settings && networks.some((cidr) => overlaps(cidr, name))) {
-    selection.skip(resource, 'a node already has an address in this subnet')
+    selection.skip(resource, 'a node already has an address in this subnet', 'failure')
     return
   }
 

@@ -69,6 +69,7 @@ export async function planStorages(
         subject,
         message: `the storage is not created: ${obstacle}`,
         hint: 'Add the storage in the web interface',
+        kind: 'failure',
       })
       continue
     }
@@ -100,6 +101,7 @@ export async function planStorages(
             subject,
             message: `the storage is disabled because ${path} does not exist`,
             hint: `Mount the disk, then run: ${enable}`,
+            kind: 'failure',
           },
     )
   }

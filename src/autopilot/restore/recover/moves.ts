@@ -1,0 +1,126 @@
+/** Restores the folders of this machine to other paths, for example into the home folder of another user. */
+import fs from 'node:fs'
+import path from 'node:path'
+import {ok, Result} from 'neverthrow'
+import {parseAllDocuments, visit, type Document, type YAMLMap} from 'yaml'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {fail, type Failure} from '../../../domain/failure.js'
+import {isWithin, outermost} from '../../core/programs/paths.js'
+import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {YAML_STYLE} from '../bundle/portable-config.js'
+
+/** New absolute paths by old ones. An entry also moves everything below its folder, unless a deeper entry applies. */
+export type Moves = Readonly<Record<string, string>>
+
+/** The prefix of a `--map` value that moves a folder. */
+export const FOLDER_PREFIX = 'folder:'
+/** The settings of a service that can name its folders. */
+const PATH_KEYS = ['backup_paths', 'databases', 'exclude', 'not_backed_up', 'volatile']
+
+/** True for plain folders on this machine. Other services have programs or hosts that expect the old paths. */
+export function isMovable({backup, host, type}: ServiceSettings): boolean {
+  return backup && type === 'generic' && host === undefined
+}
+
+/** Returns the folders that a recovery can move, without those that are inside another one. */
+export function movableFolders(services: readonly ServiceSettings[]): string[] {
+  return outermost(services.filter((service) => isMovable(service)).flatMap(({paths}) => paths))
+}
+
+export function movedPath(old: string, moves: Moves = {}): string {
+  const [from] = Object.keys(moves)
+    .filter((folder) => isWithin(old, folder))
+    .sort((a, b) => b.length - a.length)
+  return from === undefined ? old : path.join(moves[from]!, old.slice(from.length))
+}
+
+/** Proposes this user's home folder in place of the old user's. With `sudo`, that would hide the files in /root. */
+export function homeMove(oldHome: string | undefined, {home}: AppEnvironment): Moves {
+  return oldHome === undefined || oldHome === home || oldHome === '/' || home === '/root' ? {} : {[oldHome]: home}
+}
+
+/** Makes a path that the user has typed absolute. */
+export function typedPath(text: string, {cwd, home}: AppEnvironment): string {
+  return path.resolve(
+    cwd,
+    text.replace(/^~(?=\/|$)/, () => home),
+  )
+}
+
+/** Reads the `folder:OLD=NEW` values of `--map`. Fails with `usage` if one is malformed, or OLD cannot be moved. */
+export function parseMoves(
+  map: readonly string[],
+  {services}: AutopilotSettings,
+  environment: AppEnvironment,
+): Result<Moves, Failure> {
+  const folders = movableFolders(services)
+  const moves: Record<string, string> = {}
+  for (const value of map.filter((entry) => entry.startsWith(FOLDER_PREFIX))) {
+    const [, from, to] = /^folder:(\/[^=]*)=(.+)$/.exec(value) ?? []
+    if (from === undefined || to === undefined || !folders.some((folder) => isWithin(folder, path.resolve(from)))) {
+      return fail('usage', `--map: invalid value "${value}": expected folder:OLD=NEW`, {
+        hint: `OLD must be or contain a folder that was backed up on this machine: ${folders.join(', ') || 'none'}`,
+      })
+    }
+
+    moves[path.resolve(from)] = typedPath(to, environment)
+  }
+
+  return ok(moves)
+}
+
+/** Fails with `usage` if a folder would be mixed with another one, now or in the restore of an old backup. */
+export function checkMoves(folders: readonly string[], moves: Moves): Result<void, Failure> {
+  for (const folder of folders) {
+    const target = movedPath(folder, moves)
+    const taken = folders.filter((other) => other !== folder).flatMap((other) => [other, movedPath(other, moves)])
+    const overlap = taken.find((other) => isWithin(target, other) || isWithin(other, target))
+    if (overlap !== undefined)
+      return fail('usage', `cannot restore ${folder} to ${target}: it overlaps with ${overlap}`, {
+        hint: 'Choose a separate path for each folder',
+      })
+  }
+
+  return ok()
+}
+
+/** True if this user may create a folder, or write to it. */
+export function isWritable(folder: string): boolean {
+  if (!fs.existsSync(folder)) return isWritable(path.dirname(folder))
+  return Result.fromThrowable(() => fs.accessSync(folder, fs.constants.W_OK))().isOk()
+}
+
+/**
+ * Writes new paths into the text of a config file. A moved service also gets `moved_paths`, so that its earlier backups
+ * are restored to the new folders.
+ */
+export function withMoves(text: string, moves: Moves, {services}: AutopilotSettings): string {
+  if (Object.keys(moves).length === 0) return text
+  const documents = parseAllDocuments(text, {merge: true})
+  for (const document of documents) {
+    visit(document, {
+      Map(_, map) {
+        const values = map.toJS(document) as Record<string, unknown>
+        const service = services.find(({name}) => name === values['name'] && 'backup_paths' in values)
+        if (service !== undefined && isMovable(service)) moveService(document, map, service, moves)
+        // A backup folder in the old home folder could not be created again.
+        const {root} = values
+        if (typeof root === 'string' && !fs.existsSync(root)) map.set('root', movedPath(root, moves))
+      },
+    })
+  }
+
+  return documents.map((document) => document.toString({...YAML_STYLE, directives: false})).join('---\n')
+}
+
+function moveService(document: Document, map: YAMLMap, {movedPaths, paths}: ServiceSettings, moves: Moves): void {
+  if (paths.every((folder) => movedPath(folder, moves) === folder)) return
+  const values = map.toJS(document) as Record<string, unknown>
+  const move = (_key: string, value: unknown): unknown => (typeof value === 'string' ? movedPath(value, moves) : value)
+  for (const key of PATH_KEYS)
+    if (key in values) map.set(key, document.createNode(JSON.parse(JSON.stringify(values[key]), move)))
+
+  const history = [...Object.entries(movedPaths ?? {}), ...paths.map((folder) => [folder, folder] as const)]
+  const moved = history.map(([old, last]) => [old, movedPath(last, moves)]).filter(([old, current]) => old !== current)
+  map.set('moved_paths', document.createNode(Object.fromEntries(moved)))
+}

@@ -116,7 +116,7 @@ describe('controls of the dashboard', () => {
     })
 
     it(`restores the selected backup to the folder that was typed, ${mode}`, async () => {
-      const page = await open('/services/photos/do/restore', hasScripts)
+      const page = await open('/services/photos/do/restore?to=', hasScripts)
       const folder = path.join(home, `copy ${mode}`)
       await selectOldest(page)
       await page.fill('[name=to]', folder)
@@ -192,7 +192,15 @@ describe('controls of the dashboard', () => {
 
   it('has no controls other than those that these tests use', async () => {
     const page = await open('/', false)
-    const addresses = ['/', '/runs', '/alerts', '/backups', '/storage', '/configuration', '/services/photos/files']
+    const addresses = [
+      '/',
+      '/runs',
+      '/alerts',
+      '/backups',
+      '/storage',
+      '/configuration',
+      '/services/photos/do/restore?to=',
+    ]
     for (const service of ['/services/photos', '/services/dns']) {
       await page.goto(inSession(page, service))
       addresses.push(service)
@@ -225,7 +233,7 @@ describe('controls of the dashboard', () => {
   })
 
   it('shows why a choice is impossible instead of the previous plan', async () => {
-    const page = await open('/services/photos/do/restore')
+    const page = await open('/services/photos/do/restore?to=')
     await page.fill('[name=to]', path.dirname(note))
     await page.waitForSelector('[role=alert] >> text=not an empty folder')
     expect(await page.isVisible('pre')).to.equal(false)

@@ -320,7 +320,7 @@ describe('dashboard', () => {
     await page.waitForURL('**/services/photos*')
     expect(await page.textContent('section:has(#backups)')).to.contain('kept because of finding')
     await page.getByRole('link', {name: 'Restore the held backup'}).click()
-    await page.getByRole('link', {name: 'Restore in place instead'}).click()
+    await page.getByRole('link', {name: 'Restore everything in place instead'}).click()
     await page.fill('[name=answer]', 'photos')
     expect(await page.textContent('[name=backup] option[selected]')).to.match(/ago\), held$/)
     await page.click('button.danger:text("Restore in place")')

@@ -195,14 +195,9 @@ for (const viewport of [PHONE, DESKTOP]) {
     }
 
     async function restoreHeldBackup(page: Page): Promise<void> {
-      for (const name of ['Restore the held backup', 'Restore in place instead']) {
-        await expectUsable(page)
-        await Promise.all([page.waitForEvent('load'), page.getByRole('link', {name}).click()])
-      }
-
+      await Promise.all([page.waitForEvent('load'), page.getByRole('link', {name: 'Restore the held backup'}).click()])
       await expectUsable(page)
-      await page.getByLabel('To confirm, type photos').fill('photos')
-      await page.getByRole('button', {name: 'Restore in place'}).click()
+      await page.getByRole('button', {name: 'Restore missing files'}).click()
       await page.waitForSelector('[role=status] >> text=1 ok')
       await page.getByRole('link', {name: 'Back up now'}).waitFor()
       await expectUsable(page)
@@ -223,7 +218,7 @@ for (const viewport of [PHONE, DESKTOP]) {
       await user.runs('homelab autopilot backup run photos')
       const alert = await phone.receives(/^photos: /)
       expect(alert.message).to.contain('trip')
-      expect(alert.message.match(/homelab autopilot /g), alert.message).to.have.length(1)
+      expect(alert.message.split('\n').at(-1)).to.match(/^To get the files back, run: homelab autopilot /)
 
       expect(alert.click, 'link to a loopback address').to.equal(undefined)
 
@@ -236,7 +231,7 @@ for (const viewport of [PHONE, DESKTOP]) {
       for (const name of PHOTOS) expect(fs.readFileSync(path.join(trip, name), 'utf8')).to.equal(`photo ${name}`)
 
       await openPage(page, 'Overview')
-      expect(await page.innerText('main')).to.contain('The files were restored')
+      expect(await page.innerText('main')).to.contain('Missing files were restored')
       await Promise.all([page.waitForEvent('load'), page.getByRole('link', {name: 'Back up now'}).click()])
       await page.getByRole('button', {name: 'Back up'}).click()
       await page.waitForSelector('[role=status] >> text=1 ok')

@@ -69,10 +69,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
   const restore = (inPlace: boolean): Pick<Action, 'fits' | 'plan'> => ({
     fits: (service) => service.backup || service.isGone === true,
     plan: async (service, chosen) =>
-      planRestore(installed.fresh(), {...engine, command, home: engine.environment.home}, service, {
-        ...chosen,
-        inPlace,
-      }),
+      planRestore(installed.fresh(), {...engine, command, home: engine.environment.home}, service, chosen, inPlace),
   })
   const isUpdated = ({update}: ServiceSettings): boolean => update !== undefined
   const isBackedUp = ({backup}: ServiceSettings): boolean => backup
@@ -115,7 +112,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
       }),
     },
     restore: {
-      label: 'Restore to a folder',
+      label: 'Restore',
       labelFor: (service) =>
         installed.drivers.source(service).capabilities.asNewGuest ? 'Restore as a new guest' : undefined,
       ...restore(false),

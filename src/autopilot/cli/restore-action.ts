@@ -2,13 +2,15 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import type {Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Async} from '../core/drivers/payload.js'
 import type {RestoreCapabilities, RestoreTarget} from '../core/drivers/restorer.js'
 import {backupWarnings} from '../backup/catalog/selection.js'
+import {isPlainPath} from '../platforms/files/in-place/tree.js'
+import {lostPaths, selectedPaths, selectionFields} from '../server/dashboard/selection.js'
 import {PageClock} from '../server/dashboard/data/page-clock.js'
-import type {ActionPlan, Field} from '../server/dashboard/site.js'
+import type {ActionPlan, Alternative, Field} from '../server/dashboard/site.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {knownBackups} from '../backup/lookup.js'
 import {chooseForRestore} from '../restore/choice.js'
@@ -27,46 +29,90 @@ export interface RestoreEngine {
   readonly home: string
 }
 
-/** The values of the dashboard's restore form. An empty string means the default. */
-interface Form {
-  readonly inPlace: boolean
-  readonly backup?: string
-  readonly as?: string
-  readonly to?: string
-}
+/**
+ * The values of the dashboard's restore form: `backup`, `as`, `to` and the selected paths. An empty string means the
+ * default. Files are restored to another folder only if `to` is present.
+ */
+type Form = Readonly<Record<string, string>>
 
-/** The destination of a restore, together with the CLI flags and form fields that select it. */
-interface TargetChoice {
+/** The destination of a restore, together with the texts and form fields that belong to it. */
+interface TargetChoice extends Pick<ActionPlan, 'effect' | 'fields' | 'hidden' | 'label'> {
   readonly target: RestoreTarget
-  readonly flags: readonly string[]
-  readonly fields: readonly Field[]
+  /** The flags of each command that is needed for the same result. */
+  readonly commands: readonly (readonly string[])[]
 }
 
-/** Plans a restore for the dashboard, as `autopilot backup restore` does. */
+const IN_PLACE: TargetChoice = {
+  target: {inPlace: true},
+  commands: [['--in-place']],
+  effect: 'The backup replaces the current data.',
+}
+
+/** Plans a restore for the dashboard, as `autopilot restore` does. Fails with `usage` for an invalid selection. */
 export function planRestore(
   autopilot: Autopilot,
-  {command, home, restore}: RestoreEngine,
+  engine: RestoreEngine,
   service: ServiceSettings,
   form: Form,
+  inPlace: boolean,
 ): Async<ActionPlan> {
-  const id = form.backup || undefined
+  const {command, home, restore} = engine
+  const id = form['backup'] || undefined
   const {capabilities} = autopilot.drivers.source(service)
-  const {fields, flags, target} = targetOf(form, capabilities, `${service.name}-restored`, home)
   return safeTry(async function* () {
+    const choice = inPlace ? IN_PLACE : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
+    const {commands, fields = [], target, ...texts} = choice
     const {backup, problem, skipped} = yield* chooseForRestore(autopilot, service, defined({id}))
     const order = {...target, from: backup}
-    const {confirmation, text, warnings} = yield* autopilot.part(RestoreRuns).preview(service, order, id !== undefined)
-    const held = heldBefore(autopilot, service, backup).map((hold) => heldWarning(hold))
+    const plan = yield* autopilot.part(RestoreRuns).preview(service, order, id !== undefined, true)
+    const {confirmation, missing, text, warnings} = plan
+    const isEmpty = missing?.folders.length === 0
+    const holds = heldBefore(autopilot, service, backup)
+    // The newest backup lacks the files that were lost before it was made, so propose the backup from before the loss.
+    if (isEmpty && id === undefined) {
+      for (const {backup: earlier, finding} of holds.toReversed()) {
+        const lost = {backup: earlier.id, ...selectionFields(lostPaths(finding))}
+        const proposed = await planRestore(autopilot, engine, service, lost, false)
+        if (proposed.isOk() && !proposed.value.isEmpty) return proposed
+      }
+    }
+
+    const held = holds.map((hold) => heldWarning(hold))
     const reasons = [skipped, problem].filter((reason) => reason !== undefined)
     return ok({
+      ...texts,
       text,
+      // The files of a running application change constantly, so their list could never be confirmed in time.
+      ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
       warnings: [...reasons, ...backupWarnings(backup, autopilot.timing.now()), ...held, ...warnings],
-      command: command('backup', 'restore', service.name, '--backup', backup.id, ...flags),
+      command: commands.map((flags) => command('restore', service.name, '--backup', backup.id, ...flags)).join(' && '),
       fields: [backupField(autopilot, service, backup), ...fields],
+      alternatives: alternativesTo(order, capabilities),
+      isEmpty,
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
       begin: () => restore(service, order),
     })
   })
+}
+
+function alternativesTo(
+  {from: {id: backup}, inPlace, missing}: RestoreJob,
+  {partInPlace}: RestoreCapabilities,
+): Alternative[] {
+  const query = {backup}
+  if (missing !== undefined) {
+    return [
+      {text: 'Browse deleted files, also in older backups', page: 'files', query},
+      {text: 'Restore everything to a folder instead', page: 'do/restore', query: {backup, to: ''}},
+      {text: 'Restore everything in place instead', page: 'do/restore-in-place', query},
+    ]
+  }
+
+  const text = partInPlace ? 'Restore only missing files instead' : 'Restore without overwriting instead'
+  const safe = {text, page: 'do/restore', query}
+  const exact = {text: 'Restore in place instead', page: 'do/restore-in-place', query}
+  if (inPlace) return [safe]
+  return partInPlace ? [safe, exact] : [exact]
 }
 
 /**
@@ -91,21 +137,46 @@ function backupField(autopilot: Autopilot, service: ServiceSettings, chosen: Bac
   return {name: 'backup', label: 'Backup', value: chosen.id, options}
 }
 
-function targetOf(form: Form, {asNewGuest}: RestoreCapabilities, defaultName: string, home: string): TargetChoice {
-  if (form.inPlace) return {target: {inPlace: true}, flags: ['--in-place'], fields: []}
+function targetOf(
+  form: Form,
+  {asNewGuest, partInPlace}: RestoreCapabilities,
+  defaultName: string,
+  home: string,
+): Result<TargetChoice, Failure> {
+  const {as = defaultName, to} = form
   if (asNewGuest) {
-    const {as = defaultName} = form
-    const fields = [{name: 'as', label: 'Name of the new guest', value: as}]
-    if (as === '') return {target: {inPlace: false}, flags: [], fields}
-    return {target: {inPlace: false, as}, flags: ['--as', as], fields}
+    return ok({
+      target: {inPlace: false, ...(as !== '' && {as})},
+      commands: [as === '' ? [] : ['--as', as]],
+      effect: 'The backup is restored as a new guest, and the current data stays unchanged.',
+      fields: [{name: 'as', label: 'Name of the new guest', value: as}],
+    })
   }
 
-  const folder = form.to ? path.resolve(home, form.to) : unusedFolder(home, defaultName)
-  return {
+  if (partInPlace && to === undefined) return missingFiles(selectedPaths(form) ?? ['/'])
+  const folder = to ? path.resolve(home, to) : unusedFolder(home, defaultName)
+  return ok({
     target: {inPlace: false, target: folder},
-    flags: ['--to', folder],
+    commands: [['--to', folder]],
+    label: 'Restore to a folder',
+    effect: 'The backup is restored to a new folder, and the current data stays unchanged.',
     fields: [{name: 'to', label: 'Folder on this machine', value: folder}],
-  }
+  })
+}
+
+function missingFiles(paths: readonly string[]): Result<TargetChoice, Failure> {
+  if (paths.length === 0)
+    return fail('usage', 'no file is selected', {hint: 'Go back, and select the files to restore'})
+  const invalid = paths.find((file) => !isPlainPath(file))
+  if (invalid !== undefined)
+    return fail('usage', `"${invalid}" is not a path in a backup`, {hint: 'Select the files in the file browser'})
+  return ok({
+    target: {inPlace: false, missing: paths},
+    commands: paths.map((file) => (file === '/' ? [] : ['--path', file])),
+    label: 'Restore missing files',
+    effect: 'Missing files are put back. Files that exist stay unchanged.',
+    hidden: selectionFields(paths),
+  })
 }
 
 function unusedFolder(home: string, name: string): string {

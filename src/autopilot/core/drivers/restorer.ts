@@ -1,7 +1,7 @@
 import type {Difference} from '../../../domain/backup/differences.js'
 import type {Subtree} from '../programs/tar-subtree.js'
 import type {Async, Payload, PayloadForm, ReadFailure} from './payload.js'
-import type {Backup} from '../state/catalog-records.js'
+import type {Backup, FileEntry} from '../state/catalog-records.js'
 
 /**
  * Restores the data of one service. To find out what is supported, callers check `capabilities` and `sandbox` instead
@@ -149,6 +149,8 @@ export interface RestorePlan {
   readonly warnings: readonly string[]
   /** Set if the request has `missing`. */
   readonly missing?: MissingFiles
+  /** Each file and directory that a request with `missing` would put back, by its path in the backup. */
+  readonly missingEntries?: readonly FileEntry[]
   /** The confirmation prompt, if the restore overwrites data. The user has to type `name`. */
   readonly confirmation?: {readonly question: string; readonly name?: string}
 }

@@ -131,11 +131,12 @@ function planOf({files, service}: Context, request: RestoreRequest): RestorePlan
 }
 
 function planMissing(context: Context, request: RestoreRequest): Async<RestorePlan> {
-  return findMissing(context, request).map(({missing}) => ({
+  return findMissing(context, request).map(({entries, missing}) => ({
     preview: {...resultOf(context.service, request), missing},
     text: missingText(missing, request.backup, 'would put back'),
     warnings: missing.problems,
     missing,
+    missingEntries: entries,
   }))
 }
 

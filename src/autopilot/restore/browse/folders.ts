@@ -96,7 +96,7 @@ function commonFolder({components = []}: Backup): string {
 }
 
 /** Sums up file counts and sizes for each entry of a folder, without keeping the files in memory. */
-function entriesIn(folder: string): {
+export function entriesIn(folder: string): {
   readonly add: (file: FileEntry) => undefined
   readonly sorted: () => FolderEntry[]
 } {

@@ -5,6 +5,7 @@ import type {Context, Hono} from 'hono'
 import {defined} from '../../../domain/defined.js'
 import {failAsync} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {findDeleted} from '../../restore/browse/deleted.js'
 import {download} from '../../restore/browse/download.js'
 import {FolderBrowser} from '../../restore/browse/folders.js'
 import type {Async} from '../../core/drivers/payload.js'
@@ -35,9 +36,14 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
     if (found.isErr()) return showError(c, found.error)
     const {service, ...choice} = found.value
     const opened = await browser.open(fresh, service, choice.backup, c.req.query('path'))
-    return opened.match(
-      (folder) => show(c, <FilesPage service={service.name} choice={choice} folder={folder} clock={clock()} />),
-      (failed) => showError(c, failed),
+    if (opened.isErr()) return showError(c, opened.error)
+    const folder = opened.value
+    const search = {backup: choice.backup, folder: folder.path, isThorough: c.req.query('search') === 'all'}
+    const {partInPlace} = fresh.drivers.source(service).capabilities
+    const deleted = partInPlace && (await findDeleted(fresh, service, search))
+    return show(
+      c,
+      <FilesPage service={service.name} choice={choice} folder={folder} deleted={deleted} clock={clock()} />,
     )
   })
 

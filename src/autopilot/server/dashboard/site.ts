@@ -54,6 +54,8 @@ export interface ActionPlan {
    * text or the equivalent CLI command has changed since the user saw it.
    */
   readonly text: string
+  /** The part of `text` that must not have changed. Default: all of it. */
+  readonly comparedText?: string
   /** The text of the confirmation button. Defaults to the label of the dashboard action. */
   readonly label?: string
   readonly warnings?: readonly string[]
@@ -61,12 +63,27 @@ export interface ActionPlan {
   readonly command: string
   /** The options of the dashboard action, shown as form fields. */
   readonly fields?: readonly Field[]
+  /** Values that the form submits unchanged, such as the selected files. */
+  readonly hidden?: Readonly<Record<string, string>>
+  /** Explains what happens to the user's data, above the preview. */
+  readonly effect?: string
+  /** Links to other ways of reaching the same goal. */
+  readonly alternatives?: readonly Alternative[]
+  /** True if the action would change nothing, so that there is nothing to confirm. */
+  readonly isEmpty?: boolean
   /** The name that the user must type to confirm an action that overwrites data. */
   readonly answer?: string
   /**
    * Starts the action in the background. Returns the ID of its run, or undefined if the action finished immediately.
    */
   begin(): PromiseLike<Result<string | undefined, Failure>> | Result<string | undefined, Failure>
+}
+
+export interface Alternative {
+  readonly text: string
+  /** The path below the page of the service, such as `do/restore`. */
+  readonly page: string
+  readonly query: Readonly<Record<string, string>>
 }
 
 export interface Field {

@@ -127,7 +127,7 @@ describe('findings in the dashboard', () => {
     autopilot.catalog.saveFinding(NOTICE)
     expect(await get('/'))
       .to.contain('1 finding to review')
-      .and.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
+      .and.contain(`restore?backup=backup-${BACKUPS}&amp;path0=%2Fsrv">Restore the held backup`)
       .and.contain('acknowledge?finding=aaa111">Acknowledge')
       .and.contain('href="/services/db#finding-aaa111"')
       .and.contain('/srv/&lt;b&gt; lost 12 of 20 files')
@@ -172,7 +172,7 @@ describe('findings in the dashboard', () => {
     autopilot.catalog.saveFinding(NOTICE)
     const [visible = ''] = (await get('/services/db')).split('<details>')
     expect(visible).to.contain('kept because of finding <a href="#finding-aaa111">').and.contain('31 Jan 2026, 04:00')
-    expect(visible).to.contain(`restore?backup=backup-${BACKUPS}">Restore the held backup`)
+    expect(visible).to.contain(`restore?backup=backup-${BACKUPS}&amp;path0=%2Fsrv">Restore the held backup`)
     expect(visible).not.to.contain(`backup-${BACKUPS - 1}`)
   })
 
@@ -224,7 +224,7 @@ describe('findings in the dashboard', () => {
     autopilot.catalog.saveFinding({...PROBLEM, kind: 'backup-too-old'})
     const buttons = (await get('/alerts')).matchAll(/href="\/services\/db\/do\/([^"]+)"/g)
     expect([...buttons].map(([, action]) => action)).to.deep.equal([
-      `restore?backup=backup-${BACKUPS}`,
+      `restore?backup=backup-${BACKUPS}&amp;path0=%2Fsrv`,
       'acknowledge?finding=aaa111',
       'ignore?finding=aaa111',
     ])

@@ -212,6 +212,17 @@ describe('pages of the dashboard', () => {
     expect(await get('/')).not.to.contain('/do/update')
   })
 
+  it('the page of a restore names the missing data that did not come back', async () => {
+    const {state} = autopilot
+    const missing = {files: 0, folders: [], differing: 0, problems: ['the database app.db has missing files']}
+    state.addRun('put-back', 'restore', ['db'])
+    state.startStep('put-back', 'db')._unsafeUnwrap()
+    state.setProgress('put-back', 'db', {inPlace: false, missing: ['/']})
+    expect(await get('/runs/put-back')).not.to.match(/Not restored|undefined/)
+    state.endStep('put-back', 'db', 'ok', {summary: 'db: no file can be put back', missing})
+    expect(await get('/runs/put-back')).to.contain('Not restored: the database app.db has missing files')
+  })
+
   it('a service page offers Start right after a stop, although the cached guest list is older', async () => {
     await get('/')
     recordRun('stop', NOW)

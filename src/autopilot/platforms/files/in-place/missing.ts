@@ -1,5 +1,6 @@
 /** The default restore of files: it puts back what is missing, and changes nothing that exists. */
 import {ok, okAsync, safeTry} from 'neverthrow'
+import {defined} from '../../../../domain/defined.js'
 import {fail} from '../../../../domain/failure.js'
 import {groupBy} from '../../../../domain/group-by.js'
 import {counted} from '../../../../domain/text/lines.js'
@@ -11,7 +12,7 @@ import {withCleanup, type Async} from '../../../core/drivers/payload.js'
 import type {MissingFiles, MissingFolder, RestoreRequest} from '../../../core/drivers/restorer.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import {toBytes, toText, type ByteString} from '../../../core/programs/tar-format.js'
-import type {Backup} from '../../../core/state/catalog-records.js'
+import type {Backup, FileEntry} from '../../../core/state/catalog-records.js'
 import {listFiles, partOf} from '../restore-part.js'
 import {setAttributes} from './attributes.js'
 import {readContents, withSource, type BackupSource} from './contents.js'
@@ -43,13 +44,13 @@ interface Gaps {
 }
 
 /**
- * Finds the selected files of a backup that are missing on the host, from its file list. Also returns the `part` of the
- * backup that has them, if any. Returns the failures of `listFiles`, `siteOf` and `survey`.
+ * Finds the selected files of a backup that are missing on the host, from its file list. Also returns their `entries`,
+ * and the `part` of the backup that has them, if any. Returns the failures of `listFiles`, `siteOf` and `survey`.
  */
 export function findMissing(
   context: Context,
   request: Request,
-): Async<{readonly missing: MissingFiles} & Pick<Request, 'part'>> {
+): Async<{readonly missing: MissingFiles; readonly entries: readonly FileEntry[]} & Pick<Request, 'part'>> {
   const {autopilot, service} = context
   const {backup, missing: selection = []} = request
   const top = commonTree(selection)
@@ -67,12 +68,15 @@ export function findMissing(
     ]
 
     const isSelected = (path: string): boolean => selection.some((chosen) => isWithin(path, chosen))
-    const stored = [...gaps.wanted].map((path) => toText(storedPath(path, gaps.site.roots)))
+    const entries = [...gaps.wanted].map((path) => {
+      const {size: sizeBytes, type} = gaps.placement.tree.get(path)!
+      return {path: toText(storedPath(path, gaps.site.roots)), type, ...defined({sizeBytes})}
+    })
     // Only the data of the backup shows whether a file with a garbled name is missing.
     const unknown = listed.filter(({path}) => isGarbled(path)).map(({path}) => path.replace(/\/[^/]*\uFFFD.*/s, ''))
-    const needed = [...stored, ...unknown].filter((path) => isSelected(path))
+    const needed = [...entries.map(({path}) => path), ...unknown].filter((path) => isSelected(path))
     const missing = {...totalsOf(gaps, gaps.wanted), differing: gaps.differing, problems}
-    return ok(needed.length === 0 ? {missing} : {missing, part: partOf(commonTree(needed), listed)})
+    return ok({missing, entries, ...(needed.length > 0 && {part: partOf(commonTree(needed), listed)})})
   })
 }
 

@@ -64,10 +64,10 @@ function keepFresh(): void {
 }
 
 // Never refresh an action's confirmation page automatically, because the preview must not change while the user is
-// reading it.
+// reading it. Do not refresh the file browser either, because that would move rows under the user's selection.
 const action = document.querySelector<HTMLFormElement>('form.action')
-if (action === null) keepFresh()
-else followChoices(action)
+if (action !== null) followChoices(action)
+else if (document.querySelector('form.files') === null) keepFresh()
 
 // Remember the session's URL prefix (`/s/ID`), so that the login page can return to this session. This line comes last,
 // because it throws if the browser blocks local storage.

@@ -4,6 +4,7 @@ import {leftOutText} from '../../../core/settings/component.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
+import {selectionFields} from '../selection.js'
 import {canAct} from './form.js'
 import {Ago, State, TextWithCommands, type Tone} from './indicators.js'
 import {actionUrl, filesUrl, servicePath} from './links.js'
@@ -74,14 +75,13 @@ export function Findings(props: FindingsProps) {
 
 /**
  * Returns the next steps for a user who has restored an older backup after a data loss alert.
- * @param target the folder that it was restored to, or `/` for an in-place restore
+ * @param target the folder that it was restored to, `/` for an in-place restore, or undefined for missing files
  */
-function restoredText(target: string): string {
-  const done =
-    target === '/'
-      ? 'The files were restored from that backup.'
-      : `That backup was restored to ${target}. Move the lost files from there to their original location, or restore the backup in place.`
-  return `${done} The next backup closes this finding if nothing is missing.`
+function restoredText(target: string | undefined): string {
+  const next = 'The next backup closes this finding if nothing is missing.'
+  if (target === undefined) return `Missing files were restored from that backup. ${next}`
+  if (target === '/') return `The files were restored from that backup. ${next}`
+  return `That backup was restored to ${target}. Move the lost files from there to their original location. ${next}`
 }
 
 /** Removes the name from the start of a message, as the audit writes it, so that the name is not shown twice. */
@@ -106,9 +106,10 @@ export function FindingItem(props: FindingItemProps) {
   const held = service.held.get(id)
   const tone = toneOfFinding(finding)
   const canIgnore = service.ignorable.has(id)
-  const restoredTo = held?.id === service.restored?.backup ? service.restored?.target : undefined
-  const isRestored = restoredTo === '/'
-  const advice = restoredTo === undefined ? nextSteps : [restoredText(restoredTo), ...nextSteps.slice(1)]
+  const restored = held?.id === service.restored?.backup ? service.restored : undefined
+  const isRestored = restored !== undefined && (restored.target ?? '/') === '/'
+  const advice = restored === undefined ? nextSteps : [restoredText(restored.target), ...nextSteps.slice(1)]
+  const lost = selectionFields(service.lostPaths.get(id) ?? [])
   // Hide the suggested `ack` and `ignore` commands if the user can click a button instead.
   const steps = canAct() && (canAcknowledge(finding) || canIgnore) ? advice.slice(0, 1) : advice
   const subject = isShared ? destination : service.name
@@ -141,9 +142,13 @@ export function FindingItem(props: FindingItemProps) {
             Back up now
           </a>
         )}
-        {canAct() && held !== undefined && !isRestored && (
+        {/* A restore of missing files may have covered only some of them. */}
+        {canAct() && held !== undefined && restored?.target !== '/' && (
           <>
-            <a class={isPrimary ? 'primary' : undefined} href={actionUrl(service.name, 'restore', {backup: held.id})}>
+            <a
+              class={isPrimary && !isRestored ? 'primary' : undefined}
+              href={actionUrl(service.name, 'restore', {backup: held.id, ...lost})}
+            >
               Restore the held backup
             </a>
             {hasFiles && <a href={filesUrl(service.name, held.id)}>Browse its files</a>}

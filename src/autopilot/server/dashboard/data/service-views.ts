@@ -6,7 +6,7 @@ import {serviceHost} from '../../../core/settings/location.js'
 import {guestSelector, type ServiceSettings} from '../../../core/settings/settings.js'
 import {withConfigFile} from '../../../core/settings/suggested-commands.js'
 import {isInCluster, primaryTarget} from '../../../core/settings/target.js'
-import type {RestoredFiles} from '../../../platforms/files/restore-files.js'
+import {lostPaths} from '../selection.js'
 import type {ClusterSnapshot} from './cluster-cache.js'
 import type {ServiceRow} from './facts.js'
 import type {Backup} from '../../../core/state/catalog-records.js'
@@ -41,13 +41,15 @@ export interface ServiceContext {
    * protected from deletion.
    */
   readonly held: ReadonlyMap<string, Backup>
+  /** The folder that each notice of lost files is about, by the ID of the notice. */
+  readonly lostPaths: ReadonlyMap<string, readonly string[]>
   /** The IDs of the open findings that a setting can declare intended. */
   readonly ignorable: ReadonlySet<string>
   /**
-   * The last complete restore of the service's files: the ID of the backup, and the target folder (`/` for a restore in
-   * place). Undefined if there was none since the service's last backup.
+   * The last restore of the service's files: the ID of the backup, and the target folder. That is `/` for a restore in
+   * place, and undefined if missing files were put back. Undefined if there was none since the service's last backup.
    */
-  readonly restored: Pick<RestoredFiles, 'backup' | 'target'> | undefined
+  readonly restored: {readonly backup: string; readonly target: string | undefined} | undefined
 }
 
 export type ServiceView<Row extends ServiceRow = ServiceRow> = Row & ServiceContext
@@ -90,6 +92,7 @@ export function serviceViews<Row extends ServiceRow>(
       mutedUntil: mutes.get(row.name),
       scannedAt: service.backup ? catalog.scan(primaryTarget(settings, service))?.seenAt : undefined,
       held: new Map(held.map(({backup, finding}) => [finding.id, backup])),
+      lostPaths: new Map(held.map(({finding}) => [finding.id, lostPaths(finding)])),
       ignorable,
       restored: hasHolds ? lastRestore(autopilot, row.name) : undefined,
     }
@@ -98,12 +101,12 @@ export function serviceViews<Row extends ServiceRow>(
 
 function lastRestore({state}: Autopilot, service: string): ServiceContext['restored'] {
   const {endedAt = 0, outcome, result = {}} = state.lastStep(service, 'restore') ?? {}
-  const {backup, path, target, undone} = result
-  if (backup === undefined || target === undefined) return undefined
-  const isFullRestore = outcome === 'ok' && path === undefined && undone === undefined
+  const {backup, missing, path, target, undone} = result
+  if (backup === undefined || (target ?? missing) === undefined) return undefined
+  const isRestored = outcome === 'ok' && path === undefined && undone === undefined
   const lastBackup = state.lastStep(service, 'backup')
   const isBackedUp = lastBackup?.outcome === 'ok' && (lastBackup.startedAt ?? 0) > endedAt
-  return isFullRestore && !isBackedUp ? {backup, target} : undefined
+  return isRestored && !isBackedUp ? {backup, target} : undefined
 }
 
 function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: KnownGuest): Guest | undefined {

@@ -1,27 +1,9 @@
 import {randomUUID} from 'node:crypto'
-import {dictionary} from '../../../../domain/dictionary.js'
 import {canAct, Form} from '../components/form.js'
 import {State} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {actionUrl, servicePath} from '../components/links.js'
 import type {Action, ActionPlan, Field} from '../site.js'
-
-/**
- * Texts for the dashboard's two restore pages. One page restores to a new folder or guest, and the other restores in
- * place. Each has an explanation and a link to the other page.
- */
-const RESTORES = dictionary<{readonly effect: string; readonly other: string; readonly link: string}>({
-  restore: {
-    effect: 'The backup is restored to a new folder or guest, and the current data stays unchanged.',
-    other: 'restore-in-place',
-    link: 'Restore in place instead',
-  },
-  'restore-in-place': {
-    effect: 'The backup replaces the current data.',
-    other: 'restore',
-    link: 'Restore without overwriting instead',
-  },
-})
 
 interface ActionProps {
   readonly service: string
@@ -43,7 +25,7 @@ interface ActionProps {
  * option changes.
  */
 export function ActionPage({action, digest, name, plan, refusal, service}: ActionProps) {
-  const {answer, fields = []} = plan
+  const {alternatives = [], answer, effect, fields = [], hidden = {}, isEmpty} = plan
   const {isDestructive, label} = action
   return (
     <Page title={`${label}: ${service}`} section="/">
@@ -52,6 +34,9 @@ export function ActionPage({action, digest, name, plan, refusal, service}: Actio
       </h1>
       {!canAct() && <Plan {...plan} />}
       <Form class="action" action={actionUrl(service, name)} values={{form: randomUUID()}}>
+        {Object.entries(hidden).map(([field, value]) => (
+          <input type="hidden" name={field} value={value} data-choice />
+        ))}
         {fields.length > 0 && (
           <div class="choices">
             {fields.map((field) => (
@@ -61,7 +46,7 @@ export function ActionPage({action, digest, name, plan, refusal, service}: Actio
         )}
         <div data-plan>
           <input type="hidden" name="digest" value={digest} />
-          <RestoreEffect name={name} plan={plan} service={service} />
+          {effect !== undefined && <p>{effect}</p>}
           <Plan {...plan} />
           <div class="choices">
             {answer !== undefined && (
@@ -73,7 +58,7 @@ export function ActionPage({action, digest, name, plan, refusal, service}: Actio
               </label>
             )}
             {/* The Enter key presses the first button. */}
-            <button type="submit" class={isDestructive ? 'danger' : undefined} data-confirm>
+            <button type="submit" class={isDestructive ? 'danger' : undefined} disabled={isEmpty} data-confirm>
               {plan.label ?? label}
             </button>
             {fields.length > 0 && (
@@ -90,21 +75,15 @@ export function ActionPage({action, digest, name, plan, refusal, service}: Actio
               {refusal}
             </p>
           )}
+          {alternatives.map(({page, query, text}) => (
+            <p>
+              <a href={`${servicePath(service)}/${page}?${new URLSearchParams(query).toString()}`}>{text}</a>
+            </p>
+          ))}
         </div>
         <p class="detail" role="alert" data-plan-problem hidden />
       </Form>
     </Page>
-  )
-}
-
-function RestoreEffect({name, plan, service}: Pick<ActionProps, 'name' | 'plan' | 'service'>) {
-  const restore = RESTORES[name]
-  const backup = plan.fields?.find((field) => field.name === 'backup')?.value
-  if (restore === undefined || backup === undefined) return <></>
-  return (
-    <p>
-      {restore.effect} <a href={actionUrl(service, restore.other, {backup})}>{restore.link}</a>
-    </p>
   )
 }
 

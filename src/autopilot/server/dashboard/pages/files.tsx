@@ -1,15 +1,23 @@
+import type {Result} from 'neverthrow'
+import type {Failure} from '../../../../domain/failure.js'
+import {counted} from '../../../../domain/text/lines.js'
 import {shellWord} from '../../../../domain/text/shell-words.js'
 import {formatSize} from '../../../../domain/text/size.js'
-import type {Folder} from '../../../restore/browse/folders.js'
-import {servicePath} from '../components/links.js'
-import {Page} from '../components/layout.js'
-import type {PageClock} from '../data/page-clock.js'
+import type {DeletedEntries, DeletedEntry, DeletedFiles} from '../../../restore/browse/deleted.js'
+import type {Folder, FolderEntry} from '../../../restore/browse/folders.js'
 import type {Choice} from '../../../restore/choice.js'
+import {State} from '../components/indicators.js'
+import {Page} from '../components/layout.js'
+import {actionUrl, servicePath} from '../components/links.js'
+import type {PageClock} from '../data/page-clock.js'
+import {pathField, selectionFields} from '../selection.js'
 
 interface FilesProps {
   readonly service: string
   readonly choice: Choice
   readonly folder: Folder
+  /** Undefined if the service cannot put back single files. */
+  readonly deleted: Result<DeletedFiles, Failure> | undefined
   readonly clock: PageClock
 }
 
@@ -17,28 +25,80 @@ const MAX_SHOWN = 1000
 
 const inFolder = (folder: string, name: string): string => `${folder === '/' ? '' : folder}/${name}`
 
-export function FilesPage({choice, clock, folder: {entries, path: folder}, service}: FilesProps) {
-  const {id, time} = choice.backup
-  const link = (page: string, path: string): string =>
-    `${servicePath(service, page)}?${new URLSearchParams({backup: id, path}).toString()}`
+function pageUrl(service: string, page: 'download' | 'files', backup: string, path: string): string {
+  return `${servicePath(service, page)}?${new URLSearchParams({backup, path}).toString()}`
+}
+
+export function FilesPage({choice, clock, deleted, folder: {entries, path: folder}, service}: FilesProps) {
+  const {backup, problem, skipped} = choice
+  const link = (path: string): string => pageUrl(service, 'files', backup.id, path)
   const segments = folder.split('/').filter((segment) => segment !== '')
+  const {found = [], unsearched = 0, warnings = []} = deleted?.unwrapOr(undefined) ?? {}
+  const [own = {backup, entries: []}, ...earlier] = found
+  const unknown = deleted?.isErr() ? `cannot tell which files were deleted: ${deleted.error.message}` : undefined
+  const marked = new Set(own.entries.map(({name}) => name))
+  // Deleted entries come first, so that they are not lost in a long folder.
+  const rows = entries.toSorted((a, b) => Number(marked.has(b.name)) - Number(marked.has(a.name)))
   return (
     <Page title={`Files of ${service}`} section="/">
       <h1>
         Files of <a href={servicePath(service)}>{service}</a>
       </h1>
-      <p class="quiet" title={id}>
-        Backup from {clock.dateAndAge(time)}
-      </p>
-      {[choice.skipped, choice.problem].map((warning) => warning && <p>Warning: {warning}</p>)}
       <nav class="breadcrumbs" aria-label="Folder">
-        <a href={link('files', '/')}>/</a>
+        <a href={link('/')}>/</a>
         {segments.map((segment, index) => (
-          <a href={link('files', `/${segments.slice(0, index + 1).join('/')}`)}>{segment}</a>
+          <a href={link(`/${segments.slice(0, index + 1).join('/')}`)}>{segment}</a>
         ))}
       </nav>
-      {entries.length === 0 && <p>This folder is empty.</p>}
-      {entries.length > 0 && (
+      {[skipped, problem, unknown, ...warnings].map((warning) => warning && <p>Warning: {warning}</p>)}
+      {found.filter((list) => list.entries.length > 0).length > 1 && (
+        <p>Several backups have deleted files. Restore from the newest one first, to get the latest versions.</p>
+      )}
+      {earlier
+        .filter((older) => older.entries.length > 0)
+        .map((older) => (
+          <FileList
+            title={`Deleted earlier, but in the backup from ${clock.dateAndAge(older.backup.time)}`}
+            service={service}
+            folder={folder}
+            rows={older.entries}
+            deleted={older}
+          />
+        ))}
+      <FileList
+        title={`Backup from ${clock.dateAndAge(backup.time)}`}
+        service={service}
+        folder={folder}
+        rows={rows}
+        deleted={own}
+      />
+      {unsearched > 0 && (
+        <p>
+          <a href={`${link(folder)}&search=all`}>Search {counted(unsearched, 'older backup')} for deleted files</a>
+        </p>
+      )}
+    </Page>
+  )
+}
+
+interface FileListProps {
+  readonly title: string
+  readonly service: string
+  readonly folder: string
+  readonly rows: readonly FolderEntry[]
+  readonly deleted: DeletedEntries
+}
+
+/** Lists a folder of one backup. Its form only opens the preview of a restore, which the user then confirms. */
+function FileList({deleted: {backup, entries}, folder, rows, service, title}: FileListProps) {
+  const marks = new Map(entries.map((entry) => [entry.name, entry]))
+  return (
+    <form class="files" action={actionUrl(service, 'restore')}>
+      <h2 title={backup.id}>{title}</h2>
+      <input type="hidden" name="backup" value={backup.id} />
+      <input type="hidden" name="path" value="" />
+      {rows.length === 0 && <p>This folder is empty.</p>}
+      {rows.length > 0 && (
         <table>
           <thead>
             <tr>
@@ -50,14 +110,19 @@ export function FilesPage({choice, clock, folder: {entries, path: folder}, servi
             </tr>
           </thead>
           <tbody>
-            {entries.slice(0, MAX_SHOWN).map(({isFolder, name, sizeBytes}) => {
+            {rows.slice(0, MAX_SHOWN).map(({isFolder, name, sizeBytes}, index) => {
               const path = inFolder(folder, name)
+              const mark = marks.get(name)
               return (
                 <tr>
-                  <td class="text">{isFolder ? <a href={link('files', path)}>{name}/</a> : name}</td>
+                  <td class="text">
+                    {mark && <input type="checkbox" {...pathField(path, index)} aria-label={`Select ${name}`} />}
+                    {isFolder ? <a href={pageUrl(service, 'files', backup.id, path)}>{name}/</a> : name}{' '}
+                    {mark && <State tone="warn">{markText(mark)}</State>}
+                  </td>
                   <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>
                   <td class="number">
-                    <a href={link('download', path)} aria-label={`Download ${name}`}>
+                    <a href={pageUrl(service, 'download', backup.id, path)} aria-label={`Download ${name}`}>
                       Download
                     </a>
                   </td>
@@ -67,14 +132,28 @@ export function FilesPage({choice, clock, folder: {entries, path: folder}, servi
           </tbody>
         </table>
       )}
-      {entries.length > MAX_SHOWN && (
+      {rows.length > MAX_SHOWN && (
         <p>
-          {entries.length - MAX_SHOWN} more entries are not shown. To list them all, run{' '}
+          {rows.length - MAX_SHOWN} more entries are not shown. To list them all, run{' '}
           <code>
-            homelab autopilot backup files {service} --path {shellWord(folder)}
+            homelab autopilot backup files {service} --backup {shellWord(backup.id)} --path {shellWord(folder)}
           </code>
         </p>
       )}
-    </Page>
+      {entries.length > 0 && (
+        <p class="actions">
+          <button type="submit">Restore selected</button>
+          <a href={actionUrl(service, 'restore', {backup: backup.id, ...selectionFields([folder])})}>
+            Restore all deleted
+          </a>
+        </p>
+      )}
+    </form>
   )
+}
+
+function markText({files, isFolder, isGone}: DeletedEntry): string {
+  if (!isFolder) return 'deleted'
+  if (isGone) return `deleted, ${counted(files, 'file')}`
+  return files === 0 ? 'empty folders deleted' : `${counted(files, 'file')} deleted`
 }

@@ -1,4 +1,5 @@
 import {formatDuration} from '../../../../domain/time/duration.js'
+import type {MissingFiles} from '../../../core/drivers/restorer.js'
 import type {StepRow} from '../../../core/runs/history.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import type {ScheduledJob, Facts, RunDetails} from '../data/facts.js'
@@ -143,6 +144,11 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
                   ) : (
                     <span title={step.summary}>Backup from {clock.dateAndAge(backupTime)}</span>
                   )}
+                  {filesPutBack(step)?.problems.map((problem) => (
+                    <p>
+                      <State tone="bad">Not restored: {problem}</State>
+                    </p>
+                  ))}
                   {[hint, ...restoreLocation(step), ...undoLines(step)].map(
                     (text) =>
                       typeof text === 'string' && (
@@ -162,9 +168,15 @@ export function RunPage({backupTimes, clock, findings, run, transfers}: RunProps
   )
 }
 
-/** Returns the lines that describe the guest or folder that a restore has created. */
-function restoreLocation({result = {}}: StepRow): string[] {
-  const {name, node, summary, target, vmid} = result
+/** Returns the result of a restore of missing files. Until the restore has ended, `missing` holds the requested paths. */
+function filesPutBack({result: {missing} = {}}: StepRow): MissingFiles | undefined {
+  return missing !== undefined && 'problems' in missing ? missing : undefined
+}
+
+/** Returns the lines that describe the guest, folder or missing files that a restore has created. */
+function restoreLocation(step: StepRow): string[] {
+  const {name, node, summary, target, vmid} = step.result ?? {}
+  if (filesPutBack(step) !== undefined) return String(summary).split('\n')
   if (typeof vmid === 'number') return [`${String(name)} (${vmid}) on ${String(node)}`]
   if (typeof target !== 'string' || target === '/') return []
   // Prefer the restore's summary, which names the exact folder. For example, restoring /srv/photos to /tmp/out creates

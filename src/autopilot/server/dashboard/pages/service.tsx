@@ -10,7 +10,7 @@ import {canAct} from '../components/form.js'
 import {HealthHistory} from '../components/health-history.js'
 import {Ago, percent, State, stepState} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
-import {actionUrl} from '../components/links.js'
+import {actionUrl, servicePath} from '../components/links.js'
 import {RestoreHistory} from '../components/restore-history.js'
 import {
   BackupState,
@@ -88,7 +88,7 @@ export function ServicePage(props: ServiceProps) {
   )
 }
 
-function ActionBar({actions, service: {name: service, run}}: ServiceProps) {
+function ActionBar({actions, hasFiles, service: {backups, name: service, run}}: ServiceProps) {
   if (!canAct()) return <></>
   return (
     <nav class="actions" aria-label="Actions">
@@ -102,6 +102,7 @@ function ActionBar({actions, service: {name: service, run}}: ServiceProps) {
           {label}
         </a>
       ))}
+      {hasFiles && backups.length > 0 && <a href={servicePath(service, 'files')}>Browse files</a>}
     </nav>
   )
 }

@@ -1,0 +1,34 @@
+/**
+ * Encodes the paths that a user selects for a restore as the form fields `path0`, `path1` and so on. Line breaks are
+ * escaped, because browsers rewrite them when they submit a form.
+ */
+
+import {pathOfSubject} from '../../backup/changes/wording.js'
+import type {Finding} from '../../core/state/catalog-records.js'
+
+const FIELD = /^path\d*$/
+
+/** Returns the name and the value of the form field for a path. */
+export function pathField(path: string, index = 0): {readonly name: string; readonly value: string} {
+  return {name: `path${index}`, value: path.replaceAll(/[%\n\r]/g, encodeURIComponent)}
+}
+
+export function selectionFields(paths: readonly string[]): Record<string, string> {
+  const fields = paths.map((path, index) => pathField(path, index))
+  return Object.fromEntries(fields.map(({name, value}) => [name, value]))
+}
+
+/** Returns the folder that a notice of lost files is about, as a selection. It is empty for other findings. */
+export function lostPaths({kind, subject}: Finding): string[] {
+  return kind === 'files-lost' && subject.startsWith('/') ? [pathOfSubject(subject)] : []
+}
+
+/**
+ * Returns the selected paths, unvalidated, or undefined if the form has no path fields. Browsers omit unchecked boxes,
+ * so a form with checkboxes also has an empty field `path`.
+ */
+export function selectedPaths(form: Readonly<Record<string, string>>): string[] | undefined {
+  const values = Object.entries(form).flatMap(([name, value]) => (FIELD.test(name) ? value : []))
+  if (values.length === 0) return undefined
+  return values.filter((value) => value !== '').map((value) => value.replaceAll(/%(?:25|0A|0D)/g, decodeURIComponent))
+}

@@ -150,6 +150,8 @@ describe('the recovery bundle and the kit', () => {
     expect(fs.readFileSync(at('new/letters/tax'), 'utf8')).to.equal('tax')
     expect(fs.existsSync(at('old'))).to.equal(false)
 
+    fs.writeFileSync(at('new/pictures/cat.jpg'), 'edited')
+    expect(as('new', 'backup restore files --in-place --dry-run')).to.contain(at('new/pictures/cat.jpg'))
     fs.rmSync(at('new/pictures/cat.jpg'))
     as('new', 'backup restore files --yes')
     expect(fs.readFileSync(at('new/pictures/cat.jpg'), 'utf8')).to.equal('cat')

@@ -6,7 +6,7 @@ import {toBytes, toText, type ByteString} from '../../../core/programs/tar-forma
 import {listFiles} from '../restore-part.js'
 import {hasSizeAndTime, nameLines, treeOfList} from './listed.js'
 import {siteOf} from './scope.js'
-import {restorableOf, type Context} from './steps.js'
+import {rootsOf, type Context} from './steps.js'
 import {survey} from './survey.js'
 import {copyString, innermost} from './tree.js'
 
@@ -20,7 +20,7 @@ export function withPreview(plan: RestorePlan, context: Context, request: Restor
   const {backup, inPlace, part, undo} = request
   if (!inPlace || undo !== undefined) return okAsync(plan)
   if (files.previewRestore === undefined || part !== undefined)
-    return withChangedFiles(plan, context, request, () => restorableOf(context))
+    return withChangedFiles(plan, context, request, () => rootsOf(context))
   const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
   // Skip dumps of remote database servers. They have no data directory, and a restore does not load them.
   const dumps = (backup.components ?? []).filter(
@@ -39,7 +39,7 @@ export function withPreview(plan: RestorePlan, context: Context, request: Restor
       text: [plan.text, ...steps.map((step) => `  ${step}`)].join('\n'),
       warnings: [...plan.warnings, ...warnings],
     }
-    return withChangedFiles(extended, context, request, () => okAsync(replaced))
+    return withChangedFiles(extended, context, request, () => okAsync(new Map(replaced.map((path) => [path, path]))))
   })
 }
 
@@ -48,13 +48,14 @@ function withChangedFiles(
   plan: RestorePlan,
   context: Context,
   request: RestoreRequest,
-  rootsOf: () => Async<readonly string[]>,
+  findRoots: () => Async<ReadonlyMap<string, string>>,
 ): Async<RestorePlan> {
   const {autopilot, service} = context
   const {backup, listsChanges, part} = request
   if (!listsChanges) return okAsync(plan)
   return safeTry(async function* () {
-    const allowed = new Map((yield* rootsOf()).map((path) => [toBytes(path), toBytes(path)]))
+    const roots = yield* findRoots()
+    const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
     const contents = treeOfList(yield* listFiles(autopilot, service, backup, part ? {paths: [part.path]} : {}))
     for (const path of contents.keys()) if (innermost(path, allowed) === undefined) contents.delete(path)
     const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}

@@ -29,7 +29,7 @@ export default class AutopilotRename extends EntryCommand {
         'not-supported',
         'cannot rename a service while its history is in the container of a deployed autopilot',
         {
-          hint: 'To give a folder another name anyway, remove it and add it again with --name',
+          hint: 'To give a folder another name anyway, remove it, then run: homelab autopilot add folder PATH --name NAME',
         },
       )
     const autopilot = await this.open()

@@ -151,6 +151,13 @@ export class Monitor {
     }
   }
 
+  /** Drops the outage of a service that has lost its last health check, because no result could ever end it. */
+  dropOutage(service: string): void {
+    const {health} = this.autopilot
+    if (health.last().get(service)?.state !== 'up') health.forget([monitored('service', service)])
+    this.autopilot.part(Outbox).dismiss({topic: 'health', id: service})
+  }
+
   /** Checks a service once, without recording or reporting the result. Returns the problem, or undefined. */
   async checkOnce(service: ServiceChecks): Promise<string | undefined> {
     const observed = await this.observeNow([service], byName([monitored('service', service.name)]))

@@ -83,6 +83,17 @@ describe('autopilot remove, rename and uninstall', () => {
     ])
   })
 
+  it('a service is no longer down after its last health check is removed', async () => {
+    await run(`add folder ${at('photos')}`)
+    await run('backup run photos')
+    await run('add check photos tcp --host 127.0.0.1 --port 1 --skip-test')
+    folder.write(FILE, `${folder.read(FILE)}monitoring: {failure_threshold: 1, uplink: []}\n`)
+    await run('check photos', 10)
+    await run('status', 10)
+    await run('remove check photos --yes')
+    await run('status')
+  })
+
   it('remove saves a repository password that only the config file had', async () => {
     folder.write(FILE, `${original}  copies: [{name: nas, repository: ${at('nas')}, repository_password: hunter22}]\n`)
     const {stdout} = await run('remove copy nas --yes')

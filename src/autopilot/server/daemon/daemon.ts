@@ -3,6 +3,7 @@ import type {Result} from 'neverthrow'
 import type {ServiceChecks, ServiceSettings} from '../../core/settings/settings.js'
 import type {Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
+import {isChecked} from '../../core/settings/health-check.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {auditIfDue} from '../../backup/audit/run.js'
 import {allCopyTargets} from '../../backup/copy.js'
@@ -115,7 +116,11 @@ export class Daemon {
       const next = await this.changed()
       if (next === undefined) return
       this.outdated.abort()
+      const wasChecked = this.autopilot.settings.monitoring.services.filter((service) => isChecked(service))
       this.autopilot.reload(next)
+      for (const service of next.settings.monitoring.services)
+        if (!isChecked(service) && wasChecked.some(({name}) => name === service.name))
+          this.autopilot.part(Monitor).dropOutage(service.name)
       this.log(`using the new settings: ${counted(next.settings.services.length, 'service')}`)
       for (const warning of next.settings.warnings) this.log(`warning: ${warning}`)
     }

@@ -11,9 +11,10 @@ import {existingText} from '../../config/load.js'
 import {fileWithService, unusedSecretFile, writeSecret} from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withoutLogin} from '../../core/settings/location.js'
-import {monitored, serviceInName} from '../../core/settings/monitored.js'
+import {serviceInName} from '../../core/settings/monitored.js'
 import {storedName, type Channel, type DestinationSettings, type ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../../core/settings/target.js'
+import {Monitor} from '../../monitoring/monitor.js'
 import {Outbox} from '../../notifications/outbox.js'
 import type {Fields} from '../../platforms/service-kind.js'
 
@@ -38,7 +39,7 @@ export type ListedService = Pick<ServiceSettings, 'name' | 'storedAs' | 'type'>
 
 /** Fails with `refused` for a guest that `guests: all` would add again, and with `locked` while the service is busy. */
 export function serviceRemoval(autopilot: Autopilot, service: ListedService): Result<Removal, Failure> {
-  const {catalog, health, settings, state} = autopilot
+  const {catalog, settings, state} = autopilot
   const {name} = service
   if (isInCluster(service) && settings.guests !== undefined)
     return fail('refused', `cannot remove ${name}, because "guests: all" covers every guest`, {
@@ -63,7 +64,6 @@ export function serviceRemoval(autopilot: Autopilot, service: ListedService): Re
       autopilot.part(Outbox).dismissAll((subject) => serviceInName(subject.name)?.split('@')[0] === name)
       for (const pattern of [name, `${name}@*`]) state.closeRemoved(pattern)
       state.messages.unmute(name)
-      health.forget([monitored('service', name), monitored('external', name)])
       if (stored !== name) state.renameService(name, stored)
     },
   }))
@@ -145,7 +145,7 @@ export function checkRemoval(
   service: ListedService,
   selector?: string,
 ): Result<Removal, Failure> {
-  const {health, settings} = autopilot
+  const {settings} = autopilot
   const {name} = service
   const before = existingText(fileWithService(settings.file, name) ?? settings.file) ?? ''
   const values = valuesOf(before)
@@ -172,10 +172,7 @@ export function checkRemoval(
     edit: (text) => (text === before ? removeAt(text, [...at!, 'health_checks', check.index]) : ok(text)),
     notes: [],
     finish() {
-      // Without checks, nothing could ever end an outage.
-      if (!isLast) return
-      autopilot.part(Outbox).dismissAll(({key}) => key === `health ${name}`)
-      health.forget([monitored('service', name)])
+      if (isLast) autopilot.part(Monitor).dropOutage(name)
     },
   })
 }

@@ -32,7 +32,8 @@ jobs:
         run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"
       - run: npm ci
       - run: npm run release
-      - name: Create a draft release
+      - name: Publish the release
         env:
           GH_TOKEN: ${{ github.token }}
-        run: gh release create "$GITHUB_REF_NAME" --draft --verify-tag --notes-file release/NOTES.md release/homelab* release/SHA256SUMS
+        working-directory: release
+        run: gh release create "$GITHUB_REF_NAME" --verify-tag --notes-file NOTES.md SHA256SUMS $(cut -c 67- SHA256SUMS)

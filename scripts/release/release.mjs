@@ -1,6 +1,6 @@
 /**
  * Builds a release in `release/`: the standalone binary and a Debian package for both architectures, the npm tarball,
- * an SBOM for each, SHA-256 sums, and notes from the changelog. The build is reproducible.
+ * an SBOM for each, and notes from the changelog. `SHA256SUMS` lists the files to publish. The build is reproducible.
  */
 import {execFileSync} from 'node:child_process'
 import {createHash} from 'node:crypto'
@@ -20,6 +20,7 @@ const run = (program, ...args) =>
 const time = execFileSync('git', ['log', '-1', '--format=%ct'], {cwd: root, encoding: 'utf8'}).trim()
 const env = {...process.env, SOURCE_DATE_EPOCH: time}
 const PROCESSORS = ['amd64', 'arm64']
+const binaryFile = (architecture) => path.join(release, `homelab-linux-${architecture}`)
 const sbomFile = (artifact) => path.join(release, `homelab-${artifact}.cdx.json`)
 
 /** Where shells look for completion. */
@@ -46,7 +47,7 @@ function debianPackage(architecture) {
   }
   try {
     fs.chmodSync(stage, 0o755)
-    write('usr/bin/homelab', fs.readFileSync(path.join(release, `homelab-linux-${architecture}`)), 0o755)
+    write('usr/bin/homelab', fs.readFileSync(binaryFile(architecture)), 0o755)
     for (const [shell, file] of Object.entries(COMPLETIONS))
       write(file, run(process.execPath, 'bin/run.js', 'completion', shell))
     for (const page of fs.readdirSync(path.join(root, 'dist/man')))
@@ -86,13 +87,18 @@ function copyright() {
   return `homelab: GPL-3.0-or-later, see /usr/share/common-licenses/GPL-3\n\nIt runs on Bun (MIT, https://bun.sh/docs/project/license). ${notices}`
 }
 
-/** Returns the newest section of the changelog. */
+/** Returns this version's section of the changelog, without links to files, which would not work on a release page. */
 function notes() {
-  const [, text = ''] =
-    /^## \[.*?\].*?\n([^]*?)(?=^## \[|(?![^]))/m.exec(fs.readFileSync(path.join(root, 'CHANGELOG.md'), 'utf8')) ?? []
-  return text.trim()
+  const sections = fs.readFileSync(path.join(root, 'CHANGELOG.md'), 'utf8').split(/^## /m)
+  const section = sections.find((text) => text.startsWith(`[${version}]`))
+  if (section === undefined) throw new Error(`CHANGELOG.md has no section for version ${version}.`)
+  return section
+    .slice(section.indexOf('\n'))
+    .replaceAll(/\[([^\]]+)\]\((?!https:)[^)]+\)/g, '$1')
+    .trim()
 }
 
+const releaseNotes = notes()
 fs.rmSync(release, {force: true, recursive: true})
 run(process.execPath, 'scripts/build/build.mjs')
 run(process.execPath, 'scripts/release/standalone.mjs', ...PROCESSORS)
@@ -101,11 +107,15 @@ for (const architecture of PROCESSORS) {
   const sbom = standaloneSbom(JSON.parse(fs.readFileSync(sbomFile('npm'), 'utf8')), architecture)
   fs.writeFileSync(sbomFile(`linux-${architecture}`), JSON.stringify(sbom, undefined, 2))
   debianPackage(architecture)
+  fs.writeFileSync(`${binaryFile(architecture)}.gz`, gzipSync(fs.readFileSync(binaryFile(architecture))))
 }
 
 run(process.execPath, 'scripts/release/pack.mjs', release)
+// The uncompressed binaries stay for the Docker image and `autopilot deploy`.
+const unpublished = PROCESSORS.map((architecture) => path.basename(binaryFile(architecture)))
 const sums = fs
   .readdirSync(release)
+  .filter((file) => !unpublished.includes(file))
   .sort()
   .map(
     (file) =>
@@ -114,5 +124,5 @@ const sums = fs
         .digest('hex')}  ${file}`,
   )
 fs.writeFileSync(path.join(release, 'SHA256SUMS'), `${sums.join('\n')}\n`)
-fs.writeFileSync(path.join(release, 'NOTES.md'), `${notes()}\n`)
+fs.writeFileSync(path.join(release, 'NOTES.md'), `${releaseNotes}\n`)
 console.log(sums.join('\n'))

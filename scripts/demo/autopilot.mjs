@@ -25,7 +25,7 @@ await runDemo(async () => {
     damageNewest(join(folder, 'backups/photos'))
     await homelab('autopilot backup verify db dns photos', [10])
     await homelab('autopilot status', [10])
-    await homelab(`autopilot backup restore photos --to ${join(folder, 'restored')}`)
+    await homelab(`autopilot restore photos --to ${join(folder, 'restored')}`)
     show('restored files', fs.readdirSync(join(folder, 'restored'), {recursive: true}).at(-1))
     if (mailbox.mails.length === 0) throw new Error('no mail arrived')
     show('mail that arrived', mailbox.mails.at(-1))
@@ -123,7 +123,7 @@ async function recoverDeletedFiles() {
     heldBy.some((id) => id !== 'baseline'),
   )
   if (held === undefined) throw new Error('no backup is held')
-  await homelab(`autopilot backup restore photos --backup ${held.id} --path ${trip} --to ${join(folder, 'photos')}`)
+  await homelab(`autopilot restore photos --backup ${held.id} --path ${trip} --to ${join(folder, 'photos')}`)
   show(`${fs.readdirSync(trip).length} photos are back`, 'The next backup closes the notice:')
   await homelab('autopilot backup run photos')
 }

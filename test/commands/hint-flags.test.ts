@@ -53,8 +53,7 @@ describe('flags in hints', () => {
   })
 
   it('a hint without a command names only flags of the command that gives it', () => {
-    const autopilotCommandOf = (file: string) =>
-      file.endsWith('/login.ts') ? 'autopilot init' : 'autopilot backup restore'
+    const autopilotCommandOf = (file: string) => (file.endsWith('/login.ts') ? 'autopilot init' : 'autopilot restore')
     const owners: (readonly [folder: string, command: (file: string) => string])[] = [
       ['src/commands', (file) => file.slice('src/commands/'.length, -3).replaceAll('/', ' ')],
       ...['esxi', 'libvirt', 'plugin', 'proxmox'].map(
@@ -76,7 +75,7 @@ describe('flags in hints', () => {
     expect(hints.join()).to.contain('--storage')
     const wrong = hints.flatMap((hint) => {
       const passed = withOwnFlags(failure('refused', '', {hint})).hint ?? ''
-      return unknownFlags('autopilot backup restore', passed.replaceAll(/\b(?:homelab|pct|qm) .*/g, ''))
+      return unknownFlags('autopilot restore', passed.replaceAll(/\b(?:homelab|pct|qm) .*/g, ''))
     })
     expect(wrong).to.deep.equal([])
   })

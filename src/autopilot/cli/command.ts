@@ -49,7 +49,7 @@ import {loadSqlite} from '../core/state/sqlite.js'
 import {AutopilotState} from '../core/state/state.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
 import {transferLines} from './output/transfers.js'
-import {canonicalId, isLocal, type TypedCommand} from './remote/command-line.js'
+import {isLocal, type TypedCommand} from './remote/command-line.js'
 import {deploymentOf, type DeploymentRecord} from './remote/records.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
@@ -170,8 +170,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const parsed = await super.parse(options, argv)
     this.#isParsed = true
-    const {config, ctor, fileWords, jsonFields} = this
-    const id = canonicalId(this.id ?? '', config.commands)
+    const {ctor, fileWords, jsonFields} = this
+    const id = this.id ?? ''
     const definitions = {...ctor.baseFlags, ...ctor.flags}
     const typed: TypedCommand = {id, definitions, flags: parsed.flags, tokens: parsed.raw, jsonFields}
     const record = isLocal(typed) ? undefined : this.deploymentRecord()

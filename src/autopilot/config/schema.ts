@@ -568,7 +568,7 @@ const WHICH_GUESTS = 'Set to `true` for all guests, or to a list of service name
 const deploy = z.strictObject({
   restore_as_new: optional(
     someGuests,
-    `Let a deployed autopilot restore backups as new guests, with \`backup restore --as\`. ${WHICH_GUESTS}`,
+    `Let a deployed autopilot restore backups as new guests, with \`restore --as\`. ${WHICH_GUESTS}`,
     true,
   ),
   restore_in_place: optional(

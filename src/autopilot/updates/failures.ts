@@ -41,7 +41,7 @@ export function tooLateToRollBack(name: string, problem: string, {time}: Rollbac
 }
 
 export function notUndone(service: ServiceSettings, problem: string, {hint, message}: Failure): Failure {
-  const namesBackup = hint?.includes(`backup restore ${service.name} `) === true
+  const namesBackup = hint?.includes(`autopilot restore ${service.name} `) === true
   return failure(
     'rollback-failed',
     `${service.name} does not work after its update (${problem}), and the rollback failed: ${message}`,
@@ -50,5 +50,5 @@ export function notUndone(service: ServiceSettings, problem: string, {hint, mess
 }
 
 function restoreHint({name}: ServiceSettings): string {
-  return `To restore the latest backup: homelab autopilot backup restore ${name} --in-place`
+  return `To restore the latest backup: homelab autopilot restore ${name} --in-place`
 }

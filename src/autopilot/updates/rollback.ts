@@ -179,7 +179,7 @@ export class RollbackRuns extends CheckedChanges<'rollback', RollbackOptions> {
     return (await updater.rollbackPoints()).andThen(([newest]) =>
       newest === undefined
         ? fail('not-found', `${name} has no snapshot from before an update`, {
-            hint: `To restore a backup instead: homelab autopilot backup restore ${name} --in-place`,
+            hint: `To restore a backup instead: homelab autopilot restore ${name} --in-place`,
           })
         : ok(newest),
     )

@@ -28,7 +28,7 @@ export function isBackedUpFirst(service: ServiceSettings): boolean {
 
 /** Returns the command that restores the backup from before an update. */
 export function restoreCommand({name}: ServiceSettings, {id}: Backup): string {
-  return `homelab autopilot backup restore ${name} --in-place --backup ${shortBackupId(id)}`
+  return `homelab autopilot restore ${name} --in-place --backup ${shortBackupId(id)}`
 }
 
 /**

@@ -58,7 +58,7 @@ describe('autopilot findings', () => {
     expect(table.exitCode).to.equal(0)
     expect(table.stderr)
       .to.contain(`notice ${id} (photos): ${at('photos')} lost 5 of 6 files`)
-      .and.contain('  To get the files back, run: homelab autopilot backup restore photos')
+      .and.contain('  To get the files back, run: homelab autopilot restore photos')
       .and.contain(`homelab autopilot ack ${id}\n`)
 
     const {findings, state} = await json('status', 'photos')

@@ -267,7 +267,7 @@ describe('a hypervisor plugin', () => {
     const [kept] = (await succeed(...recover)).services
     expect(kept.kept).to.equal(true)
     expect(kept.message).to.contain('its disks were not checked or restored')
-    expect(kept.hint).to.contain('homelab autopilot backup restore web --in-place --backup ')
+    expect(kept.hint).to.contain('homelab autopilot restore web --in-place --backup ')
     expectUntouched()
     fs.rmSync(at('guests/web'), {recursive: true})
     await succeed(...recover)

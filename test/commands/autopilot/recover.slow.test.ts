@@ -121,7 +121,7 @@ describe('autopilot recover', () => {
     ).to.equal('keep')
     const {stdout} = await run('old', 'autopilot recover --from usb --only dns --yes')
     expect(stdout).to.contain('Services recovered: 0 of 1. Existing guests kept: 1.')
-    expect(stdout).to.match(/Kept, not restored:\n.*dns: .*\n.*homelab autopilot backup restore dns --in-place/)
+    expect(stdout).to.match(/Kept, not restored:\n.*dns: .*\n.*homelab autopilot restore dns --in-place/)
     expect(stdout).not.to.contain('Recovered')
     await run('old', 'lxc stop dns --yes')
     await run('old', 'lxc delete dns --yes')

@@ -66,7 +66,7 @@ describe('autopilot update', () => {
       const {exitCode, result} = await lab.run('update')
       expect(exitCode, JSON.stringify(result)).to.equal(exit)
       expect(stateOf(vmid)).to.deep.equal([version, works])
-      if (exit === 12) expect(result.results[0].error.hint).to.contain('autopilot backup restore db --in-place')
+      if (exit === 12) expect(result.results[0].error.hint).to.contain('autopilot restore db --in-place')
     })
   }
 
@@ -154,7 +154,7 @@ esac
     await lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrollback'})
     const {exitCode, result} = await lab.run('update')
     expect([exitCode, result.results[0].error.code]).to.deep.equal([12, 'rollback-failed'])
-    expect(result.results[0].error.hint).to.contain('autopilot backup restore db --in-place')
+    expect(result.results[0].error.hint).to.contain('autopilot restore db --in-place')
   })
 
   it('resumes an update that was interrupted at any point', async () => {

@@ -26,7 +26,7 @@ export function quotedPath(path: string): string {
 export function restoreCommand(service: string, hold: Hold, toFolder = true): string {
   const nextSecond = new Date((Math.floor(hold.time / 1000) + 1) * 1000).toISOString().replace('.000', '')
   const target = toFolder ? ` --to ./${service}-${nextSecond.split('T')[0]}` : ''
-  return `homelab autopilot backup restore ${service} --before ${nextSecond}${target}`
+  return `homelab autopilot restore ${service} --before ${nextSecond}${target}`
 }
 
 /**

@@ -45,11 +45,6 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:validate': (flags) => flags['online'] !== true,
 })
 
-/** Resolves a command alias, such as `autopilot:restore`, to the command's real ID. */
-export function canonicalId(id: string, commands: Interfaces.Config['commands']): string {
-  return commands.find((command) => command.aliases.includes(id) && !command.aliases.includes(command.id))?.id ?? id
-}
-
 /**
  * True if a command runs on this machine even when the autopilot is deployed to a container. All other commands are
  * forwarded to the container.

@@ -66,7 +66,7 @@ export async function readApplication(
       const containers = all.filter(({name}) => name === container)
       if (containers.length > 0) return ok({host, containers})
       return fail('not-found', `container ${container} not found`, {
-        hint: 'In the config file, set container to a name from docker ps --all, or restore the service with backup restore --in-place',
+        hint: 'In the config file, set container to a name from docker ps --all, or restore the service with autopilot restore --in-place',
       })
     }
 

@@ -18,7 +18,7 @@ import {pluginSnapshots} from './snapshots.js'
 const LIMITATIONS = [
   {feature: 'backup', purpose: 'back up guests', remedy: 'Set backup to false for this service'},
   {feature: 'power', purpose: 'start and stop guests', remedy: 'Use the tools of the hypervisor instead'},
-  {feature: 'restore', purpose: 'restore guests', remedy: 'Extract a backup with backup restore --to DIR'},
+  {feature: 'restore', purpose: 'restore guests', remedy: 'Extract a backup with autopilot restore --to DIR'},
   {feature: 'restore-test', purpose: 'test restores', remedy: 'Set restore_testing.enabled to false for this service'},
   {
     feature: 'rollback',

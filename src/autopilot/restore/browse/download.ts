@@ -57,7 +57,7 @@ export function download(
           'no-capacity',
           `cannot download ${chosen}: it needs ${formatSize(sizeBytes)}, and ${TEMPORARY} has less free space`,
           {
-            hint: `To restore it elsewhere: homelab autopilot backup restore ${service.name} --path ${shellWord(chosen)} --to DIR`,
+            hint: `To restore it elsewhere: homelab autopilot restore ${service.name} --path ${shellWord(chosen)} --to DIR`,
           },
         )
       }

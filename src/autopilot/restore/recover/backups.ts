@@ -141,5 +141,5 @@ async function hasOtherIdentity(autopilot: Autopilot, backup: Backup, guest: Bun
  */
 export function restoreCommand(service: string, backup?: string): string {
   const choice = backup === undefined ? [] : ['--backup', backup]
-  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--in-place', ...choice])
+  return shellLine(['homelab', 'autopilot', 'restore', service, '--in-place', ...choice])
 }

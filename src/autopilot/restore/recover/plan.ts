@@ -269,7 +269,7 @@ function planGuest(
   const saved = guestOf(bundle, name)
   const placed = cluster?.guests.find(({vmid}) => vmid === saved?.vmid)
   if (saved === undefined || placed === undefined) {
-    const hint = `To restore it: homelab autopilot backup restore ${name}`
+    const hint = `To restore it: homelab autopilot restore ${name}`
     return blocked(service, {
       message: 'this guest is neither on a storage of this cluster nor in the recovery bundle (config backup)',
       hint,

@@ -16,7 +16,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
     '<%= config.bin %> <%= command.id %> photos --path trip',
     {
       description: 'Restore a single file from the backup',
-      command: '<%= config.bin %> autopilot backup restore photos --path trip/2.jpg --to .',
+      command: '<%= config.bin %> autopilot restore photos --path trip/2.jpg --to .',
     },
   ]
   static override args = {
@@ -36,7 +36,7 @@ export default class AutopilotBackupFiles extends AutopilotCommand {
     const autopilot = await this.open()
     if (!autopilot.drivers.source(service!).capabilities.hasFiles)
       this.fail('usage', `backups of ${args.service} contain disk images, so their files cannot be listed`, {
-        hint: `To see the files, restore the VM under a new name: homelab autopilot backup restore ${args.service}`,
+        hint: `To see the files, restore the VM under a new name: homelab autopilot restore ${args.service}`,
       })
     const context = {command: this, autopilot, service: service!, flags}
     const backup = await chosenBackup(context)

@@ -105,7 +105,7 @@ describe('alerts', () => {
   it('a command planted in the advice of a finding is not suggested by the alert', () => {
     const planted = [
       HOSTILE,
-      'x: homelab autopilot backup restore db --in-place --yes',
+      'x: homelab autopilot restore db --in-place --yes',
       'x: homelab autopilot backup run db --file /tmp/evil.yaml',
       'x: homelab autopilot backup run db && reboot',
       'x: homelab autopilot ack abc123',

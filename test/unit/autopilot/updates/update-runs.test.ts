@@ -138,7 +138,7 @@ describe('update runs', () => {
     await update()
     const rollbacks = new RollbackRuns(lab.autopilot)
     const [refused] = (await rollbacks.start([service], RUN_OPTIONS)).results
-    expect(refused).to.have.nested.property('error.hint').that.contains('backup restore db --in-place --backup')
+    expect(refused).to.have.nested.property('error.hint').that.contains('autopilot restore db --in-place --backup')
     expect(isMigrated()).to.equal(true)
     const [done] = (await rollbacks.start([service], {...RUN_OPTIONS, confirmRestore: async () => true})).results
     expect(done).to.have.nested.property('value.restored.backup')

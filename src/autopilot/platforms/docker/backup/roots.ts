@@ -232,5 +232,5 @@ function namesOf(containers: readonly Neighbor[]): string {
 }
 
 function restoreCommand(service: string, path: string): string {
-  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--in-place', '--path', path])
+  return shellLine(['homelab', 'autopilot', 'restore', service, '--in-place', '--path', path])
 }

@@ -230,7 +230,7 @@ function withOverride(words: readonly string[], override: string, isOld: boolean
 
 function notFound(paths: readonly string[], host: RemoteHost | undefined): Result<never, Failure> {
   return fail('not-found', `${paths.join(', ')} not found on ${host?.destination ?? 'this machine'}`, {
-    hint: 'In the config file, set compose to the folder of the project. If its files have moved, start the project once with docker compose up -d. If the files are lost: homelab autopilot backup restore SERVICE --in-place',
+    hint: 'In the config file, set compose to the folder of the project. If its files have moved, start the project once with docker compose up -d. If the files are lost: homelab autopilot restore SERVICE --in-place',
   })
 }
 

@@ -66,5 +66,5 @@ export function reportOf(outcome: Outcome, {host, name}: ServiceSettings): Repor
 }
 
 export function undoCommand(service: string): string {
-  return shellLine(['homelab', 'autopilot', 'backup', 'restore', service, '--undo'])
+  return shellLine(['homelab', 'autopilot', 'restore', service, '--undo'])
 }

@@ -9,20 +9,20 @@ import {
   restorePath,
   undoFlag,
   undoRestore,
-} from '../../../autopilot/cli/chosen-backup.js'
-import {AutopilotCommand} from '../../../autopilot/cli/command.js'
-import {putBackMissing} from '../../../autopilot/cli/missing-files.js'
-import type {ChosenRestore} from '../../../autopilot/cli/restore-questions.js'
-import {CommandError} from '../../../cli/command-error.js'
-import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
-import {defined} from '../../../domain/defined.js'
-import {shellLine} from '../../../domain/text/shell-words.js'
+} from '../../autopilot/cli/chosen-backup.js'
+import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {putBackMissing} from '../../autopilot/cli/missing-files.js'
+import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
+import {CommandError} from '../../cli/command-error.js'
+import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
+import {defined} from '../../domain/defined.js'
+import {shellLine} from '../../domain/text/shell-words.js'
 
 /** The flags with a value that describe a restore. */
 const HOW_FLAGS = ['as', 'backup', 'before', 'from', 'path', 'to'] as const
 
-export default class AutopilotBackupRestore extends AutopilotCommand {
-  static override aliases = ['autopilot:restore']
+export default class AutopilotRestore extends AutopilotCommand {
+  static override hiddenAliases = ['autopilot:backup:restore']
   static override summary = 'Restore a service from a backup.'
   static override description = [
     'Without arguments, guides you with lists: the service, what is missing, and the date.',
@@ -64,7 +64,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
   protected override readonly memoryFallbackNote = 'the restore continues, but is not recorded'
 
   async run(): Promise<object> {
-    const {args, flags: typed} = await this.parse(AutopilotBackupRestore)
+    const {args, flags: typed} = await this.parse(AutopilotRestore)
     await this.fileSettings().catch((error: unknown) => this.explainFileFlag(error, args.service))
     const asksHow = !typed.undo && !typed['in-place'] && HOW_FLAGS.every((name) => typed[name] === undefined)
     const {chosen, service} = await this.choose(args.service, asksHow)
@@ -98,7 +98,7 @@ export default class AutopilotBackupRestore extends AutopilotCommand {
       return this.fail('usage', 'missing argument: the service to restore', {hint: `Services: ${names || 'none'}`})
     }
 
-    const {askRestore} = await import('../../../autopilot/cli/restore-questions.js')
+    const {askRestore} = await import('../../autopilot/cli/restore-questions.js')
     const {chosen, service} = await askRestore(this, await this.open(), services, asksHow)
     const words = Object.entries(chosen).flatMap(([flag, value]) =>
       value === true ? `--${flag}` : [`--${flag}`, String(value)],

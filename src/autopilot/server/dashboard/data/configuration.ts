@@ -121,6 +121,7 @@ function storageOf(backup: BackupSettings): object {
   const {
     fallbackCompression: _fallback,
     maxAgeMs,
+    movedPaths,
     readBack,
     retention,
     root,
@@ -258,6 +259,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     container,
     guest,
     maxAgeMs,
+    movedPaths,
     notBackedUp,
     project,
     primary: _primary,
@@ -293,6 +295,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     unit,
     plugin: plugin?.name,
     backup_paths: restorePaths ?? paths,
+    moved_paths: movedPaths,
     exclude,
     exclude_mounts: excludedMounts,
     volatile,

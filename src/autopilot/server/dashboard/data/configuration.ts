@@ -121,7 +121,6 @@ function storageOf(backup: BackupSettings): object {
   const {
     fallbackCompression: _fallback,
     maxAgeMs,
-    movedPaths,
     readBack,
     retention,
     root,

@@ -248,7 +248,7 @@ export function findingStatus(finding: Finding): FindingStatus {
 /**
  * Checks a service's latest backup, update and restore test, and returns the first that failed or was abandoned.
  * Ignores backups that could not run and will be retried, for example because the host was offline.
- * @param jobBackupAt time of a Proxmox job's newest backup in ms since 1970, which makes up for earlier failed backups
+ * @param jobBackupAt time of a Proxmox job's newest backup in ms since 1970, which supersedes earlier failed backups
  */
 export function failedStep(
   state: AutopilotState,

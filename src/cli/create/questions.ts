@@ -166,7 +166,11 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
     yesNo('--start', `Start the ${noun} when it is ready?`),
     {
       key: '?end',
-      ask: (answers) => `Create ${first(answers, 'name') ?? `the ${noun}`} on ${nodeOf(answers)}?`,
+      ask(answers) {
+        // Only the template's configuration shows which nodes it can be cloned to.
+        const isOpen = nodes.length > 1 && first(answers, '--node') === undefined && templateOf(answers) !== undefined
+        return `Create ${first(answers, 'name') ?? `the ${noun}`} on ${isOpen ? 'the best node for its template' : nodeOf(answers)}?`
+      },
       choices: (answers) => [
         {value: 'create', text: 'Create'},
         ...(settings.file === undefined || Object.keys(savedDefaults(answers)).length === 0

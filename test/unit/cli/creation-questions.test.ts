@@ -153,6 +153,12 @@ describe('the prompts for a new guest', () => {
     expect(questionFor(all, '--mac').check?.('01:00:00:00:00:01', {})).to.contain('unicast')
   })
 
+  it('the last question names no node for a clone whose node is chosen later', () => {
+    const ask = questionFor(all, '?end').ask as (answers: Answers) => string
+    expect(ask({template: ['debian']})).to.equal('Create the VM on the best node for its template?')
+    expect(ask({template: ['debian'], '--node': ['pve1']})).to.equal('Create the VM on pve1?')
+  })
+
   it('the name prompt rejects taken and invalid names', () => {
     const {check} = questionFor(all, 'name')
     expect(check?.('web', {})).to.match(/^web \(VM 100\) on pve1 already exists$/)

@@ -1,4 +1,5 @@
 import {decideRetention, keepsAll, type Retention} from '../../../domain/backup/retention.js'
+import {clockOf} from '../../../domain/time/zone.js'
 import type {Hold, Replica} from '../../core/state/catalog-records.js'
 import {assess, isUsable, problemOf} from './verdict.js'
 
@@ -19,6 +20,7 @@ export interface RetentionRules {
  * - backups protected by the user, or because of possible data loss
  * - backups modified since their last verification
  * - possibly intact backups in a damaged repository
+ * - the first backup of files, for as long as a daily policy keeps its day
  *
  * The policy is applied to good and damaged backups separately, so a damaged one never displaces a good one.
  */
@@ -37,9 +39,25 @@ export function expiredReplicas(replicas: readonly Replica[], rules: RetentionRu
     group === 'good' && !problemOf(replica.receipt) ? replica : [],
   )
   const kept = new Set([newest(intact), newest(complete), ...holds.flatMap((hold) => heldReplicas(replicas, hold))])
-  return decideRetention(counted, retention, timeZone)
-    .filter(({item, mark}) => mark === 'remove' && !kept.has(item.replica))
-    .map(({item}) => item.replica)
+  const removed = new Set(
+    decideRetention(counted, retention, timeZone)
+      .filter(({item, mark}) => mark === 'remove' && !kept.has(item.replica))
+      .map(({item}) => item.replica),
+  )
+
+  // On the first day there is no daily backup to fall back on, so a few more runs would erase a deleted file for good.
+  const [first, ...later] = complete.toSorted((a, b) => a.receipt.time - b.receipt.time)
+  const hasFiles = first?.receipt.components?.some(({files}) => files !== undefined) === true
+  if (hasFiles && (retention.daily ?? 0) > 0) {
+    const clock = clockOf(timeZone)
+    const dayOf = ({receipt}: Replica): string => {
+      const {day, month, year} = clock(receipt.time / 1000)
+      return [year, month, day].join('-')
+    }
+    if (later.some((replica) => !removed.has(replica) && dayOf(replica) === dayOf(first))) removed.delete(first)
+  }
+
+  return [...removed]
 }
 
 /**

@@ -126,6 +126,26 @@ describe('retention', () => {
   )
   const newestOf = (some: readonly Replica[]) => some.toSorted((a, b) => b.receipt.time - a.receipt.time)[0]
 
+  it('more backups on the first day do not delete the first backup of files, until that day expires', () => {
+    const at = (hoursAgo: number): Replica => ({
+      receipt: {
+        id: `b${hoursAgo}`,
+        run: `run-${hoursAgo}`,
+        time: Date.UTC(2026, 0, 20, 23) - hoursAgo * HOUR_MS,
+        sizeBytes: 1,
+        components: [{name: '/photos', files: 9}],
+      },
+      observations: [{kind: 'read', at: NOW, sizeBytes: 1}],
+    })
+    const expired = (...hours: number[]) =>
+      expiredReplicas(hours.map(at), {retention: {last: 2, daily: 1}, timeZone: 'UTC', until: Infinity, holds: []}).map(
+        ({receipt}) => receipt.id,
+      )
+    expect(expired(4, 3, 2, 1)).to.deep.equal(['b3'])
+    expect(expired(28, 26, 2, 1)).to.deep.equal([])
+    expect(expired(52, 50, 26, 2, 1)).to.deep.equal(['b52', 'b50'])
+  })
+
   it('retention never deletes a held backup or the newest good one', () => {
     const property = fc.property(replicas, retention, fc.array(fc.nat()), (all, keep, picks) => {
       const held = picks.flatMap((pick) => all[pick % all.length] ?? [])

@@ -9,6 +9,7 @@ import type {MissingFiles} from '../core/drivers/restorer.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
+import {chooseAmong} from '../restore/choice.js'
 import type {AutopilotCommand} from './command.js'
 import {planMissing} from './missing-files.js'
 
@@ -87,7 +88,10 @@ export async function askRestore(
   return {service: serviceOf(answers), chosen}
 }
 
-/** Returns the usable backups of a service, newest first. Ends the command if there are none. */
+/**
+ * Returns the usable backups of a service: the one that `restore` uses by default, then the others, newest first. Ends
+ * the command if there are none.
+ */
 async function searchCandidates(
   command: AutopilotCommand,
   autopilot: Autopilot,
@@ -96,7 +100,8 @@ async function searchCandidates(
   command.progress.start(`search the backups of ${service.name}`)
   const {found, newest} = await command.unwrap(searchBackups(autopilot, service, {}))
   const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
-  const backups = usable.length === 0 ? [newest] : usable
+  const {backup: preferred} = await chooseAmong(found, newest)
+  const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
   const {partInPlace} = autopilot.drivers.source(service).capabilities
   const candidates: Candidate[] = []
   const failures = new Set<string>()
@@ -116,11 +121,18 @@ async function searchCandidates(
   return candidates
 }
 
-/** Lists each folder that lacks files, with the count from the newest backup that has some of them. */
+/** Moves the backups with a problem to the end, because the first choice of a list is preselected. */
+function problemsLast(candidates: readonly Candidate[]): Candidate[] {
+  const rank = ({backup}: Candidate): number => (problemOf(backup) === undefined ? 0 : 1)
+  return candidates.toSorted((a, b) => rank(a) - rank(b))
+}
+
+/** Lists each folder that lacks files, with the count from the best backup that has some. Empty folders come last. */
 function missingChoices(candidates: readonly Candidate[]): Choice[] {
   const choices = new Map<string, Choice>()
   const details = 'puts back missing files, and changes nothing that exists'
-  for (const {files, path} of candidates.flatMap(({missing}) => missing?.folders ?? []))
+  const folders = problemsLast(candidates).flatMap(({missing}) => missing?.folders ?? [])
+  for (const {files, path} of folders.toSorted((a, b) => Number(a.files === 0) - Number(b.files === 0)))
     if (!choices.has(path))
       choices.set(path, {value: path, text: `${path}  ${counted(files, 'missing file')}`, details})
   return choices.size > 1
@@ -152,11 +164,15 @@ function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] 
 
 /** Lists the backups. If `what` is a path, lists only those that have missing files in it. */
 function dateChoices(candidates: readonly Candidate[], what: string): Choice[] {
-  return candidates.flatMap(({backup, missing}) => {
-    const folders = (missing?.folders ?? []).filter(({path}) => isWithin(path, what))
-    const isPath = what.startsWith('/')
-    if (isPath && folders.length === 0) return []
+  const isPath = what.startsWith('/')
+  const foldersOf = ({missing}: Candidate) => (missing?.folders ?? []).filter(({path}) => isWithin(path, what))
+  const hasFiles = candidates.flatMap(foldersOf).some(({files}) => files > 0)
+  return (isPath ? problemsLast(candidates) : candidates).flatMap((candidate) => {
+    const {backup} = candidate
+    const folders = foldersOf(candidate)
     const files = folders.reduce((sum, folder) => sum + folder.files, 0)
+    // A backup that would put back only empty folders is offered only if no other has files.
+    if (isPath && (hasFiles ? files === 0 : folders.length === 0)) return []
     const notes = [
       isPath && counted(files, 'missing file'),
       backup.from && `from ${backup.from}`,

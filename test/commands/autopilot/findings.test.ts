@@ -157,6 +157,29 @@ describe('autopilot findings', () => {
     }
   })
 
+  it('restore without arguments does not preselect a newer backup of the emptied folder', async () => {
+    const good = await backUp()
+    for (const name of PHOTOS) fs.rmSync(at(`photos/${name}`))
+    day = 1
+    await run('backup', 'run')
+    fs.rmdirSync(at('photos'))
+    const cluster = await startCluster()
+    const restore = (...answers: string[]) => answer(cluster, ['autopilot', 'restore'], options(), answers)
+    try {
+      const {stderr} = await restore('', '', '', 'y')
+      expect(stderr)
+        .to.contain(`${at('photos')}  6 missing files`)
+        .and.not.contain('0 missing files')
+      expect(fs.readdirSync(at('photos')).sort()).to.deep.equal(PHOTOS)
+
+      // Nothing is missing now, so the first choice is the restore into a new folder.
+      expect((await restore('', '', '', at('whole'))).stderr).to.contain(`--backup ${good.backup}`)
+      expect(restored('whole')).to.deep.equal(PHOTOS)
+    } finally {
+      await cluster.stop()
+    }
+  })
+
   it('restore on a terminal asks whether to use the held backup, unless --yes is given', async () => {
     const {held, newest} = await losePhotos()
     const cluster = await startCluster()

@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
 
+import {removedServices} from '../../autopilot/backup/removed.js'
 import {
   backupFlags,
   backupToRestore,
@@ -93,13 +94,19 @@ export default class AutopilotRestore extends AutopilotCommand {
   private async choose(name: string | undefined, asksHow: boolean): Promise<ChosenRestore> {
     const services = await (name === undefined ? this.services([]) : this.restorableServices([name]))
     if (name !== undefined) return {service: services[0]!, chosen: {}}
+    const autopilot = await this.open()
+    const removed = removedServices(autopilot).map(
+      (service) => `To restore the removed service ${service.name}: homelab autopilot restore ${service.name} --to DIR`,
+    )
     if (services.length === 0 || !this.prompt.possible) {
       const names = services.map((service) => service.name).join(', ')
-      return this.fail('usage', 'missing argument: the service to restore', {hint: `Services: ${names || 'none'}`})
+      const hint = [`Services: ${names || 'none'}`, ...removed].join('\n')
+      return this.fail('usage', 'missing argument: the service to restore', {hint})
     }
 
+    for (const line of removed) this.note(line)
     const {askRestore} = await import('../../autopilot/cli/restore-questions.js')
-    const {chosen, service} = await askRestore(this, await this.open(), services, asksHow)
+    const {chosen, service} = await askRestore(this, autopilot, services, asksHow)
     const words = Object.entries(chosen).flatMap(([flag, value]) =>
       value === true ? `--${flag}` : [`--${flag}`, String(value)],
     )

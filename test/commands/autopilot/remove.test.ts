@@ -128,6 +128,14 @@ describe('autopilot remove, rename and uninstall', () => {
     await run('backup list phtos', 5)
   })
 
+  it('restore without arguments names the removed services that have backups', async () => {
+    await backUp()
+    await run('remove photos --yes')
+    expect((await run('restore', EXIT_CODES.usage)).stderr).to.contain('homelab autopilot restore photos --to DIR')
+    await run('remove photos --delete-backups --yes')
+    expect((await run('restore', EXIT_CODES.usage)).stderr).not.to.contain('photos')
+  })
+
   it('add continues the backups of a removed service only for the same folder', async () => {
     await backUp()
     const notice = await loseFiles()

@@ -120,7 +120,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       const replaced = order.inPlace ? this.unfinished(service) : []
       const inherited = replaced.find((open) => open.order.before !== undefined)?.order.before
       const before = inherited && {...inherited, isPartial: true}
-      this.saveProgress(run, service.name, defined({...order, from: withoutSummary(order), before}))
+      this.saveProgress(run, service.name, defined({...order, from: withoutSummary(service, order), before}))
       return run
     })
   }
@@ -240,10 +240,12 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
  * Returns the backup without its bulky metadata, such as notes and warnings. A restore does not need it, and it would
  * clutter the output of `autopilot runs`.
  */
-function withoutSummary({from: backup, inPlace, missing}: RestoreJob): Backup {
+function withoutSummary({isRemoved}: ServiceSettings, {from: backup, inPlace, missing}: RestoreJob): Backup {
   const {baselines: _baselines, components, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
-  // Keep the list of backed-up paths (`components`) only for a restore to the original paths, which needs it.
-  return (inPlace || missing !== undefined) && components !== undefined ? {...needed, components} : needed
+  // Keep the list of backed-up paths (`components`) only for a restore to the original paths, and for a removed service,
+  // whose settings have no paths.
+  const needsPaths = inPlace || missing !== undefined || isRemoved === true
+  return needsPaths && components !== undefined ? {...needed, components} : needed
 }
 
 function isSame(a: RestoreJob, b: RestoreJob): boolean {

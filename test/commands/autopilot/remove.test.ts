@@ -136,6 +136,13 @@ describe('autopilot remove, rename and uninstall', () => {
     expect((await run('restore', EXIT_CODES.usage)).stderr).not.to.contain('photos')
   })
 
+  it('the restore of a removed service names the folder that has the files', async () => {
+    await backUp()
+    await run('remove photos --yes')
+    const {stdout} = await run(`restore photos --to ${at('out')}`)
+    expect(fs.readdirSync(/ to (.+)/.exec(stdout)![1]!)).to.have.members(['cat.txt', 'trip'])
+  })
+
   it('add continues the backups of a removed service only for the same folder', async () => {
     await backUp()
     const notice = await loseFiles()

@@ -11,6 +11,7 @@ import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup, type Async, type Payload} from '../../core/drivers/payload.js'
 import type {RestoreResult, RestoreFailure, RestorePlan, Restorer, RestoreRequest} from '../../core/drivers/restorer.js'
 import {shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
+import {commonTree} from '../../backup/changes/paths.js'
 import {DUMPS} from '../databases/manifest.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
@@ -242,11 +243,19 @@ function restore(context: Context, request: RestoreRequest): Async<RestoreResult
 
     const payload = yield* request.open()
     yield* extract(payload, {backup}, target, autopilot.programs).mapErr((failed) => withSalvageHint(failed, target))
-    const summary = `${done} to ${path.join(target, service.paths.length === 1 ? service.paths[0]! : '')}`
+    const summary = `${done} to ${path.join(target, storedFolder(service, backup))}`
     const dumps = path.join(target, METADATA_FOLDER, DUMPS)
     if (!fs.existsSync(dumps) || isEmptyOrNew(dumps)) return ok({...result, summary})
     return ok({...result, dumps, summary: `${summary}\nthe database dumps are in ${dumps}`})
   })
+}
+
+/** Returns the folder of a backup that holds the files of the service, or '' if there is no single one. */
+function storedFolder({isRemoved, paths}: ServiceSettings, {components = []}: RestoreRequest['backup']): string {
+  if (!isRemoved) return paths.length === 1 ? paths[0]! : ''
+  const stored = components.flatMap((component) => component.paths ?? component.name)
+  const folder = commonTree(stored.filter((name) => path.isAbsolute(name) && !isWithin(name, METADATA_FOLDER)))
+  return folder === '/' ? '' : folder
 }
 
 /** Restores files with their full paths below a folder on this machine. Fails with `check-failed` if they are damaged. */

@@ -140,6 +140,7 @@ describe('deleted files in the dashboard', () => {
     const page = await open({viewport: PHONE, javaScriptEnabled: false})
     await follow(link(page, 'Restore').first())
     expect(await button(page, 'Restore missing files').isDisabled()).to.equal(true)
+    expect(await page.textContent('p.actions:has(a.primary)')).to.match(/deleted before this backup.*Browse deleted/)
     await follow(link(page, 'Browse deleted files, also in older backups'))
     expect(await marks(page)).to.deep.equal([])
     await follow(link(page, 'Search 1 older backup for deleted files'))

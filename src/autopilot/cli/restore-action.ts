@@ -87,7 +87,7 @@ export function planRestore(
       warnings: [...reasons, ...backupWarnings(backup, autopilot.timing.now()), ...held, ...warnings],
       command: commands.map((flags) => command('restore', service.name, '--backup', backup.id, ...flags)).join(' && '),
       fields: [backupField(autopilot, service, backup), ...fields],
-      alternatives: alternativesTo(order, capabilities),
+      alternatives: alternativesTo(order, capabilities, isEmpty),
       isEmpty,
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
       begin: () => restore(service, order),
@@ -98,11 +98,13 @@ export function planRestore(
 function alternativesTo(
   {from: {id: backup}, inPlace, missing}: RestoreJob,
   {partInPlace}: RestoreCapabilities,
+  isEmpty: boolean,
 ): Alternative[] {
   const query = {backup}
   if (missing !== undefined) {
+    const reason = isEmpty ? 'Files that were deleted before this backup are in older backups.' : undefined
     return [
-      {text: 'Browse deleted files, also in older backups', page: 'files', query},
+      {text: 'Browse deleted files, also in older backups', page: 'files', query, reason},
       {text: 'Restore everything to a folder instead', page: 'do/restore', query: {backup, to: ''}},
       {text: 'Restore everything in place instead', page: 'do/restore-in-place', query},
     ]

@@ -81,6 +81,8 @@ export interface ActionPlan {
 
 export interface Alternative {
   readonly text: string
+  /** Why this is the next step. If set, the link is shown as the primary button. */
+  readonly reason?: string | undefined
   /** The path below the page of the service, such as `do/restore`. */
   readonly page: string
   readonly query: Readonly<Record<string, string>>

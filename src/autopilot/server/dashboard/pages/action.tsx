@@ -75,9 +75,15 @@ export function ActionPage({action, digest, name, plan, refusal, service}: Actio
               {refusal}
             </p>
           )}
-          {alternatives.map(({page, query, text}) => (
-            <p>
-              <a href={`${servicePath(service)}/${page}?${new URLSearchParams(query).toString()}`}>{text}</a>
+          {alternatives.map(({page, query, reason, text}) => (
+            <p class={reason && 'actions'}>
+              {reason}
+              <a
+                class={reason && 'primary'}
+                href={`${servicePath(service)}/${page}?${new URLSearchParams(query).toString()}`}
+              >
+                {text}
+              </a>
             </p>
           ))}
         </div>

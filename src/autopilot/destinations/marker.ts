@@ -230,8 +230,23 @@ function attempt<T>(root: string, action: 'read' | 'write to', work: () => T): R
     const code = codeOf(error) ?? ''
     if (DISCONNECTED.has(code)) return unreachable(root)
     const kind = code === 'ENOSPC' || code === 'EDQUOT' ? 'no-capacity' : 'refused'
+    const takeOver = code === 'EACCES' && action === 'read' ? ownerHint(root) : undefined
     return failure(kind, `cannot ${action} ${root}: ${(error as Error).message}`, {
-      hint: 'Check the permissions and free space of the folder, or set backup.root to another folder',
+      hint: takeOver ?? 'Check the permissions and free space of the folder, or set backup.root to another folder',
     })
   })()
+}
+
+/**
+ * Returns how to take over an unreadable backup folder of another user, which is common on a new computer. If the mode
+ * lets the owner read the folder and its marker, this user is not the owner. Otherwise returns undefined.
+ */
+function ownerHint(root: string): string | undefined {
+  const marker = path.join(root, DESTINATION_MARKER)
+  const ownerMay = (file: string, bits: number): boolean => (fs.statSync(file).mode & bits) === bits
+  if (!fs.existsSync(root) || !ownerMay(root, 0o500)) return undefined
+  if (fs.existsSync(marker) && !ownerMay(marker, 0o400)) return undefined
+  // `chown -R` does not follow a symbolic link.
+  const command = `sudo chown -R "$(id -u)" ${shellWord(fs.realpathSync(root))}`
+  return `The folder belongs to another user. If it holds only your own files, take it over: ${command}`
 }

@@ -11,6 +11,7 @@ import type {Listed} from '../../../../src/autopilot/core/drivers/destination.js
 import type {ArchiveFile, Async, Payload} from '../../../../src/autopilot/core/drivers/payload.js'
 import type {Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {isUnreachableFailure} from '../../../../src/autopilot/core/settings/run.js'
+import {SharedFolder} from '../../../../src/autopilot/destinations/shared-folder.js'
 import {failAsync} from '../../../../src/domain/failure.js'
 import {ArchiveLab, flipByte, streamOf} from '../../../helpers/autopilot/archive-lab.js'
 import {
@@ -96,6 +97,24 @@ describe('archive folders', () => {
     fs.writeFileSync(file('tar.gz.part', 'usb'), data)
     fs.chmodSync(file('tar.gz.part', 'usb'), mode)
   }
+
+  it('suggests chown for an unreadable backup folder only if its owner could read it', async () => {
+    const name = 'USB disk'
+    const destination = await lab.open(name)
+    await succeeded(store(destination, labelOf(1), lab.payload(1)))
+    const hint = async () => {
+      const open = sinon.stub(SharedFolder, 'open').throws(Object.assign(new Error('denied'), {code: 'EACCES'}))
+      const refused = await failed(destination.list({known: []}))
+      open.restore()
+      return refused.hint
+    }
+
+    expect(await hint())
+      .to.contain('belongs to another user')
+      .and.contain(`sudo chown -R "$(id -u)" '${fs.realpathSync(lab.at(name))}'`)
+    fs.chmodSync(lab.at(name, '.homelab-backups'), 0)
+    expect(await hint()).to.contain('Check the permissions')
+  })
 
   describe('format', () => {
     it('an archive, its file list and its manifest are readable with plain tools', async () => {

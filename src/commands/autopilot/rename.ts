@@ -1,13 +1,19 @@
 import {Args} from '@oclif/core'
+import {ok, type Result} from 'neverthrow'
 
 import {findRemoved} from '../../autopilot/backup/removed.js'
 import {renameService} from '../../autopilot/config/entries.js'
 import {RENAMEABLE_TYPES} from '../../autopilot/config/validation.js'
+import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {storedName} from '../../autopilot/core/settings/settings.js'
 import {checkName} from '../../autopilot/setup/add/command.js'
+import {refusalOf, typedAnswer, unanswered} from '../../autopilot/setup/add/questions.js'
 import {EntryCommand} from '../../autopilot/setup/remove/command.js'
 import {checkIdle} from '../../autopilot/setup/remove/removals.js'
+import type {Typed} from '../../cli/ask-missing.js'
 import {dryRunFlag} from '../../cli/flags.js'
+import type {Question} from '../../cli/terminal/questions.js'
+import {fail, type Failure} from '../../domain/failure.js'
 
 export default class AutopilotRename extends EntryCommand {
   static override summary = 'Rename a service, and keep its backups and history.'
@@ -21,6 +27,28 @@ export default class AutopilotRename extends EntryCommand {
     name: Args.string({description: 'New name.', ignoreStdin: true, required: true}),
   }
   static override flags = dryRunFlag
+
+  protected override async questions(typed: Typed): Promise<readonly Question[]> {
+    if (typed.args['name'] !== undefined) return []
+    const autopilot = await this.open()
+    const {services, skipped} = autopilot.settings
+    const renameable = [...services, ...skipped].filter(({type}) => RENAMEABLE_TYPES.includes(type))
+    const questions: Question[] = [
+      {
+        key: 'service',
+        ask: 'What do you want to rename?',
+        choices: () => renameable.map(({name}) => ({value: name, text: name})),
+        none: () => 'The config file has no folder, Docker service or host to rename.',
+      },
+      {
+        ...typedAnswer,
+        key: 'name',
+        ask: 'New name:',
+        refusal: async (name, answers) => refusalOf(await checkNewName(autopilot, answers['service']![0]!, name)),
+      },
+    ]
+    return unanswered(questions, typed)
+  }
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotRename)
@@ -45,13 +73,7 @@ export default class AutopilotRename extends EntryCommand {
           hint: 'Only folders, Docker services and hosts can be renamed',
         },
       )
-    const hint = 'Choose another name'
-    this.unwrap(checkName('service', to, all, hint))
-    const owner = all.find((other) => other !== service && other.storedAs === to)
-    if (owner !== undefined)
-      this.fail('already-exists', `the backups of ${owner.name} are stored under the name ${to}`, {hint})
-    if ((await findRemoved(autopilot, to)) !== undefined)
-      this.fail('already-exists', `a removed service named ${to} still has backups`, {hint})
+    this.unwrap(await checkNewName(autopilot, from, to))
     this.unwrap(checkIdle(autopilot, from))
     const edit = await this.prepare(autopilot, (text) => renameService(text, from, to, storedAs))
 
@@ -67,4 +89,17 @@ export default class AutopilotRename extends EntryCommand {
       to === storedAs ? [] : [`Its backups continue. On the backup disks, they keep the name ${storedAs}.`]
     return this.present({...result, changed: true}, {text: [`renamed ${from} to ${to}`, ...folderNote].join('\n')})
   }
+}
+
+/** Fails with `usage` if the name `to` is invalid, and with `already-exists` if another service or its backups have it. */
+async function checkNewName(autopilot: Autopilot, from: string, to: string): Promise<Result<void, Failure>> {
+  const all = [...autopilot.settings.services, ...autopilot.settings.skipped]
+  const hint = 'Choose another name'
+  const checked = checkName('service', to, all, hint)
+  if (checked.isErr()) return checked
+  const owner = all.find(({name, storedAs}) => name !== from && storedAs === to)
+  if (owner !== undefined)
+    return fail('already-exists', `the backups of ${owner.name} are stored under the name ${to}`, {hint})
+  if ((await findRemoved(autopilot, to)) === undefined) return ok()
+  return fail('already-exists', `a removed service named ${to} still has backups`, {hint})
 }

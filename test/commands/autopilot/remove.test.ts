@@ -6,8 +6,10 @@ import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
+import {startCluster} from '../../helpers/cluster.js'
 import {ConfigFolder} from '../../helpers/config-folder.js'
 import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+import {answer} from '../../helpers/transcript.js'
 
 const FILE = 'homelab-autopilot.yaml'
 
@@ -205,6 +207,15 @@ describe('autopilot remove, rename and uninstall', () => {
     await run('remove photos --delete-backups --yes', 5)
     expect((await run('remove pictures --yes')).stdout).to.contain('restore photos --to')
     expect(await backups('photos')).to.have.length(6)
+  })
+
+  it('rename offers a list of services, and asks again after an invalid name', async () => {
+    await run(`add folder ${at('photos')} --skip-test`)
+    const cluster = await startCluster()
+    const answers = ['', 'Family Photos', 'family']
+    const outcome = await answer(cluster, ['autopilot', 'rename'], {configDir: folder.path}, answers)
+    await cluster.stop()
+    expect(outcome.stdout + outcome.stderr).to.contain('renamed photos to family')
   })
 
   it('rename refuses a guest, and a name that has backups', async () => {

@@ -68,6 +68,14 @@ describe('autopilot add and autopilot edit', () => {
     await succeeds('backup verify --from usb')
   })
 
+  it('mentions the recovery kit after the first folder and after a copy, but not after further folders', async () => {
+    const kit = 'homelab autopilot recovery-kit'
+    expect((await succeeds('add folder photos --skip-test')).stdout).not.to.contain(kit)
+    expect((await succeeds('add copy ./usb --skip-test')).stdout).to.contain(kit)
+    fs.rmSync(at(FILE))
+    expect((await succeeds('add folder photos --root backups --skip-test')).stdout).to.contain(kit)
+  })
+
   it('remembers the disk of a new copy destination, so that an empty mount point gets no copies', async () => {
     await succeeds('add folder photos')
     await succeeds('add copy ./usb')

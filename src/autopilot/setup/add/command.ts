@@ -155,7 +155,9 @@ export abstract class AddCommand extends AutopilotCommand {
       this.container === undefined ? addition.next : ['apply the change to the deployed autopilot', 'deploy']
     const next = `homelab autopilot ${words}${this.fileWords}`
     const schedule = isFirst ? [`To back up every night: homelab autopilot install --start${this.fileWords}`] : []
-    const text = [...tested, `added ${noun} ${name} to ${file}`, ...schedule, `To ${purpose}: ${next}`].join('\n')
+    const kit = `To prepare for the loss of this machine: homelab autopilot recovery-kit${this.fileWords}`
+    const steps = [...schedule, `To ${purpose}: ${next}`, ...(isFirst || noun === 'destination' ? [kit] : [])]
+    const text = [...tested, `added ${noun} ${name} to ${file}`, ...steps].join('\n')
     return this.present({...result, next}, {text})
   }
 

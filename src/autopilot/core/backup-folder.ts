@@ -6,6 +6,9 @@ import {trimmedLines} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {mountedShare, shareMount} from './settings/location.js'
 
+/** The folder that is suggested on a disk, so that the backups stay apart from the disk's other files. */
+export const DISK_FOLDER = 'homelab-backups'
+
 /**
  * Detects a folder whose disk is not mounted. Returns the mount point that /etc/fstab lists for it, or undefined if
  * nothing is missing.

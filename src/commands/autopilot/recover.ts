@@ -13,8 +13,12 @@ import {checkPlan, involvesGuests, planRecovery} from '../../autopilot/restore/r
 import {recordedPlan, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
 import {RecoveryRuns} from '../../autopilot/restore/recover/runs.js'
 import type {RecoveryRequest, RecoverySource} from '../../autopilot/restore/recover/types.js'
+import {dataDisks} from '../../autopilot/setup/add/disks.js'
+import {sourceQuestions} from '../../autopilot/setup/recover/questions.js'
+import type {Typed} from '../../cli/ask-missing.js'
 import {confirmFlags, dryRunFlag, textFlag, textsFlag} from '../../cli/flags.js'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
+import type {Question} from '../../cli/terminal/questions.js'
 
 export default class AutopilotRecover extends RecoveryCommand {
   static override summary = 'Rebuild your homelab from its backups.'
@@ -46,6 +50,12 @@ export default class AutopilotRecover extends RecoveryCommand {
     ...dryRunFlag,
     ...confirmFlags,
     'poll-interval': runFlags['poll-interval'],
+  }
+
+  protected override async questions({flags}: Typed): Promise<readonly Question[]> {
+    if ((flags['from'] ?? flags['kit'] ?? flags['storage']) !== undefined) return []
+    const disks = (await dataDisks()).map(({point}) => point)
+    return sourceQuestions(disks, this.environment)
   }
 
   async run(): Promise<object> {

@@ -5,6 +5,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {DISK_FOLDER} from '../../core/backup-folder.js'
 import {readTexts} from '../browse/exports.js'
 import {DESTINATION_MARKER} from '../../core/drivers/metadata.js'
 import type {Async} from '../../core/drivers/payload.js'
@@ -96,10 +97,19 @@ export async function accessFrom(
 
 /** Returns the only backup folder directly below a folder, such as the top of a USB disk, or else the folder itself. */
 export function backupFolderIn(folder: string): string {
-  const isMarked = (candidate: string): boolean => fs.existsSync(path.join(candidate, DESTINATION_MARKER))
   const names = Result.fromThrowable(() => fs.readdirSync(folder))().unwrapOr([])
-  const [first, other] = names.map((name) => path.join(folder, name)).filter((inner) => isMarked(inner))
-  return first === undefined || other !== undefined || isMarked(folder) ? folder : first
+  const [first, other] = names.map((name) => path.join(folder, name)).filter((inner) => isBackupFolder(inner))
+  return first === undefined || other !== undefined || isBackupFolder(folder) ? folder : first
+}
+
+/** True if a folder has a marker file. The private folder of another user hides it, and counts if it has the usual name. */
+export function isBackupFolder(folder: string): boolean {
+  try {
+    fs.accessSync(path.join(folder, DESTINATION_MARKER))
+    return true
+  } catch (error) {
+    return (error as NodeJS.ErrnoException).code === 'EACCES' && path.basename(folder) === DISK_FOLDER
+  }
 }
 
 /** True if a folder holds a restic repository whose password is not stored next to it. */

@@ -12,8 +12,7 @@ import {hasPasswordInUrl, repositoryAddress} from '../../core/settings/location.
 import type {Autopilot} from '../../core/autopilot.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {destinationsOf} from '../../core/settings/target.js'
-import {isSameAddress} from '../../core/backup-folder.js'
-import {DISK_FOLDER} from './disks.js'
+import {DISK_FOLDER, isSameAddress} from '../../core/backup-folder.js'
 import {localPath} from './folders.js'
 
 /**

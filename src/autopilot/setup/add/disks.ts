@@ -5,20 +5,17 @@ import type {NodeStorage} from '../../../domain/storage/storage.js'
 import {formatSize} from '../../../domain/text/size.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {freeBytes, isFolderResponsive, mountedDisks, mountTable} from '../../core/backup-folder.js'
+import {DISK_FOLDER, freeBytes, isFolderResponsive, mountedDisks, mountTable} from '../../core/backup-folder.js'
 import {isInCluster} from '../../core/settings/target.js'
 import {checkWritable, isSameDisk} from './folders.js'
-
-/** The folder that is suggested on a disk, so that the backups stay apart from the disk's other files. */
-export const DISK_FOLDER = 'homelab-backups'
 
 const SYSTEM_MOUNT = /^\/(?:boot|dev|efi|etc|proc|run(?!\/media\/)|snap|sys|usr|var)(?:\/|$)/
 
 /**
- * Returns a choice for each mounted disk or share other than the system disk, the one with the most free space first.
+ * Returns the mount point and free bytes of each disk or share other than the system disk, most free space first.
  * @param mounts the contents of /proc/mounts
  */
-export async function diskChoices(mounts = mountTable()): Promise<Choice[]> {
+export async function dataDisks(mounts = mountTable()): Promise<{point: string; free: number}[]> {
   const disks: {point: string; free: number}[] = []
   for (const point of mountedDisks(mounts)) {
     if (SYSTEM_MOUNT.test(point) || !(await isFolderResponsive(point))) continue
@@ -29,14 +26,18 @@ export async function diskChoices(mounts = mountTable()): Promise<Choice[]> {
     disks.push({point, free})
   }
 
+  return disks.sort((a, b) => b.free - a.free)
+}
+
+/** Returns a choice of a backup folder for each of the `dataDisks`. */
+export async function diskChoices(mounts = mountTable()): Promise<Choice[]> {
+  const disks = await dataDisks(mounts)
   if (disks.length === 0) return [{value: 'no-disk', text: 'A second disk', obstacle: 'none is mounted'}]
-  return disks
-    .sort((a, b) => b.free - a.free)
-    .map(({free, point}) => {
-      const folder = path.join(point, DISK_FOLDER)
-      const obstacle = checkWritable(folder).isOk() ? undefined : 'not writable'
-      return {value: folder, text: `${point}  ${formatSize(free)} free`, details: `in ${folder}`, obstacle}
-    })
+  return disks.map(({free, point}) => {
+    const folder = path.join(point, DISK_FOLDER)
+    const obstacle = checkWritable(folder).isOk() ? undefined : 'not writable'
+    return {value: folder, text: `${point}  ${formatSize(free)} free`, details: `in ${folder}`, obstacle}
+  })
 }
 
 /** Returns a choice for each Proxmox storage that can hold backups and survives the loss of a node. */

@@ -107,7 +107,8 @@ for (const architecture of PROCESSORS) {
   const sbom = standaloneSbom(JSON.parse(fs.readFileSync(sbomFile('npm'), 'utf8')), architecture)
   fs.writeFileSync(sbomFile(`linux-${architecture}`), JSON.stringify(sbom, undefined, 2))
   debianPackage(architecture)
-  fs.writeFileSync(`${binaryFile(architecture)}.gz`, gzipSync(fs.readFileSync(binaryFile(architecture))))
+  // The number of threads would change the output.
+  run('xz', '-1', '--threads=1', '--keep', binaryFile(architecture))
 }
 
 run(process.execPath, 'scripts/release/pack.mjs', release)

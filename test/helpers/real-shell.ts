@@ -1,8 +1,10 @@
 import {expect} from 'chai'
-import {okAsync} from 'neverthrow'
+import {err, okAsync, ResultAsync} from 'neverthrow'
 import {spawn, type ChildProcessWithoutNullStreams} from 'node:child_process'
 import {once} from 'node:events'
+import type {SinonStubbedInstance} from 'sinon'
 
+import {failure} from '../../src/domain/failure.js'
 import type {Guest} from '../../src/domain/guest.js'
 import {ConsoleRepository, type WaitingConsole} from '../../src/repositories/guest/console.js'
 import {GuestRepository} from '../../src/repositories/guest/guests.js'
@@ -18,6 +20,7 @@ export function describeRealShell(command: string): void {
     this.timeout(30_000)
     let child: ChildProcessWithoutNullStreams
     let service: ContainerShellService
+    let consoles: SinonStubbedInstance<ConsoleRepository>
     const run = async (script: string, {timeoutMs = 20_000, signal = new AbortController().signal} = {}) =>
       service.run(guest, script, {timeoutMs, signal})
     const resultOf = async (script: string) => (await run(script))._unsafeUnwrap()
@@ -29,7 +32,7 @@ export function describeRealShell(command: string): void {
       const guests = pve.stub(GuestRepository)
       guests.status.returns(okAsync('running'))
       guests.config.returns(okAsync({cmode: 'shell'}))
-      const consoles = pve.stub(ConsoleRepository)
+      consoles = pve.stub(ConsoleRepository)
       consoles.openGuest.returns(okAsync({what: 'the console'} as WaitingConsole))
       consoles.join.callsFake((_, {onOutput}) => {
         const forward = (bytes: Buffer): void => void onOutput(bytes)
@@ -69,6 +72,13 @@ export function describeRealShell(command: string): void {
       expect(output)
         .to.have.length.at.most(MAX_OUTPUT)
         .and.match(/\n30000\n$/)
+    })
+
+    it('a console that never connects is not supported, so that callers try SSH', async () => {
+      consoles.join.callsFake((_, {signal}) =>
+        ResultAsync.fromSafePromise(once(signal!, 'abort')).andThen(() => err(failure('interrupted', 'aborted'))),
+      )
+      expect((await run('true', {timeoutMs: 50}))._unsafeUnwrapErr().kind).to.equal('not-supported')
     })
 
     it('is usable after a timeout and after an abort', async () => {

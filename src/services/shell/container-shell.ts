@@ -28,7 +28,7 @@ export class ContainerShellService extends Service {
 
   /**
    * Runs a POSIX script of less than 128 KiB with empty input. Scripts for the same container run one after the other.
-   * @returns `not-supported` if the console is no shell or rejects the login, as older nodes do with tokens; `permission` without
+   * @returns `not-supported` if the console is no shell, does not connect in time, or rejects the login, as older nodes do with tokens; `permission` without
    *   `VM.Console`; `timeout`; `interrupted`; `unreachable` if the console ends early
    */
   run(guest: Guest, script: string, options: ScriptOptions): ResultAsync<ScriptResult, Failure> {
@@ -58,7 +58,8 @@ export class ContainerShellService extends Service {
     const dialogue = new TypedScript(script)
     const end = new AbortController()
     const timer = setTimeout(() => end.abort(), timeoutMs)
-    const streams = streamsFor(dialogue, () => end.abort())
+    const connection = {isOpen: false}
+    const streams = streamsFor(dialogue, connection, () => end.abort())
     const request = {escape: undefined, lingerMs: 0, signal: AbortSignal.any([signal, end.signal])}
     const session = await this.consoles.attach(waiting, streams, request)
     clearTimeout(timer)
@@ -66,6 +67,10 @@ export class ContainerShellService extends Service {
     const {what} = waiting
     if (dialogue.result) return ok(dialogue.result)
     if (signal.aborted) return fail('interrupted', `the command in ${what} was interrupted`)
+    if (end.signal.aborted && !connection.isOpen)
+      return fail('not-supported', `cannot connect to ${what}`, {
+        hint: 'If there is a reverse proxy in front of Proxmox VE, let it pass WebSocket connections',
+      })
     if (end.signal.aborted) {
       const problem = dialogue.hasAnswered ? `the command in ${what} did not end` : `no shell answered in ${what}`
       return fail('timeout', `${problem} within ${Math.ceil(timeoutMs / 1000)} s`)
@@ -78,11 +83,14 @@ export class ContainerShellService extends Service {
 }
 
 /** Connects a dialogue to a console in the place of the user's terminal. */
-function streamsFor(dialogue: TypedScript, onResult: () => void): ConsoleStreams {
+function streamsFor(dialogue: TypedScript, connection: {isOpen: boolean}, onResult: () => void): ConsoleStreams {
   const nothing = (): void => {}
   let type: (keys: string) => void = nothing
   return {
-    begin: () => nothing,
+    begin() {
+      connection.isOpen = true
+      return nothing
+    },
     onResize: () => nothing,
     size: () => undefined,
     onInput(take) {

@@ -210,7 +210,7 @@ describe('copies', () => {
       return runCommand(['autopilot', 'backup', 'restore', 'photos', '--yes', ...argv], {configDir: lab.home, env})
     }
 
-    for (const argv of [['--to', 'all'], ['--path', 'cat.jpg'], ['--in-place']]) {
+    for (const argv of [['--to', 'all'], ['--path', 'cat.jpg', '--to', '.'], ['--in-place']]) {
       const {exitCode, stderr} = await restore('something new', ...argv)
       expect([exitCode, stderr.includes('something new; using the copy in usb')], stderr).to.deep.equal([0, true])
     }

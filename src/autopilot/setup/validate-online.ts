@@ -115,10 +115,10 @@ export async function validateOnline(
         ? `${result.target}: ${result.value.copies === 1 ? '1 copy' : `${result.value.copies} copies`}`
         : failedText(result),
     ),
-    ...readOnly.map((problem) => failedText(problem)),
+    ...readOnly.map((problem) => `${failedText(problem)}\n  ${problem.error.hint}`),
     ...secrets.map((result) => (result.ok ? `${result.target}: ready` : failedText(result))),
     ...accessLines(access),
-    ...fitting,
+    ...(readOnly.length === 0 ? fitting : []),
     ...downloadLines(destinations),
   ]
   const details = {

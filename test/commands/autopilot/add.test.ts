@@ -152,6 +152,15 @@ describe('autopilot add and autopilot edit', () => {
     expect(exitCode).to.equal(10)
   })
 
+  it('validate --online fails for a backup folder that cannot be created, but not for an unplugged copy', async () => {
+    const [root, usb] = [at('photos/cat.txt/backups'), at('photos/cat.txt/usb')]
+    folder.write(FILE, `backup: {root: ${root}, copies: [{name: usb, root: ${usb}, max_age: 10d}]}\n`)
+    const {exitCode, stdout} = await autopilot('validate --online')
+    expect(stdout).to.contain(`cannot write to ${root}`).and.contain('Mount its disk')
+    expect(stdout).not.to.contain(`cannot write to ${usb}`)
+    expect(exitCode).to.equal(10)
+  })
+
   it('refuses a folder that no schedule would back up', async () => {
     folder.write(FILE, `${original}  enabled: false\n`)
     await isRefused('add folder photos', 6, 'backup.enabled')

@@ -91,12 +91,20 @@ export function prepareDestination(autopilot: Autopilot, destination: Destinatio
 }
 
 /**
- * Returns a failure for each connected destination folder that is read-only. Of the conditions in `checkDestination`,
- * this is the only one that `validate --online` does not already see in a backup preview and a space estimate.
+ * Returns a failure for each destination folder that cannot be written. Of the conditions in `checkDestination`, this
+ * is the only one that `validate --online` does not already see in a backup preview and a space estimate.
  */
 export async function readOnlyFolders(settings: AutopilotSettings): Promise<Failure[]> {
-  const folders = (await responsiveFolders(destinationsOf(settings))).filter((folder) => fs.existsSync(folder))
-  return folders.map((folder) => checkWritable(folder)).flatMap((result) => (result.isErr() ? result.error : []))
+  const folders = await responsiveFolders(destinationsOf(settings))
+  return folders.flatMap((folder) => {
+    const writable = checkWritable(folder)
+    if (writable.isOk()) return []
+    if (fs.existsSync(folder)) return writable.error
+    // The disk of a copy may be unplugged, but every backup needs the primary folder.
+    if (folder !== folderOf(settings.backup)) return []
+    const hint = `Mount its disk, or create the folder: sudo install -d -o "$USER" ${shellWord(folder)}`
+    return {...writable.error, hint}
+  })
 }
 
 function folderOf({repository, root}: BackupSettings): string | undefined {

@@ -161,6 +161,14 @@ describe('autopilot add and autopilot edit', () => {
     expect(exitCode).to.equal(10)
   })
 
+  it('validate asks to confirm the location of a server, but not of a disk in this machine', async () => {
+    const attic = `{name: attic, repository: 'sftp:nas.lan:/copies', repository_password_env: ATTIC}`
+    folder.write(FILE, `backup: {root: ${at('backups')}, copies: [{name: usb, root: ${at('usb')}}, ${attic}]}\n`)
+    const {stderr} = await succeeds('validate')
+    expect(stderr).to.contain('attic would be lost with')
+    expect(stderr).not.to.contain('usb would be lost with')
+  })
+
   it('refuses a folder that no schedule would back up', async () => {
     folder.write(FILE, `${original}  enabled: false\n`)
     await isRefused('add folder photos', 6, 'backup.enabled')

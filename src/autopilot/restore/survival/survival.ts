@@ -119,15 +119,19 @@ export class Survival {
     })
   }
 
-  /** Describes the assumed physical location of each copy destination, in sentences such as `cloud is elsewhere`. */
+  /**
+   * Describes the assumed physical location of each copy destination, in sentences such as `cloud is elsewhere`. Omits
+   * a disk in this machine that has no configured location, because nothing about it is guessed.
+   */
   async assumptions(): Promise<string[]> {
     const locations = await this.#locations()
     const destinations = this.autopilot.settings.copies.filter(({location}) => location !== HOME)
-    return destinations.map((destination) => {
+    return destinations.flatMap((destination) => {
       const {backup, name} = destination
       const location = locations.ofCopy(destination, impliedLocation(backup, locations))
       const others = location.with.filter((other) => other !== name)
       if (location.isElsewhere) return `${name} is elsewhere${others.length === 0 ? '' : ` (${others.join(', ')})`}`
+      if (destination.location === undefined && others.includes(THIS_MACHINE)) return []
       const hostOrSite = [...others, HOME].join(' or ')
       return `${name} would be lost with ${hostOrSite}`
     })

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import type {Survivor} from '../../autopilot/backup/catalog/survival.js'
-import {backupText, problemText, statusNotes, statusReminders} from '../../autopilot/cli/output/findings.js'
+import {backupText, copiesText, problemText, statusNotes, statusReminders} from '../../autopilot/cli/output/findings.js'
 import {auditIfDue} from '../../autopilot/backup/audit/run.js'
 import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/backup/verify.js'
@@ -14,7 +14,7 @@ import {reportDaemon} from '../../autopilot/setup/install/daemon-report.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
 import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
-import {clusterFindings, needsAttention, serviceStatus, type CopyStatus} from '../../autopilot/backup/catalog/status.js'
+import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/backup/catalog/status.js'
 import type {Component} from '../../autopilot/core/settings/component.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
@@ -100,8 +100,7 @@ export default class AutopilotStatus extends AutopilotCommand {
         {
           key: 'copies',
           default: rows.some(({copies}) => copies !== undefined),
-          format: (copies) =>
-            (copies as readonly CopyStatus[]).map(({place, state}) => `${place}: ${state}`).join(', '),
+          format: (_copies, row) => copiesText(row),
         },
         {key: 'problem', isText: true, isFootnote: true, format: (_problem, row) => problemText(row)},
       ],

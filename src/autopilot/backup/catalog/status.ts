@@ -75,6 +75,8 @@ export interface CopyStatus {
   /** Time of the backup that was copied. */
   readonly time?: string
   readonly ageSeconds?: number
+  /** Set if the copy counts as ok while its destination is offline as planned, such as an unplugged USB disk. */
+  readonly offline?: true
   readonly problem?: string
 }
 
@@ -312,7 +314,9 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
     unverified: `the state and age of the backup copies in ${place} are unknown`,
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
-  return {place, state, ...defined({time: newest && iso(newest.time), ageSeconds, problem})}
+  const isOffline = state === 'ok' && status.evidence.some(({kind}) => kind === 'scan-failed')
+  const time = newest && iso(newest.time)
+  return {place, state, ...defined({time, ageSeconds, problem}), ...(isOffline && {offline: true})}
 }
 
 function findingsAbout(findings: readonly Finding[], service: ServiceSettings, copies: readonly Target[]): Finding[] {

@@ -2,7 +2,7 @@ import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import type {UncoveredData} from '../../core/drivers/source.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
-import {backupVerdict, type FindingStatus, type ServiceStatus} from '../../backup/catalog/status.js'
+import {backupVerdict, copyVerdict, type FindingStatus, type ServiceStatus} from '../../backup/catalog/status.js'
 import type {ServiceResult} from '../../backup/backup.js'
 import {spaceWarning, type DestinationForecast} from '../../backup/forecast.js'
 import {CONTENT_FINDINGS} from '../../backup/inspect.js'
@@ -181,4 +181,12 @@ export function problemText({backupDoubt, problem = ''}: ServiceStatus): string 
 export function backupText(status: ServiceStatus): string {
   const verdict = backupVerdict(status)
   return verdict === 'ok' && status.findings?.some(isDataLoss) ? 'ok (possible data loss)' : verdict
+}
+
+/** Returns the COPIES column of `autopilot status`. */
+export function copiesText(status: ServiceStatus): string {
+  const {copies = []} = status
+  return copies
+    .map((copy) => `${copy.place}: ${copyVerdict(status, copy)}${copy.offline ? ' (offline)' : ''}`)
+    .join(', ')
 }

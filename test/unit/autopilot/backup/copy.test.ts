@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {copiesText} from '../../../../src/autopilot/cli/output/findings.js'
 import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
 import type {FailureKind} from '../../../../src/domain/failure.js'
@@ -153,6 +154,7 @@ describe('the copy job', () => {
     lab.usb.isOffline = true
     await lab.nights(7)
     expect(await lab.scan()).to.include({state: 'ok'})
+    expect(copiesText(lab.status())).to.equal('usb: ok (offline)')
     expect(await lab.alerts()).to.deep.equal([])
     await lab.night()
     expect(await lab.scan()).to.include({state: 'problem'})
@@ -161,5 +163,6 @@ describe('the copy job', () => {
     lab.usb.isOffline = false
     await lab.night()
     expect(await lab.scan()).to.include({state: 'ok'})
+    expect(copiesText(lab.status())).to.equal('usb: ok')
   })
 })

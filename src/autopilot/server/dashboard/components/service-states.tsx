@@ -58,23 +58,25 @@ export function BackupState({clock, service}: StateProps) {
 }
 
 export function CopyState({clock, copy, service}: StateProps & {readonly copy: CopyStatus}) {
-  return <Verdict verdict={copyVerdict(service, copy)} time={copy.time} clock={clock} />
+  return <Verdict verdict={copyVerdict(service, copy)} time={copy.time} isOffline={copy.offline} clock={clock} />
 }
 
 interface VerdictProps {
   readonly verdict: ReturnType<typeof backupVerdict>
   readonly time: string | undefined
+  readonly isOffline?: true | undefined
   readonly clock: PageClock
 }
 
 /** Shows the condition and age of a backup or copy. One that is `ok` shows only its age. */
-function Verdict({clock, time, verdict}: VerdictProps) {
+function Verdict({clock, isOffline, time, verdict}: VerdictProps) {
   const label = verdict === 'gone' ? 'guest deleted' : verdict
   return (
     <State tone={BACKUP_TONES[verdict]}>
       {verdict !== 'ok' && label}
       {verdict !== 'ok' && time !== undefined && ', '}
       {time !== undefined && <Ago at={time} clock={clock} />}
+      {isOffline && ', offline'}
     </State>
   )
 }

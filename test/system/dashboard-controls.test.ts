@@ -152,7 +152,7 @@ describe('controls of the dashboard', () => {
     it(`filters the services by text and by type, and groups them by node, ${mode}`, async () => {
       const page = await open('/', hasScripts)
       await page.fill('[name=q]', 's')
-      await page.selectOption('[name=show]', 'generic')
+      await page.selectOption('[name=show]', 'folder')
       await page.check('[name=group]')
       // With JavaScript, the table updates while the user types.
       if (!hasScripts) await press(page, 'Search')

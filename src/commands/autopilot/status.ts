@@ -7,6 +7,7 @@ import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/backup/verify.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
+import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {survivorColumns} from '../../autopilot/cli/output/survivors.js'
@@ -71,12 +72,13 @@ export default class AutopilotStatus extends AutopilotCommand {
     const all = serviceStatus(autopilot, timing.now(), checked).map((row) => ({...row, daemon}))
     const rows = args.service === undefined ? all : await this.named(all, [args.service])
     if (rows.some((row) => needsAttention(row))) this.endWith(EXIT_CODES['check-failed'])
+    const typeLabels = new Map(asked.map((service) => [service.name, typeLabel(service)]))
     const isOne = args.service !== undefined
     const shown = this.present(isOne ? rows[0]! : rows, {
       columns: [
         {key: 'name'},
         {key: 'guest', default: rows.some(({guest}) => guest !== undefined)},
-        {key: 'type'},
+        {key: 'type', format: (_type, {name, type}) => typeLabels.get(name) ?? type},
         {key: 'state', default: false},
         {key: 'daemon', default: false},
         // Hide the health column until the daemon or `autopilot check` has recorded a result.

@@ -123,6 +123,11 @@ export function storedName({name, storedAs}: Pick<ServiceSettings, 'name' | 'sto
   return storedAs ?? name
 }
 
+/** Returns the type of a service for tables and pages. `add folder` writes the type `generic`, which users never chose. */
+export function typeLabel({paths, type}: ServiceSettings): string {
+  return type === 'generic' && paths.length > 0 ? 'folder' : type
+}
+
 /** The health checks of a service. */
 export interface ServiceChecks {
   readonly name: string

@@ -11,7 +11,7 @@ import {unanswered} from '../../../autopilot/setup/add/questions.js'
 import {kindQuestions, readSettings, settingFlags} from '../../../autopilot/setup/add/setting-flags.js'
 import type {HealthCheck} from '../../../autopilot/core/settings/health-check.js'
 import {hasPasswordInUrl} from '../../../autopilot/core/settings/location.js'
-import type {AutopilotSettings} from '../../../autopilot/core/settings/settings.js'
+import {typeLabel, type AutopilotSettings} from '../../../autopilot/core/settings/settings.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {fail} from '../../../domain/failure.js'
@@ -40,7 +40,9 @@ export default class AutopilotAddCheck extends AddCommand {
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     const {services} = await this.settingsWithGuests()
-    const choices = typed.flags['new'] ? [] : services.map(({name, type}) => ({value: name, text: `${name}  ${type}`}))
+    const choices = typed.flags['new']
+      ? []
+      : services.map((service) => ({value: service.name, text: `${service.name}  ${typeLabel(service)}`}))
     return [
       ...unanswered([{key: 'service', ask: 'Service to check:', choices: () => choices}], typed),
       ...kindQuestions('Type of health check:', KINDS, typed),

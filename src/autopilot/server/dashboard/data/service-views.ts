@@ -3,7 +3,7 @@ import type {Autopilot} from '../../../core/autopilot.js'
 import {heldBackups} from '../../../backup/lookup.js'
 import type {KnownGuest} from '../../../core/settings/known-guest.js'
 import {serviceHost} from '../../../core/settings/location.js'
-import {guestSelector, type ServiceSettings} from '../../../core/settings/settings.js'
+import {guestSelector, typeLabel, type ServiceSettings} from '../../../core/settings/settings.js'
 import {withConfigFile} from '../../../core/settings/suggested-commands.js'
 import {isInCluster, primaryTarget} from '../../../core/settings/target.js'
 import {lostPaths} from '../selection.js'
@@ -78,6 +78,7 @@ export function serviceViews<Row extends ServiceRow>(
     const held = hasHolds ? heldBackups(autopilot, service) : []
     return {
       ...row,
+      type: typeLabel(service),
       findings: row.findings?.map((finding) => ({
         ...finding,
         nextSteps: finding.nextSteps.map((step) => withConfigFile(step, installation.customFile)),

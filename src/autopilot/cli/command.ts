@@ -438,12 +438,15 @@ export abstract class AutopilotCommand extends BaseCommand {
 
   /** Like `storedServices`, but also accepts the name of a removed service that still has backups. */
   protected async restorableServices(names: readonly string[]): Promise<readonly ServiceSettings[]> {
-    const {findRemoved} = await import('../backup/removed.js')
+    const {findRemoved, removedServices} = await import('../backup/removed.js')
     const autopilot = await this.open()
+    const settings = await this.settingsWithGuests()
+    const configured = names.includes(CLUSTER_EXPORT) ? withExport(settings) : settings.services
+    const known = [...configured, ...removedServices(autopilot)]
     const services: ServiceSettings[] = []
     for (const name of names) {
       const removed = await findRemoved(autopilot, name)
-      services.push(...(removed === undefined ? await this.storedServices([name]) : [removed]))
+      services.push(...(removed === undefined ? await this.named(known, [name]) : [removed]))
     }
 
     return services

@@ -100,7 +100,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     )
     if (services.length === 0 || !this.prompt.possible) {
       const names = services.map((service) => service.name).join(', ')
-      const hint = [`Services: ${names || 'none'}`, ...removed].join('\n')
+      const current = names === '' ? [] : [`Services: ${names}`]
+      const hint = [...current, ...removed].join('. ') || 'Services: none'
       return this.fail('usage', 'missing argument: the service to restore', {hint})
     }
 

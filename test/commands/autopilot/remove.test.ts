@@ -207,6 +207,7 @@ describe('autopilot remove, rename and uninstall', () => {
     await run('remove photos --delete-backups --yes', 5)
     expect((await run('remove pictures --yes')).stdout).to.contain('restore photos --to')
     expect(await backups('photos')).to.have.length(6)
+    expect((await run('restore pictures', 5)).stderr).to.contain('Services: photos')
   })
 
   it('rename offers a list of services, and asks again after an invalid name', async () => {

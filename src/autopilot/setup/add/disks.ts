@@ -6,7 +6,8 @@ import {formatSize} from '../../../domain/text/size.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {DISK_FOLDER, freeBytes, isFolderResponsive, mountedDisks, mountTable} from '../../core/backup-folder.js'
-import {isInCluster} from '../../core/settings/target.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {destinationsOf, isInCluster} from '../../core/settings/target.js'
 import {checkWritable, isSameDisk} from './folders.js'
 
 const SYSTEM_MOUNT = /^\/(?:boot|dev|efi|etc|proc|run(?!\/media\/)|snap|sys|usr|var)(?:\/|$)/
@@ -29,13 +30,20 @@ export async function dataDisks(mounts = mountTable()): Promise<{point: string; 
   return disks.sort((a, b) => b.free - a.free)
 }
 
-/** Returns a choice of a backup folder for each of the `dataDisks`. */
-export async function diskChoices(mounts = mountTable()): Promise<Choice[]> {
+/**
+ * Returns a choice of a backup folder for each of the `dataDisks`.
+ * @param used the addresses of the existing destinations, whose disks cannot be chosen again
+ */
+export async function diskChoices(used: readonly string[], mounts = mountTable()): Promise<Choice[]> {
   const disks = await dataDisks(mounts)
   if (disks.length === 0) return [{value: 'no-disk', text: 'A second disk', obstacle: 'none is mounted'}]
+  // One disk may be mounted inside another. Comparing devices instead of paths would hang on an unreachable share.
+  const deepestFirst = mountedDisks(mounts).sort((a, b) => b.length - a.length)
+  const usedDisks = used.map((address) => deepestFirst.find((point) => isWithin(address, point)))
   return disks.map(({free, point}) => {
     const folder = path.join(point, DISK_FOLDER)
-    const obstacle = checkWritable(folder).isOk() ? undefined : 'not writable'
+    const unwritable = checkWritable(folder).isOk() ? undefined : 'not writable'
+    const obstacle = usedDisks.includes(point) ? 'already used for backups' : unwritable
     return {value: folder, text: `${point}  ${formatSize(free)} free`, details: `in ${folder}`, obstacle}
   })
 }
@@ -54,8 +62,14 @@ export function storageChoices(storages: readonly NodeStorage[], except: string 
   }))
 }
 
+/** Returns the Proxmox storages and the disks that `autopilot add copy` offers. */
+export async function copyChoices(autopilot: Autopilot): Promise<Choice[]> {
+  const used = destinationsOf(autopilot.settings).flatMap(({backup}) => backup.repository ?? backup.root ?? [])
+  return [...(await copyStorages(autopilot)), ...(await diskChoices(used))]
+}
+
 /** Returns the choices of Proxmox storages for copies; empty without guests, or if the cluster is unreachable. */
-export async function copyStorages(autopilot: Autopilot): Promise<Choice[]> {
+async function copyStorages(autopilot: Autopilot): Promise<Choice[]> {
   const {backup, services} = autopilot.settings
   if (!services.some((service) => isInCluster(service))) return []
   const found = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources())

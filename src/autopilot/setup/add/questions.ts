@@ -61,24 +61,18 @@ function destinationQuestions(
 
 /** Returns the prompts for `--root`. */
 export function rootQuestions(refusal: Refusal): Question[] {
-  const list = {ask: 'Where do you want to store the backups of files?', choices: () => diskChoices()}
+  const list = {ask: 'Where do you want to store the backups of files?', choices: () => diskChoices([])}
   const other = {text: 'Another folder', ask: 'Folder for the backups, e.g. ~/backups:'}
   return destinationQuestions('--root', list, other, refusal)
 }
 
-/**
- * Returns the prompts for the destination of copies.
- * @param first the choices that are listed before the disks
- */
+/** Returns the prompts for the destination of copies. */
 export function copyDestinationQuestions(
   key: string,
-  first: (answers: Answers) => readonly Choice[],
+  choices: (answers: Answers) => Promise<readonly Choice[]>,
   refusal: Refusal,
 ): Question[] {
-  const list = {
-    ask: 'Where do you want to keep a second copy?',
-    choices: async (answers: Answers) => [...first(answers), ...(await diskChoices())],
-  }
+  const list = {ask: 'Where do you want to keep a second copy?', choices}
   const other = {text: 'Another folder, or a server', ask: 'Folder or restic URL, e.g. sftp:me@nas:/copies:'}
   return destinationQuestions(key, list, other, refusal)
 }
@@ -127,14 +121,14 @@ export function ntfyServerQuestion(key: string): Question {
 /** Returns the prompts of `autopilot add copy`, for a command line without a destination. */
 export function copyQuestions(
   typed: Typed,
-  storages: readonly Choice[],
+  destinations: readonly Choice[],
   refusal: Refusal,
   environment: AppEnvironment,
 ): Question[] {
   const parsed = (answers: Answers) => parseDestination(answers['destination']?.[0] ?? '', environment)
   const isFolder = (answers: Answers): boolean => parsed(answers).unwrapOr(undefined)?.key === 'root'
   const questions: Question[] = [
-    ...copyDestinationQuestions('destination', () => storages, refusal),
+    ...copyDestinationQuestions('destination', async () => destinations, refusal),
     {...removableQuestion, when: isFolder},
     {...encryptQuestion('copies'), when: isFolder},
     {

@@ -9,7 +9,7 @@ import {storageLabel} from '../../destinations/estimate/capacity.js'
 import {exceptMatcher} from '../../config/guest-services.js'
 import {draftOf, needsOwnBackup} from '../../platforms/proxmox/discovery.js'
 import {nameList} from '../../core/settings/notification.js'
-import {storageChoices} from '../add/disks.js'
+import {diskChoices, storageChoices} from '../add/disks.js'
 import {
   copyDestinationQuestions,
   encryptQuestion,
@@ -47,9 +47,10 @@ export function initQuestions(
     ...(cluster === undefined || isReadOnly ? [] : [updates]),
     ...copyDestinationQuestions(
       '--copy-to',
-      (answers) => [
+      async (answers) => [
         {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add copy'},
         ...storageChoices(cluster?.storages ?? [], answers['--storage']?.[0] ?? cluster?.best),
+        ...(await diskChoices(answers['--root'] ?? [])),
       ],
       (copy, answers) => refusal({...answers, '--copy-to': [copy]}),
     ),

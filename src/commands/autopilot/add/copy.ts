@@ -12,7 +12,7 @@ import {
   type CopyAddress,
 } from '../../../autopilot/setup/add/copy.js'
 import {checkDestination, prepareDestination} from '../../../autopilot/setup/add/destination-check.js'
-import {copyStorages} from '../../../autopilot/setup/add/disks.js'
+import {copyChoices} from '../../../autopilot/setup/add/disks.js'
 import {localPath} from '../../../autopilot/setup/add/folders.js'
 import {copyQuestions, refusalOf} from '../../../autopilot/setup/add/questions.js'
 import {destinationsOf} from '../../../autopilot/core/settings/target.js'
@@ -57,7 +57,7 @@ export default class AutopilotAddCopy extends AddCommand {
 
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     if (typed.args['destination'] !== undefined) return []
-    const storages = await copyStorages(await this.open())
+    const choices = await copyChoices(await this.open())
     const refusal = async (answer: string): Promise<string | undefined> => {
       const copy = parseDestination(answer, this.environment)
       if (copy.isErr()) return refusalOf(copy)
@@ -66,7 +66,7 @@ export default class AutopilotAddCopy extends AddCommand {
       return this.refusal(addition, typed.flags)
     }
 
-    return copyQuestions(typed, storages, refusal, this.environment)
+    return copyQuestions(typed, choices, refusal, this.environment)
   }
 
   async run(): Promise<object> {

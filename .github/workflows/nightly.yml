@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [slow, system, standalone, conformance, soak]
+        part: [slow, system, standalone, conformance, soak, load]
     # The system tests use Debian's packages. They need root to start Docker and libvirt, and to create namespaces.
     container:
       image: node:20-bookworm
@@ -29,3 +29,7 @@ jobs:
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm ci
       - run: npm run test:long -- ${{ matrix.part }}
+        # A release runs the usual rounds. Each night searches further, with a new seed.
+        env:
+          SOAK_SCALE: ${{ github.event_name == 'schedule' && 10 || 1 }}
+          SOAK_SEED: ${{ github.event_name == 'schedule' && github.run_id || 1 }}

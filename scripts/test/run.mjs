@@ -13,7 +13,7 @@ import quickRestic from '../../test/system/quick-restic.cjs'
 import {filesOf, ROOT} from './suites.mjs'
 
 const MOCHA = path.join(ROOT, 'node_modules/mocha/bin/mocha.js')
-const LONG = ['slow', 'system', 'standalone', 'conformance', 'soak']
+const LONG = ['slow', 'system', 'standalone', 'conformance', 'soak', 'load']
 const SMOKE_TAG = '@smoke'
 /** Tests with real programs wait for half of their time: restic, for example, sleeps whenever it takes a lock. */
 const SYSTEM_JOBS = 6
@@ -70,8 +70,9 @@ const SUITES = {
   },
   conformance: () =>
     node(['test/conformance/single-node.mjs']) && node(['--import=tsx', 'test/conformance/cluster.mjs']),
-  soak: () =>
-    installPrograms() && buildBaseImage() && mocha(['--timeout=1h', ...filesOf('soak')], {isolated: true, jobs: 1}),
+  soak: () => installPrograms() && buildBaseImage() && systemTests(['--timeout=5h', ...filesOf('soak')]),
+  // These tests measure response times, so nothing else may run beside them.
+  load: () => mocha(filesOf('load'), {isolated: true, jobs: 1}),
 }
 
 function chosenSuites() {

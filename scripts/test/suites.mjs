@@ -14,6 +14,7 @@ const SUITE_OF_FOLDER = new Map([
   ['e2e', 'integration'],
   ['system', 'system'],
   ['soak', 'soak'],
+  ['load', 'load'],
   ['live', 'live'],
 ])
 

@@ -1,7 +1,8 @@
 import {expect} from 'chai'
 import {autopilotKills} from '../helpers/autopilot-kills.js'
+import {soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 200)
+const ROUNDS = soakRounds(20)
 
 describe('an autopilot that is killed', () => {
   it(`the autopilot resumes after each of ${ROUNDS} kills`, async () => {

@@ -5,9 +5,9 @@ import {copyKills, ROUTES, type CopyRoute} from '../helpers/copy-kills.js'
 import {CopyLab} from '../helpers/copy-lab.js'
 import {dice} from '../helpers/random-clusters.js'
 import {S3Server} from '../helpers/s3-server.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 250)
-const seed = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
+const ROUNDS = soakRounds(25)
 /** One in five interruptions cuts the connection. Several destinations wait concurrently for the server to time out. */
 const CUTS = Math.ceil(ROUNDS / 5)
 const AT_ONCE = 5
@@ -23,7 +23,7 @@ async function interrupt(route: CopyRoute, trial: {kills: number; cuts: number},
       route,
       ...trial,
       mebibytes: route === 'files to a folder' ? 4 : 24,
-      random: dice(seed + offset),
+      random: dice(SEED + offset),
     })
   } finally {
     await s3.stop()
@@ -37,7 +37,7 @@ function expectWhole(results: readonly Awaited<ReturnType<typeof interrupt>>[]):
   expect(sent.reduce((sum, share) => sum + share, 0) / sent.length).to.be.lessThan(MAX_SENT)
 }
 
-describe(`copies that are interrupted ${ROUNDS} times (SOAK_SEED=${seed})`, () => {
+describe(`copies that are interrupted ${ROUNDS} times (SOAK_SEED=${SEED})`, () => {
   for (const [index, route] of ROUTES.entries())
     it(`copies from ${route} complete despite ${KILLS} kills`, async () => {
       expectWhole([await interrupt(route, {kills: KILLS, cuts: 0}, index)])

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {randomDay} from '../helpers/random-days.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 10_000)
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
+const ROUNDS = soakRounds(300)
 
 describe(`${ROUNDS} random orders of backup, restore, update, retention, kill and outage`, () => {
   it(`random operations leave no guest stopped, locked or half restored, and no backup missed or wrongly deleted (seed ${SEED})`, async () => {

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {hostileTrials} from '../helpers/hostile-folder.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1e9)
-const TRIALS = Number(process.env['SOAK_ROUNDS'] ?? 1000)
+const TRIALS = soakRounds(100)
 
 describe('a backup folder that an attacker can write to', () => {
   it(`a tampered backup changes no other files and is never reported as ok, in ${TRIALS} restores (seed ${SEED})`, async () => {

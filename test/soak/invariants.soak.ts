@@ -3,10 +3,9 @@ import fc from 'fast-check'
 
 import {loadSchema} from '../../src/schema/schema.js'
 import {live, operations} from '../helpers/random-operations.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const seed = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
-
-describe(`thousands of random histories (SOAK_SEED=${seed})`, () => {
+describe(`random histories (SOAK_SEED=${SEED})`, () => {
   for (const version of ['8.4', '9.2'] as const) {
     it(`random histories leave a Proxmox VE ${version} cluster consistent`, async () => {
       const schema = loadSchema(version)
@@ -14,7 +13,7 @@ describe(`thousands of random histories (SOAK_SEED=${seed})`, () => {
         fc.asyncProperty(operations, async (history) => {
           expect(await live(schema, history)).to.deep.equal([])
         }),
-        {numRuns: 5000, seed},
+        {numRuns: soakRounds(500), seed: SEED},
       )
     })
   }

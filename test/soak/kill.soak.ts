@@ -1,13 +1,13 @@
 import {expect} from 'chai'
 
 import {killRounds} from '../helpers/kill-rounds.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = 200
-const seed = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 31))
+const ROUNDS = soakRounds(20)
 
-describe(`a simulator that is killed ${ROUNDS} times (SOAK_SEED=${seed})`, () => {
+describe(`a simulator that is killed ${ROUNDS} times (SOAK_SEED=${SEED})`, () => {
   it('a killed simulator keeps every acknowledged write, and stays consistent', async () => {
-    const {broken, writes} = await killRounds({rounds: ROUNDS, seed})
+    const {broken, writes} = await killRounds({rounds: ROUNDS, seed: SEED})
     expect(broken).to.deep.equal([])
     expect(writes).to.be.above(ROUNDS)
   })

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {killedRuns} from '../helpers/killed-runs.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 200)
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
+const ROUNDS = soakRounds(20)
 
 describe(`${ROUNDS} backups and restores that are killed`, () => {
   it(`killed backups and restores complete on resume, and all services run again (seed ${SEED})`, async () => {

@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {liarGuests} from '../helpers/liar-guests.js'
 import {liarTrials, retentionTrials} from '../helpers/liar-trials.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1e9)
-const SERVICES = Number(process.env['SOAK_ROUNDS'] ?? 300)
+const SERVICES = soakRounds(30)
 
 describe('backups that the autopilot reports as ok', () => {
   it(`every ok backup of ${SERVICES} services can be restored despite faults (seed ${SEED})`, async () => {

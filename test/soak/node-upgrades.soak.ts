@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {upgradeTrials} from '../helpers/upgrade-trials.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 10_000)
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
+const ROUNDS = soakRounds(1000)
 
 describe(`upgrades of ${ROUNDS} random clusters (SOAK_SEED=${SEED})`, () => {
   it('node upgrades never break the quorum, or mistake a running node for a restarted one', async () => {
@@ -11,7 +11,7 @@ describe(`upgrades of ${ROUNDS} random clusters (SOAK_SEED=${SEED})`, () => {
   })
 
   it('node upgrades end like uninterrupted ones after at least 100 kills', async () => {
-    const {kills, wrongs} = await upgradeTrials(Math.ceil(ROUNDS / 50), SEED, {deaths: 3, powerFailures: 0})
+    const {kills, wrongs} = await upgradeTrials(200, SEED, {deaths: 3, powerFailures: 0})
     expect(wrongs).to.deep.equal([])
     expect(kills).to.be.above(100)
   })

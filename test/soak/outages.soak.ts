@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {randomOutages} from '../helpers/random-outages.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 10_000)
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
+const ROUNDS = soakRounds(300)
 
 describe(`messages about ${ROUNDS} random outages`, () => {
   it(`are true in the end, name no cause twice, and leave out none (seed ${SEED})`, async () => {

@@ -1,14 +1,14 @@
 import {expect} from 'chai'
 
 import {tryPlans} from '../helpers/plan-trials.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const CLUSTERS = 2000
-const first = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 30))
+const CLUSTERS = soakRounds(200)
 
-describe(`plans over ${CLUSTERS} random clusters (SOAK_SEED=${first})`, () => {
+describe(`plans over ${CLUSTERS} random clusters (SOAK_SEED=${SEED})`, () => {
   it('placement plans break no rule at any step, and are complete whenever a complete plan exists', () => {
     const faults: string[] = []
-    for (let seed = first; seed < first + CLUSTERS && faults.length < 10; seed++) faults.push(...tryPlans(seed))
+    for (let seed = SEED; seed < SEED + CLUSTERS && faults.length < 10; seed++) faults.push(...tryPlans(seed))
     expect(faults).to.deep.equal([])
   })
 })

@@ -1,8 +1,8 @@
 import {interruptedRestoreTest} from '../helpers/interrupted-restore-test.js'
 import {UpdateLab} from '../helpers/update-lab.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 200)
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
+const ROUNDS = soakRounds(20)
 
 describe(`${ROUNDS} restore tests that are killed at random points`, () => {
   it(`killed restore tests leave no guests behind, and touch no other guests (seed ${SEED})`, async () => {

@@ -2,10 +2,10 @@ import {expect} from 'chai'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {nameTrials} from '../helpers/name-trials.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 50)
+const ROUNDS = soakRounds(5)
 const ORDERS = 20 * ROUNDS
-const seed = Number(process.env['SOAK_SEED'] ?? Math.floor(Math.random() * 2 ** 30))
 
 /** Scripts that wait for nothing, while the cluster's list of guests lags as that of a real one. `!` before a command: it ends with 5. */
 const SCRIPTS: Readonly<Record<string, readonly string[]>> = {
@@ -62,9 +62,9 @@ describe(`${ROUNDS} rounds of scripts that wait for nothing`, () => {
   }
 })
 
-describe(`names and VMIDs that are used again at once, in ${ORDERS} random orders (SOAK_SEED=${seed})`, () => {
+describe(`names and VMIDs that are used again at once, in ${ORDERS} random orders (SOAK_SEED=${SEED})`, () => {
   it('reused names and VMIDs never create a duplicate guest or select the wrong one', async () => {
-    const {outcomes, wrongs} = await nameTrials(ORDERS, seed, 4)
+    const {outcomes, wrongs} = await nameTrials(ORDERS, SEED, 4)
     process.stdout.write(`${outcomes.join('\n')}\n`)
     expect(wrongs).to.deep.equal([])
     // Each command did something.

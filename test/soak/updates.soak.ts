@@ -1,8 +1,8 @@
 import {interruptedUpdate} from '../helpers/interrupted-update.js'
 import {UpdateLab} from '../helpers/update-lab.js'
+import {SEED, soakRounds} from '../helpers/soak.js'
 
-const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? 50)
-const SEED = Number(process.env['SOAK_SEED'] ?? Date.now() % 1_000_000)
+const ROUNDS = soakRounds(5)
 
 describe(`${ROUNDS} bad updates that are interrupted at random points`, () => {
   it(`interrupted bad updates are rolled back, or print the next step (seed ${SEED})`, async () => {

@@ -6,9 +6,10 @@ import http from 'node:http'
 import net, {type AddressInfo, type Server, type Socket} from 'node:net'
 import {fileURLToPath} from 'node:url'
 import {ConfigFolder} from '../helpers/config-folder.js'
+import {soakRounds} from '../helpers/soak.js'
 
 const SERVICES = 480
-const SECONDS = Number(process.env['SOAK_SECONDS'] ?? 300)
+const SECONDS = soakRounds(30)
 const MAX_MIB = 200
 const bin = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 

@@ -70,12 +70,6 @@ export function tarOfPart(payload: Payload, id: string, part: BackupPart | undef
   })
 }
 
-/** Returns the directories above an absolute path, from `/` downwards. */
-export function parentsOf(file: string): string[] {
-  const parent = path.dirname(file)
-  return parent === file ? [] : [...parentsOf(parent), parent]
-}
-
 /**
  * Saves one file or folder from a backup to a temporary tar file, so that the `use` callback can read it twice with
  * only one download. If the disk has too little free space, the data is streamed instead. Returns the failures of

@@ -1,8 +1,8 @@
-import {posix} from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
+import {commonTree} from '../../backup/changes/paths.js'
 
 /** With more unreadable paths than this below one backed-up path, their common folder is reported instead. */
 const MAX_PATHS = 5
@@ -46,7 +46,7 @@ export function withUnreadable(
     const files = sorted.filter((file) => isWithin(file, root))
     const first = files[0]
     if (first !== undefined && files.length > MAX_PATHS) {
-      const name = commonFolder(files)
+      const name = commonTree(files)
       const problem = `cannot read ${files.length} files or folders in it, such as ${first} (${unreadable.get(first)})`
       result.set(name, {...(result.get(name) ?? {name, leftOut: problem}), problem, remedy: REMEDY})
       continue
@@ -60,10 +60,4 @@ export function withUnreadable(
   }
 
   return [...result.values()]
-}
-
-function commonFolder(files: readonly string[]): string {
-  let folder = files[0]!
-  for (const file of files) while (!isWithin(file, folder)) folder = posix.dirname(folder)
-  return folder
 }

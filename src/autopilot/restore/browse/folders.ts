@@ -3,10 +3,10 @@ import {okAsync} from 'neverthrow'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {FileEntry, Backup} from '../../core/state/catalog-records.js'
-import {isWithin} from '../../core/programs/paths.js'
 import {absoluteName} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {listFiles, parentsOf} from '../../platforms/files/restore-part.js'
+import {listFiles} from '../../platforms/files/restore-part.js'
+import {commonTree} from '../../backup/changes/paths.js'
 import {withoutChecksum} from './listing.js'
 
 export interface FolderEntry {
@@ -90,9 +90,7 @@ export class FolderBrowser {
  * Returns the deepest path that contains all backed-up paths. If only one file was backed up, that is the file itself.
  */
 function commonFolder({components = []}: Backup): string {
-  const names = components.map(({name}) => name).filter((name) => path.isAbsolute(name))
-  const [first = '/'] = names
-  return [...parentsOf(first), first].findLast((folder) => names.every((name) => isWithin(name, folder))) ?? '/'
+  return commonTree(components.map(({name}) => name).filter((name) => path.isAbsolute(name)))
 }
 
 /** Sums up file counts and sizes for each entry of a folder, without keeping the files in memory. */

@@ -201,14 +201,7 @@ export class TarListing {
   files = 0
   bytes = 0
 
-  /**
-   * @param onData called with the contents of each file, before `onFile`. The holes of sparse files are passed as
-   * zeros.
-   */
-  constructor(
-    private readonly onFile: (file: ArchivedFile) => Promise<void> | void,
-    private readonly onData: (data: Uint8Array) => void = () => {},
-  ) {}
+  constructor(private readonly onFile: (file: ArchivedFile) => Promise<void> | void) {}
 
   /** Passes a tar stream through unchanged while listing its files. Errors in the archive are reported by `end`. */
   async *through(chunks: Chunks): AsyncGenerator<Uint8Array> {
@@ -232,7 +225,7 @@ export class TarListing {
 
   async #read(chunk: Uint8Array): Promise<void> {
     for (const piece of this.#splitter.split(chunk)) {
-      if (piece.kind === 'header') this.#entry = new EntryReader(piece.header, this.onData)
+      if (piece.kind === 'header') this.#entry = new EntryReader(piece.header)
       else if (piece.kind === 'contents') this.#entry?.update(piece.bytes)
       if (this.#entry?.missingBytes !== 0) continue
       const file = this.#entry.end()
@@ -252,20 +245,18 @@ class EntryReader {
   readonly #holes: SparseContents | undefined
   missingBytes: number
 
-  constructor(
-    private readonly header: TarHeader,
-    private readonly onData: (data: Uint8Array) => void,
-  ) {
+  constructor(private readonly header: TarHeader) {
     const {sparseBytes, storedBytes, type} = header
     this.missingBytes = storedBytes
     this.#isFile = type === 'file' || type === 'contiguous-file'
-    this.#holes = sparseBytes === undefined ? undefined : new SparseContents((data) => this.#take(data), sparseBytes)
+    this.#holes =
+      sparseBytes === undefined ? undefined : new SparseContents((data) => this.#hash.update(data), sparseBytes)
   }
 
   update(data: Uint8Array): void {
     this.missingBytes -= data.length
     if (this.#holes !== undefined) this.#holes.update(data)
-    else if (this.#isFile) this.#take(data)
+    else if (this.#isFile) this.#hash.update(data)
   }
 
   end(): ArchivedFile {
@@ -278,11 +269,6 @@ class EntryReader {
       ...(this.#isFile && {sizeBytes: sparseBytes ?? storedBytes, sha256: this.#hash.digest('hex')}),
       ...(link !== '' && {link}),
     }
-  }
-
-  #take(data: Uint8Array): void {
-    this.#hash.update(data)
-    this.onData(data)
   }
 }
 

@@ -3,6 +3,7 @@ import {
   BLOCK,
   numberAt,
   padded,
+  paxRecord,
   TarSplitter,
   withField,
   type ByteString,
@@ -175,16 +176,10 @@ export function encodeHeader(entry: TarEntry): Buffer {
     gid,
     mtime,
   }
-  const records = [...Object.entries(fields), ...attributes].map(([key, value]) => encodeRecord(key, value)).join('')
+  const records = [...Object.entries(fields), ...attributes].map(([key, value]) => paxRecord(key, value)).join('')
   const paxHeader = encodeBlock('./PaxHeader', 'x', records.length, entry)
   const header = encodeBlock(name, String(TYPES.indexOf(type)), storedBytes, entry)
   return Buffer.concat([paxHeader, Buffer.from(inBlocks(records), 'latin1'), header, Buffer.from(map)])
-}
-
-/** Encodes a PAX record. Its length prefix counts its own digits. */
-function encodeRecord(key: ByteString, value: ByteString | number): ByteString {
-  const text = ` ${key}=${value}\n`
-  return `${text.length + String(text.length + String(text.length).length).length}${text}`
 }
 
 function encodeBlock(name: ByteString, flag: string, size: number, entry: TarEntry): Buffer {

@@ -326,8 +326,8 @@ function withFixedPlaceholder(blocks: Buffer): Buffer {
 export function withRecords(blocks: Buffer, records: Readonly<Record<string, string>>): Buffer {
   const hasRecords = blocks.toString('latin1', TYPE_OFFSET, TYPE_OFFSET + 1) === 'x'
   const size = hasRecords ? numberAt(blocks, SIZE_OFFSET, 12) : 0
-  const added = Object.entries(records).map(([key, value]) => paxRecord(key, value))
-  const body = Buffer.concat([blocks.subarray(BLOCK, BLOCK + size), ...added])
+  const added = Object.entries(records).map(([key, value]) => paxRecord(toBytes(key), toBytes(value)))
+  const body = Buffer.concat([blocks.subarray(BLOCK, BLOCK + size), Buffer.from(added.join(''), 'latin1')])
   const header = withField(blocks.subarray(0, BLOCK), TYPE_OFFSET, 'x')
   return Buffer.concat([
     withField(header, SIZE_OFFSET, `${body.length.toString(8).padStart(11, '0')}\0`),
@@ -337,12 +337,11 @@ export function withRecords(blocks: Buffer, records: Readonly<Record<string, str
   ])
 }
 
-function paxRecord(key: string, value: string): Buffer {
+export function paxRecord(key: ByteString, value: ByteString | number): ByteString {
   const text = ` ${key}=${value}\n`
-  const bytes = Buffer.byteLength(text)
   // A pax record starts with its length, which includes the digits of the length itself.
-  const digits = String(bytes + String(bytes).length).length
-  return Buffer.from(`${bytes + digits}${text}`)
+  const digits = String(text.length + String(text.length).length).length
+  return `${text.length + digits}${text}`
 }
 
 /** Returns a copy of a header block with another value in a field, and with the matching checksum. */

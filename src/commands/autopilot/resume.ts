@@ -4,11 +4,9 @@ import {Args} from '@oclif/core'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {resultsOf} from '../../cli/output/results.js'
 import {runHistory} from '../../autopilot/core/runs/history.js'
-import {type BackupOptions, BackupRuns} from '../../autopilot/backup/backup.js'
+import type {BackupOptions} from '../../autopilot/backup/backup.js'
 import type {RunResult} from '../../autopilot/core/runs/service-runs.js'
 import type {Failure} from '../../domain/failure.js'
-import type {RunKind} from '../../autopilot/core/state/state.js'
-import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import {type RunTexts, AutopilotCommand, runFlags} from '../../autopilot/cli/command.js'
 import {
   BACKUPS,
@@ -22,15 +20,10 @@ import {
   UPGRADES,
 } from '../../autopilot/cli/output/runs.js'
 import {recoveryArguments, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
-import {RestoreRuns} from '../../autopilot/backup/restore.js'
-import {CopyRuns} from '../../autopilot/backup/copy.js'
-import {RestoreTests} from '../../autopilot/restore/restore-tests/runs.js'
-import {StartRuns, StopRuns} from '../../autopilot/platforms/power.js'
-import {RollbackRuns} from '../../autopilot/updates/rollback.js'
-import {UpdateRuns} from '../../autopilot/updates/update.js'
 import {DRILLS, runDrill, drillReportOf} from '../../autopilot/cli/drill.js'
 import {nodeUpgradeService} from '../../autopilot/cli/nodes.js'
 import {NodeUpgrades} from '../../autopilot/updates/nodes/runs.js'
+import {runsOf, type Runs} from '../../autopilot/server/daemon/kinds.js'
 
 const RECENT_RUNS = 100
 
@@ -38,21 +31,16 @@ interface Resumable {
   resume(run: string, options: BackupOptions): Promise<Result<RunResult<object>, Failure>>
 }
 
-/** The kinds of runs that can be resumed without any extra flags. */
-const KINDS: Readonly<
-  Record<
-    Exclude<RunKind, 'drill' | 'recover' | 'upgrade'>,
-    readonly [new (autopilot: Autopilot) => Resumable, RunTexts<never>]
-  >
-> = {
-  backup: [BackupRuns, BACKUPS],
-  copy: [CopyRuns, COPIES],
-  restore: [RestoreRuns, RESTORES],
-  'restore-test': [RestoreTests, RESTORE_TESTS],
-  rollback: [RollbackRuns, ROLLBACKS],
-  start: [StartRuns, STARTS],
-  stop: [StopRuns, STOPS],
-  update: [UpdateRuns, UPDATES],
+/** The output for each kind of run that can be resumed without any extra flags. */
+const TEXTS: Readonly<Record<keyof Runs, RunTexts<never>>> = {
+  backup: BACKUPS,
+  copy: COPIES,
+  restore: RESTORES,
+  'restore-test': RESTORE_TESTS,
+  rollback: ROLLBACKS,
+  start: STARTS,
+  stop: STOPS,
+  update: UPDATES,
 }
 
 export default class AutopilotResume extends AutopilotCommand {
@@ -121,7 +109,6 @@ export default class AutopilotResume extends AutopilotCommand {
       return resume(new NodeUpgrades(autopilot, nodes), UPGRADES)
     }
 
-    const [type, words] = KINDS[kind]
-    return resume(autopilot.part(type), words)
+    return resume(runsOf(autopilot)[kind], TEXTS[kind])
   }
 }

@@ -9,21 +9,17 @@ import {UpdateRuns} from '../../updates/update.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {RunKind} from '../../core/state/state.js'
 
-/**
- * Factories for the runner of each kind of job, such as backups. Every run gets a new runner, so that it uses no cached
- * data from an earlier run.
- */
+/** Returns the runner of each kind of job, such as backups. */
 export function runsOf(autopilot: Autopilot) {
-  const now = autopilot.fresh()
   return {
-    backup: now.part(BackupRuns),
-    copy: now.part(CopyRuns),
-    restore: now.part(RestoreRuns),
-    'restore-test': now.part(RestoreTests),
-    rollback: now.part(RollbackRuns),
-    start: now.part(StartRuns),
-    stop: now.part(StopRuns),
-    update: now.part(UpdateRuns),
+    backup: autopilot.part(BackupRuns),
+    copy: autopilot.part(CopyRuns),
+    restore: autopilot.part(RestoreRuns),
+    'restore-test': autopilot.part(RestoreTests),
+    rollback: autopilot.part(RollbackRuns),
+    start: autopilot.part(StartRuns),
+    stop: autopilot.part(StopRuns),
+    update: autopilot.part(UpdateRuns),
   }
 }
 export type Runs = ReturnType<typeof runsOf>

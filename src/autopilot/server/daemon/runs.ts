@@ -303,7 +303,8 @@ export class DaemonRuns {
   }
 
   private runs(): Runs {
-    return runsOf(this.autopilot)
+    // Every run gets a new runner, so that it uses no cached data from an earlier run.
+    return runsOf(this.autopilot.fresh())
   }
 
   /** Executes the remaining steps of a run, logs the result and sends the resulting alerts. */

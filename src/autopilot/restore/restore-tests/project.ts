@@ -164,13 +164,7 @@ function start(sandbox: Sandbox, sources: ReadonlySet<string>, scratch: string, 
 }
 
 async function problemsOf({name, recorded}: Sandbox, programs: Programs): Promise<Result<ContainerProblem[], Failure>> {
-  const services = recorded.map((service) => ({
-    name: service.name,
-    isJob: service.isJob,
-    isOptional: false,
-    binds: [],
-    volumes: [],
-  }))
+  const services = recorded.map((service) => ({name: service.name, isJob: service.isJob, isOptional: false}))
   // Servers must keep running, whereas one-off jobs may exit. Identify servers from the configuration in the backup,
   // because the test containers lack the original ports and restart policies.
   const servers = recorded.filter((service) => isServer(service)).map((service) => service.name)

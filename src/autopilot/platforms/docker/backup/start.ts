@@ -185,7 +185,7 @@ function waitUntilHealthy(
       const problems = containerProblems(
         containers.map(({name, service: key}) => {
           const isJob = services.find((candidate) => candidate.name === key)?.isJob ?? false
-          return {name, isJob, isOptional: false, binds: [], volumes: []}
+          return {name, isJob, isOptional: false}
         }),
         containers.map((container) => ({...container, service: container.name})),
       )

@@ -126,9 +126,11 @@ export interface ContainerProblem {
   readonly state: 'failed' | 'restarting' | 'starting'
 }
 
+type ExpectedService = Pick<ComposeService, 'isJob' | 'isOptional' | 'name'>
+
 /** Returns the health problems of a Compose project, such as missing or stopped containers. */
 export function containerProblems(
-  services: readonly ComposeService[],
+  services: readonly ExpectedService[],
   containers: readonly Container[],
 ): ContainerProblem[] {
   if (containers.length === 0) return [{text: 'the project is down: it has no containers', state: 'failed'}]
@@ -147,12 +149,12 @@ export function containerProblems(
  */
 export function problemsWithoutProject(containers: readonly Container[]): ContainerProblem[] {
   return containerProblems(
-    containers.map(({name}) => ({name, isJob: false, isOptional: false, binds: [], volumes: []})),
+    containers.map(({name}) => ({name, isJob: false, isOptional: false})),
     containers.map((container) => ({...container, service: container.name})),
   )
 }
 
-function problemOf({isJob, isOptional, name}: ComposeService, container: Container): ContainerProblem | undefined {
+function problemOf({isJob, isOptional, name}: ExpectedService, container: Container): ContainerProblem | undefined {
   const {exitCode, health, restarts, status} = container
   switch (status) {
     case 'running':

@@ -1,25 +1,20 @@
 import {asTime} from '../../cli/output/human.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {Finding, Backup} from '../core/state/catalog-records.js'
+import type {Backup} from '../core/state/catalog-records.js'
 import {isNewer, shortBackupId} from '../backup/catalog/selection.js'
 import {heldBackups} from '../backup/lookup.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-
-/** A backup that is kept from deletion because of suspected data loss: later backups may lack some of its data. */
-export interface Held {
-  readonly finding: Finding
-  readonly backup: Backup
-}
+import type {HeldBackup} from '../restore/recover/backups.js'
 
 /** Returns the backups older than `chosen` that are being kept because of suspected data loss, oldest first. */
-export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): Held[] {
+export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): HeldBackup[] {
   return heldBackups(autopilot, service)
     .filter(({backup}) => isNewer(chosen, backup))
     .sort((a, b) => a.backup.time - b.backup.time)
 }
 
-export function heldWarning({backup, finding}: Held): string {
+export function heldWarning({backup, finding}: HeldBackup): string {
   return `${finding.message} (finding ${finding.id}). The backup ${datedId(backup)} is from before this problem. To restore that backup instead, add --backup ${shellWord(backup.id)}`
 }
 

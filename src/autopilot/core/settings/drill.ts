@@ -1,5 +1,6 @@
 import {defined} from '../../../domain/defined.js'
 import {formatDuration} from '../../../domain/time/duration.js'
+import type {Dependent} from './health-check.js'
 
 /** A disaster recovery drill, such as for the loss of a node. Its steps are restores and manual tasks. */
 export interface Drill {
@@ -11,13 +12,8 @@ export interface Drill {
 /** A drill step: either the description of a manual task, or a list of services to restore. */
 export type DrillStep = string | {readonly restore: readonly string[]}
 
-interface Restorable {
-  readonly name: string
-  readonly dependsOn: readonly string[]
-}
-
 /** Returns the names of services and their dependencies. Dependencies come first. */
-export function inDependencyOrder(names: readonly string[], services: readonly Restorable[]): string[] {
+export function inDependencyOrder(names: readonly string[], services: readonly Dependent[]): string[] {
   const known = new Map(services.map((service) => [service.name, service.dependsOn]))
   const ordered = new Set<string>()
   const visited = new Set<string>()

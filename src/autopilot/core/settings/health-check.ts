@@ -29,7 +29,7 @@ export function isChecked({checks, guest}: {readonly checks: readonly unknown[];
   return checks.length > 0 || guest !== undefined
 }
 
-interface Dependent {
+export interface Dependent {
   readonly name: string
   readonly dependsOn: readonly string[]
 }

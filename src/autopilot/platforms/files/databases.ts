@@ -4,6 +4,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import {withCleanup, type Async} from '../../core/drivers/payload.js'
+import type {Captured} from '../../core/drivers/source.js'
 import {captureDatabases, watchFiles} from '../databases/capture.js'
 import {databaseComponents, manifestOf, replacedFiles} from '../databases/components.js'
 import {writersOf, type Writer} from '../databases/containers.js'
@@ -39,13 +40,6 @@ interface Sources {
   readonly programs: Programs
 }
 
-export interface WithDatabases<T> {
-  readonly value: T
-  readonly components: readonly Component[]
-  /** Set if a container or systemd unit was paused or stopped for the backup, and might not have been resumed. */
-  readonly cleanupFailure?: Failure
-}
-
 /**
  * Predicts the backup method for each database of a service. Fails with `config-invalid` or `not-found` if a configured
  * database is not among the service's files. Also passes on the failures of `findDatabases`.
@@ -65,7 +59,7 @@ export function withDatabases<T>(
   sources: Sources,
   {previous, run}: {readonly previous: readonly Component[] | undefined; readonly run: string},
   use: (overlay: Overlay) => Async<T>,
-): Async<WithDatabases<T>> {
+): Async<Omit<Captured<T>, 'warnings'>> {
   const {files, programs, selection, service} = sources
   const host = new Shell(programs, service.host, undefined)
   const stage = {service, host, folder: temporaryFolder(run, service.name)}

@@ -21,35 +21,29 @@ import type {DrainPlan} from '../../../domain/migration/drain.js'
 import {blockedText} from '../../../domain/migration/plan.js'
 import {maintenanceCommand, nodeNotFound} from '../../../domain/node/node.js'
 import {takesMemory} from '../../../domain/placement/facts.js'
-import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {notSimulated} from '../../../domain/shell/simulation.js'
 import {counted, trimmedLines} from '../../../domain/text/lines.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
-import type {Programs} from '../../core/programs/program.js'
 import {ClusterInfoRepository} from '../../../repositories/cluster/cluster.js'
 import {NodeInfoRepository} from '../../../repositories/node/info.js'
 import {NodeRepository} from '../../../repositories/node/nodes.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
-import {asRoot} from '../../core/programs/guest-programs.js'
+import {asRoot, type GuestAccess} from '../../core/programs/guest-programs.js'
 import {ProgramInstaller} from '../installer.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import {DrainService, type DrainSettings} from '../../../services/migration/drain.js'
 import {MaintenanceMode} from '../../../services/migration/maintenance.js'
 import {ReturnService} from '../../../services/migration/return.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
-import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {Service} from '../../../services/service.js'
 import type {UpgradingNodes} from './runs.js'
 
-export interface NodeUpgradeSettings {
-  readonly ssh: SshSettings | undefined
-  readonly programs: Programs
+export interface NodeUpgradeSettings extends GuestAccess {
   readonly drains: DrainSettings
   /** Number of guests to move at the same time. */
   readonly parallel: number
-  readonly waitOptions: () => WaitOptions
   readonly maxBackupAgeSeconds: number
   /**
    * IDs of backups that are damaged or much smaller than earlier ones. They are ignored when checking that each guest

@@ -1,5 +1,6 @@
 import type {GuestType} from '../../../../domain/guest.js'
 import type {Desired} from '../../../../domain/resource/resource.js'
+import type {Recovery} from '../../../core/drivers/restorer.js'
 import type {Note} from '../../bundle/bundle.js'
 
 export type {Note}
@@ -31,8 +32,7 @@ export interface NameMapping {
   readonly reason: string
 }
 
-export interface GuestPlan {
-  readonly vmid: number
+export interface GuestPlan extends Recovery {
   /**
    * What the recovery does with the guest. `exists` means that an earlier attempt has already restored it. `blocked`
    * means that it cannot be restored, and `reason` says why.
@@ -41,15 +41,6 @@ export interface GuestPlan {
   readonly reason?: Note
   /** The node to restore the guest to. If the guest already exists, this is its current node. */
   readonly node: string
-  /** Maps each old storage that had a disk of the guest to the storage that the disk is restored to. */
-  readonly storages: Readonly<Record<string, string>>
-  /** Maps the guest's old network bridges to the new ones, where they differ. */
-  readonly bridges: Readonly<Record<string, string>>
-  /**
-   * The guest settings to omit from the restore, because they refer to a device, folder or file that the new node
-   * lacks.
-   */
-  readonly without: readonly string[]
 }
 
 export interface ClusterPlan {

@@ -9,19 +9,7 @@ import type {Fields} from '../../platforms/service-kind.js'
 import {isSameAddress} from '../../core/backup-folder.js'
 import {newTopicUrl} from '../add/alert.js'
 import {parseDestination, PendingPassword, REMOVABLE_MAX_AGE} from '../add/copy.js'
-
-/** The flags of `autopilot init` about alerts and copies. */
-export interface ChoiceFlags {
-  readonly notify?: 'mail' | 'phone' | undefined
-  readonly 'ntfy-server'?: string | undefined
-  readonly 'mail-to'?: string | undefined
-  readonly 'mail-server'?: string | undefined
-  readonly 'mail-user'?: string | undefined
-  readonly 'mail-password-file'?: string | undefined
-  readonly 'copy-to'?: string | undefined
-  readonly removable?: boolean | undefined
-  readonly encrypt?: boolean | undefined
-}
+import type {AnswerFlags} from './flags.js'
 
 /** A new ntfy topic, and the file that holds its URL. */
 export interface Topic {
@@ -40,7 +28,7 @@ export function keepSecret(name: string, value: string, environment: AppEnvironm
 }
 
 /** Creates and saves an ntfy topic, if the flags ask for one. Fails with `usage` if the server is invalid. */
-export function createTopic(flags: ChoiceFlags, environment: AppEnvironment): Result<Topic | undefined, Failure> {
+export function createTopic(flags: AnswerFlags, environment: AppEnvironment): Result<Topic | undefined, Failure> {
   const {notify, 'ntfy-server': server} = flags
   if (notify !== 'phone' && server === undefined) return ok(undefined)
   return newTopicUrl(server).map((url) => ({url, file: keepSecret('autopilot-ntfy', url.reveal(), environment)}))
@@ -50,7 +38,7 @@ export function createTopic(flags: ChoiceFlags, environment: AppEnvironment): Re
  * Returns the email channel, if the flags ask for one.
  * @param password the typed SMTP password; undefined if the server needs none, or if a flag names its file
  */
-export function mailChannels(flags: ChoiceFlags, password: string | undefined, environment: AppEnvironment): Fields[] {
+export function mailChannels(flags: AnswerFlags, password: string | undefined, environment: AppEnvironment): Fields[] {
   if (flags.notify !== 'mail') return []
   const {'mail-password-file': file, 'mail-server': server = '', 'mail-to': to = ''} = flags
   const user = flags['mail-user'] ?? to
@@ -84,7 +72,7 @@ export interface Passwords {
  * Returns the `backup.copies` config entry for the `--copy-to` flag, if it was given. Fails with `usage` if the URL
  * contains a password.
  */
-export function copiesOf(flags: ChoiceFlags, passwords: Passwords): Result<Fields[], Failure> {
+export function copiesOf(flags: AnswerFlags, passwords: Passwords): Result<Fields[], Failure> {
   if (flags['copy-to'] === undefined) return ok([])
   const options = flags.removable ? {max_age: REMOVABLE_MAX_AGE} : {}
   return parseDestination(flags['copy-to'], passwords.environment).map(({address, key}) => {
@@ -96,7 +84,7 @@ export function copiesOf(flags: ChoiceFlags, passwords: Passwords): Result<Field
 }
 
 /** Returns the password setting for the backups in `root`; undefined if they are not encrypted. */
-export function rootPassword(root: string | undefined, flags: ChoiceFlags, passwords: Passwords): Fields | undefined {
+export function rootPassword(root: string | undefined, flags: AnswerFlags, passwords: Passwords): Fields | undefined {
   if (root === undefined) return undefined
   const earlier = repositoryEntry(root, passwords.replaced ?? '') ?? {}
   const wasEncrypted = Object.keys(earlier).some((key) => key.startsWith('repository_password'))

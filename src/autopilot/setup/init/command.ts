@@ -26,7 +26,7 @@ import {localPath} from '../add/folders.js'
 import {refusalOf} from '../add/questions.js'
 import {clusterMismatch, currentContext, type ClusterMismatch} from '../../cli/cluster-context.js'
 import {reportSpace, reportUncovered} from '../../cli/output/findings.js'
-import {copiesOf, type ChoiceFlags, type Topic} from './choices.js'
+import {copiesOf, type Topic} from './choices.js'
 import {DiscoveryCommand, folderService} from './discovery-command.js'
 import {reportGuests} from './guests.js'
 import {firstBackupArgs, jobLines} from './jobs.js'
@@ -36,6 +36,7 @@ import {nextSteps} from './next-steps.js'
 import type {Written} from './summary.js'
 import {spaceFor, type ClusterFacts} from './space.js'
 import {askStartPlan, kitLines, runStartPlan, type StartPlan} from './start.js'
+import type {AnswerFlags} from './flags.js'
 
 const WITHOUT_CLUSTER =
   'no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: homelab auth login'
@@ -178,7 +179,7 @@ export abstract class InitCommand extends DiscoveryCommand {
   }
 
   /** Asks for the SMTP password. Returns undefined if a flag names its file, or if the server needs none. */
-  protected async mailPassword(given: ChoiceFlags): Promise<string | undefined> {
+  protected async mailPassword(given: AnswerFlags): Promise<string | undefined> {
     const {'mail-password-file': file, 'mail-server': server, 'mail-to': to, 'mail-user': user = to, notify} = given
     if (notify !== 'mail') return undefined
     if (server === undefined || to === undefined)

@@ -1,4 +1,4 @@
-import {Flags} from '@oclif/core'
+import {Flags, type Interfaces} from '@oclif/core'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 
 /** The flags for logging in to the ESXi hosts that are given with `--host`. */
@@ -61,6 +61,7 @@ export const answerFlags = {
     description: 'Treat the --copy-to destination as a removable disk that is not always connected.',
   }),
 }
+export type AnswerFlags = Partial<Interfaces.InferredFlags<typeof answerFlags>>
 
 /** The flags that control what `autopilot init` does after writing the config file, such as making the first backup. */
 export const startFlags = {

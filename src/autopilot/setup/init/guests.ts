@@ -1,19 +1,13 @@
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {exceptMatcher} from '../../config/guest-services.js'
 import {withJobsOnly, type AutopilotDraft, type AutopilotInventory} from '../../platforms/proxmox/discovery.js'
-
-interface GuestFlags {
-  readonly except?: string[] | undefined
-  readonly 'jobs-only'?: boolean | undefined
-  readonly storage?: string | undefined
-  readonly updates?: string | undefined
-}
+import type {AnswerFlags} from './flags.js'
 
 /** Proposes the guests and storages of a new config file. Ends the command if the flags do not fit the cluster. */
 export async function draftGuests(
   command: BaseCommand,
   inventory: AutopilotInventory,
-  {except, 'jobs-only': jobsOnly, storage, updates}: GuestFlags,
+  {except, 'jobs-only': jobsOnly, storage, updates}: AnswerFlags,
 ): Promise<AutopilotDraft> {
   const found = await command.unwrap(inventory.draft(storage, exceptMatcher(except)))
   if (jobsOnly && found.coverage === undefined) {

@@ -2,8 +2,6 @@ import {Flags} from '@oclif/core'
 
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {hasSystemd, ownProgram, startUnit, unitFor, writeUnit} from '../../autopilot/setup/install/install.js'
-import {programEnvironment} from '../../autopilot/core/programs/environment.js'
-import {Programs} from '../../autopilot/core/programs/program.js'
 import {serveFlags, serveArguments, usesTls} from '../../autopilot/cli/serve.js'
 import {dryRunFlag} from '../../cli/flags.js'
 import {EXIT_CODES} from '../../domain/failure.js'
@@ -38,7 +36,7 @@ export default class AutopilotInstall extends AutopilotCommand {
         {dryRun: true, unit: unit.file, text},
         {text: `would write ${unit.file}:\n\n${text}`, verbatim: true},
       )
-    const programs = new Programs(programEnvironment(this.runtime.env), this.signal)
+    const {programs} = this
     if (flags.start && !(await hasSystemd(programs)))
       this.fail('not-supported', 'cannot start a service: systemd is not running on this machine', {
         hint: 'To run the autopilot in this terminal: homelab autopilot serve',

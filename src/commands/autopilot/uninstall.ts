@@ -1,7 +1,5 @@
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {findAutopilotFile} from '../../autopilot/config/load.js'
-import {programEnvironment} from '../../autopilot/core/programs/environment.js'
-import {Programs} from '../../autopilot/core/programs/program.js'
 import {hasUnit, removeUnit, unitFor} from '../../autopilot/setup/install/install.js'
 import {keptPaths} from '../../autopilot/setup/install/kept.js'
 import {confirm} from '../../cli/change.js'
@@ -32,7 +30,7 @@ export default class AutopilotUninstall extends AutopilotCommand {
     if (flags['dry-run']) return present(`would stop the autopilot and delete ${unit}`, {changed: false, dryRun: true})
 
     await confirm(this, 'Stop all scheduled backups and alerts? No backup is deleted.', flags)
-    await this.unwrap(removeUnit(new Programs(programEnvironment(this.runtime.env), this.signal), environment))
+    await this.unwrap(removeUnit(this.programs, environment))
     // Other services of this user may rely on lingering, and it may have been on before the installation.
     if (environment.uid !== 0)
       this.note('lingering stays as it is, in case other services need it. To turn it off: loginctl disable-linger')

@@ -5,8 +5,7 @@ import {readApplication, type Application, type DockerService} from './applicati
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
 import type {Container} from './compose/types.js'
 import {checkMounts} from './compose/drift.js'
-
-const isRunning = ({status}: Container): boolean => ['paused', 'restarting', 'running'].includes(status)
+import {isRunning} from './backup/describe.js'
 
 /**
  * Stops all containers of a Docker service, including any other containers that are labeled with its Compose project.

@@ -19,7 +19,7 @@ import type {HealthCheck} from '../../../core/settings/health-check.js'
 import type {UpdateSchedule, UpdateSettings} from '../../../core/settings/update.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import {formatDuration} from '../../../../domain/time/duration.js'
-import type {RemoteHost} from '../../../core/programs/program.js'
+import {addressOf} from '../../../core/programs/program.js'
 import {kindOf} from '../../../platforms/check-kinds.js'
 
 const MINUTE_MS = 60_000
@@ -283,7 +283,7 @@ function serviceOf(service: ServiceSettings, health: ServiceChecks | undefined):
     backup,
     storage,
     max_age: maxAgeMs && time(maxAgeMs),
-    host: host && destinationOf(host),
+    host: host && addressOf(host),
     compose,
     project,
     container,
@@ -324,7 +324,7 @@ function updateOf(update: UpdateSettings): object {
     ...(strategy === 'script' && {command: update.command[0], check: update.check?.[0], undo: update.undo?.[0]}),
     ...(strategy === 'helper-script' && {check: update.check?.[0]}),
     ...(strategy === 'plugin' && {plugin: update.plugin.name}),
-    host: host && destinationOf(host),
+    host: host && addressOf(host),
     snapshot,
     restart,
     backup,
@@ -339,6 +339,3 @@ const checkOf = (check: HealthCheck): object => ({
   target: targetOf(check),
   timeout: time(check.timeoutMs),
 })
-
-const destinationOf = ({destination, port}: RemoteHost): string =>
-  port === undefined ? destination : `${destination}:${port}`

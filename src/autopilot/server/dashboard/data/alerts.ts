@@ -1,4 +1,5 @@
 import {defined} from '../../../../domain/defined.js'
+import {groupBy} from '../../../../domain/group-by.js'
 import {ALL_SERVICES} from '../../../backup/catalog/findings.js'
 import {findingAlert} from '../../../backup/finding-alerts.js'
 import type {Autopilot} from '../../../core/autopilot.js'
@@ -180,12 +181,9 @@ function lastMessages(messages: readonly StoredNotification[], openKeys: Readonl
 
 /** Merges the messages that were queued together for one cause, across services and channels. */
 function pastCards(autopilot: Autopilot, messages: readonly StoredNotification[]): AlertCard[] {
-  const groups = new Map<string, StoredNotification[]>()
-  for (const message of messages) {
-    const {cause, createdAt, event, service, text} = message
-    const key = JSON.stringify([Math.floor(createdAt / MINUTE_MS), event, cause ?? [service, text]])
-    groups.set(key, [...(groups.get(key) ?? []), message])
-  }
+  const groups = groupBy(messages, ({cause, createdAt, event, service, text}) =>
+    JSON.stringify([Math.floor(createdAt / MINUTE_MS), event, cause ?? [service, text]]),
+  )
 
   return [...groups.values()].map((group) => {
     const byService = new Map(group.map((message) => [message.service, message]))

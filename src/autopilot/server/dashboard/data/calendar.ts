@@ -1,6 +1,7 @@
 import {DAY_MS} from '../../../../domain/time/duration.js'
 import {nextScheduled} from '../../../../domain/time/schedule.js'
 import {clockOf} from '../../../../domain/time/zone.js'
+import {groupBy} from '../../../../domain/group-by.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {Replica} from '../../../core/state/catalog-records.js'
 import {heldReplicas} from '../../../backup/catalog/retention.js'
@@ -45,13 +46,9 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
   const today = localDay(timing.now(), settings.timeZone)
   const days = Array.from({length: CALENDAR_DAYS}, (_, index) => today - (CALENDAR_DAYS - 1 - index) * DAY_MS)
   const dueBySchedule = new Map<string, number[]>()
-  const attempts = new Map<string, BackupAttempt[]>()
   // Read further back than the calendar shows. Days before a service's first backup do not count as missed, so we need
   // to know whether there were earlier backups.
-  for (const attempt of state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS)) {
-    if (!attempts.has(attempt.service)) attempts.set(attempt.service, [])
-    attempts.get(attempt.service)?.push(attempt)
-  }
+  const attempts = groupBy(state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS), ({service}) => service)
 
   const services = settings.services.filter(({backup, isGone}) => backup || isGone)
   const rows = services.map((service) => {

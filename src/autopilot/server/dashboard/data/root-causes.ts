@@ -1,4 +1,5 @@
 import {dictionary} from '../../../../domain/dictionary.js'
+import {groupBy} from '../../../../domain/group-by.js'
 import type {HealthRow} from '../../../monitoring/health-rows.js'
 import {monitored} from '../../../core/settings/monitored.js'
 import type {ServiceRow} from './facts.js'
@@ -88,14 +89,8 @@ function offlineCopies(services: readonly ServiceRow[], offline: ReadonlyMap<str
 }
 
 function sharedProblems(services: readonly ServiceRow[]): RootCause[] {
-  const byProblem = new Map<string, ServiceRow[]>()
-  for (const row of services) {
-    const problem = problemOf(row)
-    if (problem !== undefined) byProblem.set(problem, [...(byProblem.get(problem) ?? []), row])
-  }
-
-  return [...byProblem].flatMap(([problem, rows]) => {
-    if (rows.length === 1) return []
+  return [...groupBy(services, problemOf)].flatMap(([problem, rows]) => {
+    if (problem === undefined || rows.length === 1) return []
     const affected = rows.map(({name}) => name)
     const isDown = rows.some(({health}) => health === 'down')
     return {title: `${rows.length} services: ${problem}`, isDown, affected, explained: affected}

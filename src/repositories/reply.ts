@@ -68,6 +68,26 @@ export function requestAndParse<S extends z.ZodMiniType>(
   )
 }
 
+/** Sends a request that returns a list of objects. */
+export function requestRows(what: string, send: () => Promise<unknown>): ResultAsync<Fields[], Failure> {
+  return requestAndParse(what, send, records)
+}
+
+/** Sends a request that returns one object. */
+export function requestRecord(what: string, send: () => Promise<unknown>): ResultAsync<Fields, Failure> {
+  return requestAndParse(what, send, record)
+}
+
+/** Sends a request that starts a task, and returns the UPID. */
+export function requestTask(what: string, send: () => Promise<unknown>): ResultAsync<string, Failure> {
+  return requestAndParse(what, send, upidText)
+}
+
+/** Sends a request whose response has no useful data. */
+export function requestChange(what: string, send: () => Promise<unknown>): ResultAsync<void, Failure> {
+  return requestAndParse(what, send, z.unknown()).map(() => undefined)
+}
+
 /** Converts a request error to a failure. The error rules are loaded lazily, because most commands never need them. */
 export async function requestFailure(error: unknown, what: string): Promise<Failure> {
   const {failureFromRequest} = await import('./failure-from-request.js')

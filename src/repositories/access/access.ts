@@ -3,21 +3,17 @@ import * as z from 'zod/mini'
 
 import type {Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
-import type {Connection} from '../../proxmox/connection.js'
-import {requestAndParse, record} from '../reply.js'
+import {requestAndParse, requestChange, requestRecord} from '../reply.js'
+import {Repository} from '../repository.js'
 
 const versionReply = z.looseObject({version: z.string()})
 const newToken = z.looseObject({'full-tokenid': z.string(), value: z.string()})
 
 /** The current login with its privileges, and API tokens: `/access/…`, `/version`. */
-export class AccessRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class AccessRepository extends Repository {
   /** The server's version, as `8.4.1`; `GET /version`, open to every login. */
   version(): ResultAsync<string, Failure> {
-    return requestAndParse('read the version', () => this.connection.api.version.$get(), versionReply).map(
-      ({version}) => version,
-    )
+    return requestAndParse('read the version', () => this.api.version.$get(), versionReply).map(({version}) => version)
   }
 
   /**
@@ -26,7 +22,7 @@ export class AccessRepository {
    */
   permissions(path?: string): ResultAsync<Record<string, unknown>, Failure> {
     const query = path === undefined ? {} : {path}
-    return requestAndParse('read your permissions', () => this.connection.api.access.permissions.$get(query), record)
+    return requestRecord('read your permissions', () => this.api.access.permissions.$get(query))
   }
 
   /**
@@ -47,23 +43,17 @@ export class AccessRepository {
   }
 
   deleteToken(userid: string, name: string): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `delete the API token ${userid}!${name}`,
-      () => this.token(userid, name).$delete(),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`delete the API token ${userid}!${name}`, () => this.token(userid, name).$delete())
   }
 
   /** `PUT /access/password` */
   changePassword(userid: string, password: Secret): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `change the password of ${userid}`,
-      () => this.connection.api.access.password.$put({userid, password: password.reveal()}),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`change the password of ${userid}`, () =>
+      this.api.access.password.$put({userid, password: password.reveal()}),
+    )
   }
 
   private token(userid: string, name: string) {
-    return this.connection.api.access.users.$(userid).token.$(name)
+    return this.api.access.users.$(userid).token.$(name)
   }
 }

@@ -4,7 +4,8 @@ import {defined} from '../../domain/defined.js'
 import {parseVmidRange, type VmidRange} from '../../domain/guest/vmid.js'
 import {isVmidTaken} from '../failure.js'
 import {guestFrom} from '../guest/guests.js'
-import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, asNumber, asText, record, requestAndParse, requestRecord, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 
 import type {CephHealth, ClusterLogEntry, HaStatus} from '../../domain/cluster/health.js'
 import type {ClusterMember, ClusterResources, ClusterStatus} from '../../domain/cluster/resources.js'
@@ -12,20 +13,15 @@ import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import type {ClusterNode, NodeStatus} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
-import type {Connection} from '../../proxmox/connection.js'
 
 const nextId = z.union([z.string(), z.number()])
 
 /** Resources, members and options of the cluster: `/cluster/…`. */
-export class ClusterRepository {
-  constructor(protected readonly connection: Pick<Connection, 'api'>) {}
-
+export class ClusterRepository extends Repository {
   /** All resources that the login may see; `GET /cluster/resources`. */
   resources(type?: 'node' | 'storage' | 'vm'): ResultAsync<ClusterResources, Failure> {
-    return requestAndParse(
-      'list the cluster resources',
-      () => this.connection.api.cluster.resources.$get(type === undefined ? {} : {type}),
-      records,
+    return requestRows('list the cluster resources', () =>
+      this.api.cluster.resources.$get(type === undefined ? {} : {type}),
     ).map((rows) => {
       const nodes: ClusterNode[] = []
       const guests: Guest[] = []
@@ -44,39 +40,37 @@ export class ClusterRepository {
 
   /** Membership and quorum; `GET /cluster/status`. */
   status(): ResultAsync<ClusterStatus, Failure> {
-    return requestAndParse('read the cluster status', () => this.connection.api.cluster.status.$get(), records).map(
-      (rows) => {
-        const cluster = rows.find((row) => row.type === 'cluster')
-        return {
-          ...(cluster !== undefined && {
-            cluster: {
-              name: asText(cluster.name) ?? '',
-              quorate: asFlag(cluster.quorate),
-              nodeCount: asNumber(cluster.nodes) ?? 0,
-              configVersion: asNumber(cluster.version) ?? 0,
-            },
-          }),
-          members: rows.filter((row) => row.type === 'node').map((row) => memberFrom(row)),
-        }
-      },
-    )
+    return requestRows('read the cluster status', () => this.api.cluster.status.$get()).map((rows) => {
+      const cluster = rows.find((row) => row.type === 'cluster')
+      return {
+        ...(cluster !== undefined && {
+          cluster: {
+            name: asText(cluster.name) ?? '',
+            quorate: asFlag(cluster.quorate),
+            nodeCount: asNumber(cluster.nodes) ?? 0,
+            configVersion: asNumber(cluster.version) ?? 0,
+          },
+        }),
+        members: rows.filter((row) => row.type === 'node').map((row) => memberFrom(row)),
+      }
+    })
   }
 
   /** The lowest free VMID. It is not reserved. `GET /cluster/nextid` */
   nextId(): ResultAsync<number, Failure> {
-    return requestAndParse('get a free VMID', () => this.connection.api.cluster.nextid.$get(), nextId).map(Number)
+    return requestAndParse('get a free VMID', () => this.api.cluster.nextid.$get(), nextId).map(Number)
   }
 
   /** True if no guest has this VMID, including guests that the login may not see; `GET /cluster/nextid`. */
   isFree(vmid: number): ResultAsync<boolean, Failure> {
-    return requestAndParse(`check VMID ${vmid}`, () => this.connection.api.cluster.nextid.$get({vmid}), nextId)
+    return requestAndParse(`check VMID ${vmid}`, () => this.api.cluster.nextid.$get({vmid}), nextId)
       .map(() => true)
       .orElse((failed) => (isVmidTaken(failed) || failed.kind === 'invalid-parameter' ? ok(false) : err(failed)))
   }
 
   /** Options of the datacenter by their names in Proxmox VE; `GET /cluster/options` (needs Sys.Audit on `/`). */
   options(): ResultAsync<Fields, Failure> {
-    return requestAndParse('read the datacenter options', () => this.connection.api.cluster.options.$get(), record)
+    return requestRecord('read the datacenter options', () => this.api.cluster.options.$get())
   }
 
   /** The range that new VMIDs are chosen from. */
@@ -135,16 +129,10 @@ function memberFrom(row: Fields): ClusterMember {
 const SEVERITIES = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug']
 
 /** Log, HA status and Ceph status of the cluster: `/cluster/log`, `/cluster/ha/status`, `/cluster/ceph`. */
-export class ClusterInfoRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class ClusterInfoRepository extends Repository {
   /** Log entries, newest first; without Sys.Syslog on `/`, only those of the login itself. `GET /cluster/log` */
   log(limit: number): ResultAsync<ClusterLogEntry[], Failure> {
-    return requestAndParse(
-      'read the cluster log',
-      () => this.connection.api.cluster.log.$get({max: limit}),
-      records,
-    ).map((rows) =>
+    return requestRows('read the cluster log', () => this.api.cluster.log.$get({max: limit})).map((rows) =>
       rows.map((row) => ({
         time: new Date((asNumber(row.time) ?? 0) * 1000).toISOString(),
         node: asText(row.node) ?? '',
@@ -158,29 +146,27 @@ export class ClusterInfoRepository {
 
   /** `GET /cluster/ha/status/current` (needs Sys.Audit on `/`). */
   ha(): ResultAsync<HaStatus, Failure> {
-    return requestAndParse(
-      'read the state of high availability',
-      () => this.connection.api.cluster.ha.status.current.$get(),
-      records,
-    ).map((rows) => {
-      const master = asText(rows.find((row) => row.type === 'master')?.node)
-      return {
-        quorate: asFlag(rows.find((row) => row.type === 'quorum')?.quorate),
-        ...(master !== undefined && {master}),
-        services: rows
-          .filter((row) => row.type === 'service')
-          .map((row) => ({
-            id: asText(row.sid) ?? '',
-            node: asText(row.node) ?? '',
-            state: asText(row.state) ?? asText(row.crm_state) ?? 'unknown',
-          })),
-      }
-    })
+    return requestRows('read the state of high availability', () => this.api.cluster.ha.status.current.$get()).map(
+      (rows) => {
+        const master = asText(rows.find((row) => row.type === 'master')?.node)
+        return {
+          quorate: asFlag(rows.find((row) => row.type === 'quorum')?.quorate),
+          ...(master !== undefined && {master}),
+          services: rows
+            .filter((row) => row.type === 'service')
+            .map((row) => ({
+              id: asText(row.sid) ?? '',
+              node: asText(row.node) ?? '',
+              state: asText(row.state) ?? asText(row.crm_state) ?? 'unknown',
+            })),
+        }
+      },
+    )
   }
 
   /** Ceph's health; undefined if Ceph is not installed. `GET /cluster/ceph/status` */
   cephHealth(): ResultAsync<CephHealth | undefined, Failure> {
-    return requestAndParse('read the state of Ceph', () => this.connection.api.cluster.ceph.status.$get(), record)
+    return requestRecord('read the state of Ceph', () => this.api.cluster.ceph.status.$get())
       .map((row) => {
         const {checks, status} = fieldsIn(row.health)
         const problems = Object.values(fieldsIn(checks)).map((check) =>
@@ -196,7 +182,7 @@ export class ClusterInfoRepository {
    * /cluster/ceph/status`
    */
   cephRecovers(): ResultAsync<boolean, Failure> {
-    return requestAndParse('read the state of Ceph', () => this.connection.api.cluster.ceph.status.$get(), record)
+    return requestRecord('read the state of Ceph', () => this.api.cluster.ceph.status.$get())
       .map((row) => {
         const states = (row.pgmap as {readonly pgs_by_state?: readonly Fields[]} | undefined)?.pgs_by_state ?? []
         return states.some((state) => !/^active\+clean\b/.test(asText(state.state_name) ?? ''))

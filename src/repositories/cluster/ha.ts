@@ -1,5 +1,4 @@
 import {ResultAsync} from 'neverthrow'
-import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
@@ -10,8 +9,8 @@ import {
   type NodeAffinity,
   type ResourceAffinity,
 } from '../../domain/placement/ha-rules.js'
-import type {Connection} from '../../proxmox/connection.js'
-import {requestAndParse, asFlag, asText, records, type Fields} from '../reply.js'
+import {asFlag, asText, requestChange, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 
 /** A guest that HA manages. */
 export interface HaMember {
@@ -62,54 +61,43 @@ interface RulesPath {
 const sidOf = ({type, vmid}: Pick<Guest, 'type' | 'vmid'>): string => `${type === 'lxc' ? 'ct' : 'vm'}:${vmid}`
 
 /** Guests that HA manages, and the rules about where they run; `/cluster/ha/…` (needs Sys.Audit on `/`). */
-export class HaRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class HaRepository extends Repository {
   /** `GET /cluster/ha/resources` */
   members(): ResultAsync<HaMember[], Failure> {
-    return requestAndParse('list the HA resources', () => this.connection.api.cluster.ha.resources.$get(), records).map(
-      (rows) => rows.flatMap((row) => memberFrom(row) ?? []),
+    return requestRows('list the HA resources', () => this.api.cluster.ha.resources.$get()).map((rows) =>
+      rows.flatMap((row) => memberFrom(row) ?? []),
     )
   }
 
   /** `POST /cluster/ha/resources` (needs Sys.Console on `/`, like all changes). */
   add(guest: Pick<Guest, 'type' | 'vmid'>, settings: HaSettings): ResultAsync<void, Failure> {
     const sid = sidOf(guest)
-    return requestAndParse(
-      `put ${sid} under HA`,
-      () => this.connection.api.cluster.ha.resources.$post({sid, ...parametersOf(settings)}),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`put ${sid} under HA`, () =>
+      this.api.cluster.ha.resources.$post({sid, ...parametersOf(settings)}),
+    )
   }
 
   /** `PUT /cluster/ha/resources/{sid}` */
   change(sid: string, settings: HaSettings): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `change the HA settings of ${sid}`,
-      () => this.connection.api.cluster.ha.resources.$(sid).$put(parametersOf(settings)),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`change the HA settings of ${sid}`, () =>
+      this.api.cluster.ha.resources.$(sid).$put(parametersOf(settings)),
+    )
   }
 
   /** `DELETE /cluster/ha/resources/{sid}` */
   remove(sid: string): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `remove ${sid} from HA`,
-      () => this.connection.api.cluster.ha.resources.$(sid).$delete(),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`remove ${sid} from HA`, () => this.api.cluster.ha.resources.$(sid).$delete())
   }
 
   /** Lists the HA groups, which exist until all nodes run 9.0 or later; `GET /cluster/ha/groups`. */
   groups(): ResultAsync<HaGroup[], Failure> {
-    return requestAndParse('list the HA groups', () => this.connection.api.cluster.ha.groups.$get(), records).map(
-      (rows) =>
-        (rows as Fields[]).map((row) => ({
-          name: asText(row['group']) ?? '',
-          nodes: readNodePriorities(asText(row['nodes']) ?? ''),
-          restricted: asFlag(row['restricted']),
-          failback: !asFlag(row['nofailback']),
-        })),
+    return requestRows('list the HA groups', () => this.api.cluster.ha.groups.$get()).map((rows) =>
+      rows.map((row) => ({
+        name: asText(row['group']) ?? '',
+        nodes: readNodePriorities(asText(row['nodes']) ?? ''),
+        restricted: asFlag(row['restricted']),
+        failback: !asFlag(row['nofailback']),
+      })),
     )
   }
 
@@ -118,7 +106,7 @@ export class HaRepository {
    * the failure.
    */
   rules(): ResultAsync<HaRules, Failure> {
-    return requestAndParse('list the HA rules', () => this.rulesPath().$get(), records).map((rows) => {
+    return requestRows('list the HA rules', () => this.rulesPath().$get()).map((rows) => {
       const inForce = rows.filter((row) => !asFlag(row['disable']))
       return {
         nodeAffinities: inForce.filter((row) => row['type'] === 'node-affinity').map(nodeAffinityFrom),
@@ -136,23 +124,13 @@ export class HaRepository {
         kind === 'nodes'
           ? {type: 'node-affinity', nodes: nodes.join(','), strict}
           : {type: 'resource-affinity', affinity: kind === 'together' ? 'positive' : 'negative'}
-      return requestAndParse(
-        what,
-        () => this.rulesPath().$post({rule: name, resources: sids.join(','), ...own}),
-        z.unknown(),
-      ).map(() => undefined)
+      return requestChange(what, () => this.rulesPath().$post({rule: name, resources: sids.join(','), ...own}))
     }
 
-    const {groups, resources} = this.connection.api.cluster.ha
-    return requestAndParse(
-      what,
-      () => groups.$post({group: name, nodes: nodes.join(','), restricted: strict}),
-      z.unknown(),
-    )
+    const {groups, resources} = this.api.cluster.ha
+    return requestChange(what, () => groups.$post({group: name, nodes: nodes.join(','), restricted: strict}))
       .andThen(() =>
-        ResultAsync.combine(
-          sids.map((sid) => requestAndParse(what, () => resources.$(sid).$put({group: name}), z.unknown())),
-        ),
+        ResultAsync.combine(sids.map((sid) => requestChange(what, () => resources.$(sid).$put({group: name})))),
       )
       .map(() => undefined)
   }
@@ -163,21 +141,18 @@ export class HaRepository {
    */
   deleteRule(name: string, members: readonly HaMember[], hasRules: boolean): ResultAsync<void, Failure> {
     const what = `delete the HA rule "${name}"`
-    if (hasRules)
-      return requestAndParse(what, () => this.rulesPath().$(name).$delete(), z.unknown()).map(() => undefined)
-    const {groups, resources} = this.connection.api.cluster.ha
+    if (hasRules) return requestChange(what, () => this.rulesPath().$(name).$delete())
+    const {groups, resources} = this.api.cluster.ha
     return ResultAsync.combine(
       members
         .filter(({group}) => group === name)
-        .map(({sid}) => requestAndParse(what, () => resources.$(sid).$put({delete: 'group'}), z.unknown())),
-    )
-      .andThen(() => requestAndParse(what, () => groups.$(name).$delete(), z.unknown()))
-      .map(() => undefined)
+        .map(({sid}) => requestChange(what, () => resources.$(sid).$put({delete: 'group'}))),
+    ).andThen(() => requestChange(what, () => groups.$(name).$delete()))
   }
 
   /** The types of proxmox-api do not include HA rules yet. */
   private rulesPath(): RulesPath {
-    return (this.connection.api.cluster.ha as unknown as {rules: RulesPath}).rules
+    return (this.api.cluster.ha as unknown as {rules: RulesPath}).rules
   }
 }
 

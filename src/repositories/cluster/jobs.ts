@@ -18,13 +18,15 @@ import {
   record,
   records,
   requestAndParse,
+  requestChange,
+  requestRows,
   type Fields,
 } from '../reply.js'
+import {Repository} from '../repository.js'
 
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
-import type {Connection} from '../../proxmox/connection.js'
 
 /** A guest that a backup job includes, and its disks. */
 export interface IncludedGuest {
@@ -41,8 +43,6 @@ export interface IncludedGuest {
   }[]
 }
 
-const nothing = z.unknown()
-
 /** A backup or replication job with the guests that it names. */
 export interface GuestJob {
   readonly id: string
@@ -55,20 +55,14 @@ export interface GuestJob {
  * Backup jobs, `/cluster/backup`, and replication jobs, `/cluster/replication`. Backup jobs need Sys.Audit on `/` to be read and
  * Sys.Modify on `/` to be changed; they have no digest.
  */
-export class JobRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class JobRepository extends Repository {
   list(): ResultAsync<BackupJob[], Failure> {
-    return requestAndParse('list the backup jobs', () => this.jobs.$get(), records).map((rows) =>
-      rows.map((row) => jobFrom(row)),
-    )
+    return requestRows('list the backup jobs', () => this.jobs.$get()).map((rows) => rows.map((row) => jobFrom(row)))
   }
 
   /** Creates a job with an ID that we choose, because the response does not contain one. */
   create(id: string, parameters: JobParameters): ResultAsync<void, Failure> {
-    return requestAndParse(`create backup job ${id}`, () => this.jobs.$post({id, ...parameters} as never), nothing).map(
-      () => undefined,
-    )
+    return requestChange(`create backup job ${id}`, () => this.jobs.$post({id, ...parameters} as never))
   }
 
   /**
@@ -77,13 +71,11 @@ export class JobRepository {
    */
   update(id: string, parameters: JobParameters, unset: readonly string[]): ResultAsync<void, Failure> {
     const query = {...parameters, ...(unset.length > 0 && {delete: unset.join(',')})}
-    return requestAndParse(`change backup job ${id}`, () => this.jobs.$(id).$put(query as never), nothing).map(
-      () => undefined,
-    )
+    return requestChange(`change backup job ${id}`, () => this.jobs.$(id).$put(query as never))
   }
 
   delete(id: string): ResultAsync<void, Failure> {
-    return requestAndParse(`delete backup job ${id}`, () => this.jobs.$(id).$delete(), nothing).map(() => undefined)
+    return requestChange(`delete backup job ${id}`, () => this.jobs.$(id).$delete())
   }
 
   /** The guests of a job, and which of their disks it backs up; `GET …/{id}/included_volumes`. */
@@ -101,15 +93,12 @@ export class JobRepository {
    * @param after seconds since 1970
    */
   analyze(schedule: string, after: number, count: number): ResultAsync<number[], Failure> {
-    return requestAndParse(
-      `read the next run of "${schedule}"`,
-      () =>
-        this.connection.api.cluster.jobs['schedule-analyze'].$get({
-          schedule,
-          starttime: Math.floor(after),
-          iterations: count,
-        }),
-      records,
+    return requestRows(`read the next run of "${schedule}"`, () =>
+      this.api.cluster.jobs['schedule-analyze'].$get({
+        schedule,
+        starttime: Math.floor(after),
+        iterations: count,
+      }),
     ).map((rows) => rows.flatMap((row) => asNumber(row.timestamp) ?? []))
   }
 
@@ -125,11 +114,7 @@ export class JobRepository {
 
   /** Replication jobs of the guests that the login may audit; `GET /cluster/replication`. */
   replications(): ResultAsync<GuestJob[], Failure> {
-    return requestAndParse(
-      'list the replication jobs',
-      () => this.connection.api.cluster.replication.$get(),
-      records,
-    ).map((rows) =>
+    return requestRows('list the replication jobs', () => this.api.cluster.replication.$get()).map((rows) =>
       rows.map((row) => ({
         id: asText(row.id) ?? '',
         vmids: [asNumber(row.guest) ?? Number.parseInt(asText(row.id) ?? '', 10)],
@@ -139,28 +124,25 @@ export class JobRepository {
 
   /** The result of the last run of each replication job on a node; `GET /nodes/{node}/replication`. */
   replicationRuns(node: string): ResultAsync<ReplicationRun[], Failure> {
-    return requestAndParse(
-      `list the replications of node ${node}`,
-      () => this.connection.api.nodes.$(node).replication.$get(),
-      records,
-    ).map((rows) =>
-      rows.map((row) => {
-        const synced = asNumber(row.last_sync)
-        return defined({
-          id: asText(row.id) ?? '',
-          vmid: asNumber(row.guest) ?? Number.parseInt(asText(row.id) ?? '', 10),
-          node,
-          target: asText(row.target) ?? '',
-          failures: asNumber(row.fail_count) ?? 0,
-          error: asText(row.error)?.trim(),
-          syncedAt: synced === undefined || synced === 0 ? undefined : synced * 1000,
-        })
-      }),
+    return requestRows(`list the replications of node ${node}`, () => this.api.nodes.$(node).replication.$get()).map(
+      (rows) =>
+        rows.map((row) => {
+          const synced = asNumber(row.last_sync)
+          return defined({
+            id: asText(row.id) ?? '',
+            vmid: asNumber(row.guest) ?? Number.parseInt(asText(row.id) ?? '', 10),
+            node,
+            target: asText(row.target) ?? '',
+            failures: asNumber(row.fail_count) ?? 0,
+            error: asText(row.error)?.trim(),
+            syncedAt: synced === undefined || synced === 0 ? undefined : synced * 1000,
+          })
+        }),
     )
   }
 
   private get jobs() {
-    return this.connection.api.cluster.backup
+    return this.api.cluster.backup
   }
 }
 

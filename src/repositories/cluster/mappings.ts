@@ -1,8 +1,8 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
-import type {Connection} from '../../proxmox/connection.js'
-import {requestAndParse, asFlag, asText, records} from '../reply.js'
+import {asFlag, asText, requestRows} from '../reply.js'
+import {Repository} from '../repository.js'
 
 /** A device or directory that guests use by one name on several nodes. */
 export interface ResourceMapping {
@@ -15,12 +15,10 @@ export interface ResourceMapping {
 }
 
 /** Resource mappings that the login may see, since 8.0: `/cluster/mapping/…`. */
-export class MappingRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class MappingRepository extends Repository {
   /** `GET /cluster/mapping/{kind}`; directories exist since 8.4. */
   list(kind: 'dir' | 'pci' | 'usb'): ResultAsync<ResourceMapping[], Failure> {
-    return requestAndParse(`list the ${kind} mappings`, () => this.path(kind).$get(), records).map((rows) =>
+    return requestRows(`list the ${kind} mappings`, () => this.path(kind).$get()).map((rows) =>
       rows.map((row) => {
         const entries = (Array.isArray(row['map']) ? row['map'] : []).map((entry) => parsePropertyString(String(entry)))
         return {
@@ -35,7 +33,7 @@ export class MappingRepository {
 
   /** The types of proxmox-api do not include directories. */
   private path(kind: 'dir' | 'pci' | 'usb') {
-    return (this.connection.api.cluster.mapping as unknown as Record<string, {$get(): Promise<unknown>}>)[kind] as {
+    return (this.api.cluster.mapping as unknown as Record<string, {$get(): Promise<unknown>}>)[kind] as {
       $get(): Promise<unknown>
     }
   }

@@ -1,22 +1,20 @@
 import {err, ok, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {isRealAddress, type Matcher, type NotificationSetup} from '../../domain/job/notifications.js'
-import type {Connection} from '../../proxmox/connection.js'
 import {GrantRepository} from '../access/grants.js'
-import {asFlag, asText, records, requestAndParse, type Fields} from '../reply.js'
+import {asFlag, asText, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 
 /** The routing of notifications: `/cluster/notifications`. */
-export class NotificationRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class NotificationRepository extends Repository {
   /** Fails with `permission` without Mapping.Audit on `/mapping/notifications`. */
   setup(): ResultAsync<NotificationSetup, Failure> {
-    const {notifications} = this.connection.api.cluster
+    const {notifications} = this.api.cluster
     return ResultAsync.combine([
-      requestAndParse('list the notification matchers', () => notifications.matchers.$get(), records),
-      requestAndParse('list the notification targets', () => notifications.targets.$get(), records),
-      requestAndParse('list the sendmail targets', () => notifications.endpoints.sendmail.$get(), records),
-      requestAndParse('list the SMTP targets', () => notifications.endpoints.smtp.$get(), records),
+      requestRows('list the notification matchers', () => notifications.matchers.$get()),
+      requestRows('list the notification targets', () => notifications.targets.$get()),
+      requestRows('list the sendmail targets', () => notifications.endpoints.sendmail.$get()),
+      requestRows('list the SMTP targets', () => notifications.endpoints.smtp.$get()),
       new GrantRepository(this.connection).users(),
     ] as const)
       .map(([matchers, targets, sendmail, smtp, users]): NotificationSetup => {

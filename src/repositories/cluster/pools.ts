@@ -2,8 +2,18 @@ import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import type {Connection} from '../../proxmox/connection.js'
-import {requestAndParse, asGuestType, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {
+  asGuestType,
+  asNumber,
+  asText,
+  records,
+  requestAndParse,
+  requestChange,
+  requestRecord,
+  requestRows,
+  type Fields,
+} from '../reply.js'
+import {Repository} from '../repository.js'
 
 export interface Pool {
   /** Name with the parent pools: `lab/inner`. */
@@ -20,12 +30,10 @@ export interface PoolMembers {
 const withMembers = z.looseObject({members: records})
 
 /** Resource pools: `/pools`. */
-export class PoolRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class PoolRepository extends Repository {
   /** Pools that the login may audit; `GET /pools`. */
   list(): ResultAsync<Pool[], Failure> {
-    return requestAndParse('list the pools', () => this.connection.api.pools.$get(), records).map((rows) =>
+    return requestRows('list the pools', () => this.api.pools.$get()).map((rows) =>
       rows.map((row) => defined({name: asText(row.poolid) ?? '', comment: asText(row.comment)})),
     )
   }
@@ -35,10 +43,10 @@ export class PoolRepository {
     const what = `read the pool "${pool}"`
     // Nested pools need the parameter, because their names contain `/`. Releases without nested pools only support the path.
     const answer = pool.includes('/')
-      ? requestAndParse(what, () => this.connection.api.pools.$get({poolid: pool}), z.tuple([withMembers])).map(
+      ? requestAndParse(what, () => this.api.pools.$get({poolid: pool}), z.tuple([withMembers])).map(
           ([details]) => details,
         )
-      : requestAndParse(what, () => this.connection.api.pools.$(pool).$get(), withMembers)
+      : requestAndParse(what, () => this.api.pools.$(pool).$get(), withMembers)
     return answer.map(({members}) => membersFrom(members))
   }
 
@@ -52,21 +60,16 @@ export class PoolRepository {
       ...(storages.length > 0 && {storage: storages.join(',')}),
       ...(remove ? {delete: true} : {'allow-move': true}),
     }
-    return requestAndParse(
-      `change the members of the pool "${pool}"`,
-      () =>
-        pool.includes('/')
-          ? this.connection.api.pools.$put({poolid: pool, ...members})
-          : this.connection.api.pools.$(pool).$put(members),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`change the members of the pool "${pool}"`, () =>
+      pool.includes('/') ? this.api.pools.$put({poolid: pool, ...members}) : this.api.pools.$(pool).$put(members),
+    )
   }
 
   /** Fails if the pool does not exist. A missing privilege is ignored. `GET /pools/{poolid}` (needs Pool.Audit) */
   check(pool: string): ResultAsync<void, Failure> {
     // Not every release can read nested pools.
     if (pool.includes('/')) return okAsync(undefined)
-    return requestAndParse(`find the pool "${pool}"`, () => this.connection.api.pools.$(pool).$get(), record)
+    return requestRecord(`find the pool "${pool}"`, () => this.api.pools.$(pool).$get())
       .map(() => undefined)
       .orElse((failed) =>
         failed.kind === 'permission' && failed.details?.['reason'] !== 'pool-unknown' ? ok(undefined) : err(failed),

@@ -4,7 +4,7 @@ import {defined} from '../../domain/defined.js'
 import {guestLabel} from '../../domain/guest.js'
 import {bytesOf} from '../../domain/text/bytes.js'
 import {failureFromAgent} from '../failure-from-request.js'
-import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, asNumber, asText, record, records, requestAndParse, requestRecord, type Fields} from '../reply.js'
 import {READERS, rowsOf, trimmedPaths} from './agent-answer.js'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestInterface} from '../../domain/guest/address.js'
@@ -88,23 +88,19 @@ export class AgentRepository extends GuestApi {
 
   /** `GET …/exec-status`. The agent reports the end of a command only once. */
   state(vm: GuestRef, pid: number): ResultAsync<CommandState, Failure> {
-    return requestAndParse(
-      `read the status of process ${pid} in ${guestLabel(vm)}`,
-      () => this.agent(vm)['exec-status'].$get({pid}),
-      record,
+    return requestRecord(`read the status of process ${pid} in ${guestLabel(vm)}`, () =>
+      this.agent(vm)['exec-status'].$get({pid}),
     ).map((row) => stateFrom(row))
   }
 
   /** The first 16 MiB of a file; `GET …/file-read`. */
   readFile(vm: GuestRef, file: string): ResultAsync<FileContent, Failure> {
-    return requestAndParse(
-      `read ${file} in ${guestLabel(vm)}`,
-      () => this.agent(vm)['file-read'].$get({file}),
-      record,
-    ).map((row) => ({
-      bytes: bytesOf(textOf(row.content)),
-      truncated: asFlag(row.truncated),
-    }))
+    return requestRecord(`read ${file} in ${guestLabel(vm)}`, () => this.agent(vm)['file-read'].$get({file})).map(
+      (row) => ({
+        bytes: bytesOf(textOf(row.content)),
+        truncated: asFlag(row.truncated),
+      }),
+    )
   }
 
   /**
@@ -154,7 +150,7 @@ export class AddressRepository extends GuestApi {
   ofContainer(container: GuestRef): ResultAsync<GuestInterface[], Failure> {
     return requestAndParse(
       `read the addresses of ${guestLabel(container)}`,
-      () => this.connection.api.nodes.$(container.node).lxc.$(container.vmid).interfaces.$get(),
+      () => this.api.nodes.$(container.node).lxc.$(container.vmid).interfaces.$get(),
       z.nullish(records),
     ).map((rows) =>
       (rows ?? []).map((row) => {

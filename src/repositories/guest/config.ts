@@ -1,7 +1,16 @@
 import {defined} from '../../domain/defined.js'
 import * as z from 'zod/mini'
 import {guestLabel} from '../../domain/guest.js'
-import {requestAndParse, asNumber, asText, records, upidText, type Fields} from '../reply.js'
+import {
+  asNumber,
+  asText,
+  requestAndParse,
+  requestChange,
+  requestRows,
+  requestTask,
+  upidText,
+  type Fields,
+} from '../reply.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
 import {revealed} from './guests.js'
 import type {ResultAsync} from 'neverthrow'
@@ -45,11 +54,9 @@ export interface ReassignOptions {
 export class ConfigRepository extends GuestApi {
   /** The current configuration, and the changes that the next start will make; `GET …/pending`. */
   pending(guest: GuestRef): ResultAsync<PendingField[], Failure> {
-    return requestAndParse(
-      `read the pending changes of ${guestLabel(guest)}`,
-      () => this.at(guest).pending.$get(),
-      records,
-    ).map(pendingFields)
+    return requestRows(`read the pending changes of ${guestLabel(guest)}`, () => this.at(guest).pending.$get()).map(
+      pendingFields,
+    )
   }
 
   /** The current and the pending configuration by key, as texts. */
@@ -81,20 +88,14 @@ export class ConfigRepository extends GuestApi {
 
   /** The values on a VM's cloud-init drive, and those after it is regenerated. Network settings are not included. */
   cloudInit(vm: GuestRef): ResultAsync<PendingField[], Failure> {
-    return requestAndParse(
-      `read the cloud-init values of ${guestLabel(vm)}`,
-      () => this.at(vm).cloudinit.$get(),
-      records,
-    ).map(pendingFields)
+    return requestRows(`read the cloud-init values of ${guestLabel(vm)}`, () => this.at(vm).cloudinit.$get()).map(
+      pendingFields,
+    )
   }
 
   /** Regenerates the cloud-init drive from the configuration. */
   regenerate(vm: GuestRef): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `regenerate the cloud-init drive of ${guestLabel(vm)}`,
-      () => this.at(vm).cloudinit.$put(),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`regenerate the cloud-init drive of ${guestLabel(vm)}`, () => this.at(vm).cloudinit.$put())
   }
 
   /** A file of the cloud-init drive, generated from the current configuration. */
@@ -146,14 +147,11 @@ export class ConfigRepository extends GuestApi {
   }
 
   private sendMove(guest: GuestRef, what: string, params: SettingValues): ResultAsync<string, Failure> {
-    const {lxc, qemu} = this.connection.api.nodes.$(guest.node)
-    return requestAndParse(
-      what,
-      () =>
-        guest.type === 'qemu'
-          ? qemu.$(guest.vmid).move_disk.$post(params as never)
-          : lxc.$(guest.vmid).move_volume.$post(params as never),
-      upidText,
+    const {lxc, qemu} = this.api.nodes.$(guest.node)
+    return requestTask(what, () =>
+      guest.type === 'qemu'
+        ? qemu.$(guest.vmid).move_disk.$post(params as never)
+        : lxc.$(guest.vmid).move_volume.$post(params as never),
     )
   }
 }

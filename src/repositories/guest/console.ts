@@ -5,11 +5,11 @@ import {Secret} from '../../domain/text/secret.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Bitmap} from '../../domain/shell/png.js'
 import type {Terminal} from '../../domain/shell/terminal.js'
-import type {Connection} from '../../proxmox/connection.js'
 import type {TerminalAddress, TerminalOptions} from '../../proxmox/console/terminal.js'
 import {failureFromRequest} from '../failure-from-request.js'
 import type {GuestRef} from './guest-api.js'
-import {requestAndParse, asNumber, asText, record} from '../reply.js'
+import {asNumber, asText, requestRecord} from '../reply.js'
+import {Repository} from '../repository.js'
 
 /** A console on the server, which waits ten seconds for a client. */
 export interface WaitingConsole {
@@ -28,12 +28,10 @@ export interface WaitingConsole {
 export type JoinOptions = Pick<TerminalOptions, 'onOutput' | 'signal'>
 
 /** `…/termproxy` or `…/vncproxy`, then `…/vncwebsocket` at the same endpoint (docs/proxmox/api.md, "Consoles"). */
-export class ConsoleRepository {
-  constructor(private readonly connection: Pick<Connection, 'api' | 'captureScreen' | 'endpoints' | 'joinTerminal'>) {}
-
+export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' | 'joinTerminal'> {
   /** @param serial serial port, if the VM has several: `serial1` */
   openGuest(guest: GuestRef, serial?: string): ResultAsync<WaitingConsole, Failure> {
-    const node = this.connection.api.nodes.$(guest.node)
+    const node = this.api.nodes.$(guest.node)
     const path = `/nodes/${guest.node}/${guest.type}/${guest.vmid}`
     return this.open(`the console of ${guestLabel(guest)}`, path, () =>
       guest.type === 'lxc'
@@ -50,7 +48,7 @@ export class ConsoleRepository {
 
   openNode(node: string): ResultAsync<WaitingConsole, Failure> {
     return this.open(`the shell of node ${node}`, `/nodes/${node}`, () =>
-      this.connection.api.nodes.$(node).termproxy.$post(),
+      this.api.nodes.$(node).termproxy.$post(),
     ).mapErr((failed) => {
       const webUrl = this.address({console: 'shell', xtermjs: '1', vmid: '0', node})
       return failed.kind === 'permission'
@@ -69,7 +67,7 @@ export class ConsoleRepository {
   /** Reads the screen of a running VM over VNC (docs/proxmox/api.md, "Screens"). */
   captureScreen(vm: GuestRef, signal?: AbortSignal): ResultAsync<Bitmap, Failure> {
     const what = `the screen of ${guestLabel(vm)}`
-    const send = () => this.connection.api.nodes.$(vm.node).qemu.$(vm.vmid).vncproxy.$post({websocket: true})
+    const send = () => this.api.nodes.$(vm.node).qemu.$(vm.vmid).vncproxy.$post({websocket: true})
     return this.open(what, `/nodes/${vm.node}/qemu/${vm.vmid}`, send).andThen(({address, password, upid}) => {
       const explain = ({kind, message}: Failure): Failure => ({
         kind,
@@ -88,7 +86,7 @@ export class ConsoleRepository {
   }
 
   private open(what: string, path: string, send: () => Promise<unknown>): ResultAsync<WaitingConsole, Failure> {
-    return requestAndParse(`open ${what}`, send, record).andThen((row) => {
+    return requestRecord(`open ${what}`, send).andThen((row) => {
       const [port, ticket, upid, user] = [asNumber(row.port), asText(row.ticket), asText(row.upid), asText(row.user)]
       // No other request was sent in between, so the current endpoint is the one that started the terminal.
       const endpoint = this.connection.endpoints.current?.url

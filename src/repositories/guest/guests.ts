@@ -3,11 +3,21 @@ import {defined} from '../../domain/defined.js'
 import {guestLabel, guestNoun, parseTags, type Guest, type GuestStatus, type GuestType} from '../../domain/guest.js'
 import {Secret} from '../../domain/text/secret.js'
 import {isNotStarted} from '../failure.js'
-import {asFlag, requestAndParse, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
+import {
+  asFlag,
+  asNumber,
+  asText,
+  requestAndParse,
+  requestRecord,
+  requestRows,
+  requestTask,
+  upidText,
+  type Fields,
+} from '../reply.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import type {Connection} from '../../proxmox/connection.js'
+import {Repository} from '../repository.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
 import type {CurrentGuestStatus, HistorySpan, UsagePoint} from '../../domain/guest/now.js'
 import {parseGuestStatus, pointFrom} from './status.js'
@@ -54,21 +64,15 @@ export class GuestRepository extends GuestApi {
    * and pools and HA states are absent.
    */
   list(node: string, type: GuestType): ResultAsync<Guest[], Failure> {
-    return requestAndParse(
-      `list the ${guestNoun(type)}s of node ${node}`,
-      () => this.connection.api.nodes.$(node)[type].$get(),
-      records,
-    ).map((rows) => rows.map((row) => guestFrom(row, type, node)))
+    return requestRows(`list the ${guestNoun(type)}s of node ${node}`, () => this.api.nodes.$(node)[type].$get()).map(
+      (rows) => rows.map((row) => guestFrom(row, type, node)),
+    )
   }
 
   /** The configuration, by default including pending changes; `GET …/config`. */
   config(guest: GuestRef, {current, snapshot}: ConfigView = {}): ResultAsync<Fields, Failure> {
     const query = {...(current === true && {current}), ...defined({snapshot})}
-    return requestAndParse(
-      `read the configuration of ${guestLabel(guest)}`,
-      () => this.at(guest).config.$get(query),
-      record,
-    )
+    return requestRecord(`read the configuration of ${guestLabel(guest)}`, () => this.at(guest).config.$get(query))
   }
 
   /** `running`, `stopped`, or a state of QEMU such as `paused` (from `qmpstatus`). */
@@ -78,19 +82,15 @@ export class GuestRepository extends GuestApi {
 
   /** `GET …/status/current`. It queries QEMU or the kernel, so it is never outdated. */
   current(guest: GuestRef): ResultAsync<CurrentGuestStatus, Failure> {
-    return requestAndParse(
-      `read the state of ${guestLabel(guest)}`,
-      () => this.at(guest).status.current.$get(),
-      record,
-    ).map((row) => parseGuestStatus(row, guest))
+    return requestRecord(`read the state of ${guestLabel(guest)}`, () => this.at(guest).status.current.$get()).map(
+      (row) => parseGuestStatus(row, guest),
+    )
   }
 
   /** `GET …/rrddata`: averages, oldest first. */
   history(guest: GuestRef, span: HistorySpan): ResultAsync<UsagePoint[], Failure> {
-    return requestAndParse(
-      `read the history of ${guestLabel(guest)}`,
-      () => this.at(guest).rrddata.$get({timeframe: span, cf: 'AVERAGE'}),
-      records,
+    return requestRows(`read the history of ${guestLabel(guest)}`, () =>
+      this.at(guest).rrddata.$get({timeframe: span, cf: 'AVERAGE'}),
     ).map((rows) =>
       rows
         .filter((row) => asNumber(row.time) !== undefined)
@@ -100,13 +100,13 @@ export class GuestRepository extends GuestApi {
   }
 
   start(guest: GuestRef): ResultAsync<string, Failure> {
-    return requestAndParse(`start ${guestLabel(guest)}`, () => this.at(guest).status.start.$post(), upidText)
+    return requestTask(`start ${guestLabel(guest)}`, () => this.at(guest).status.start.$post())
   }
 
   /** @param options.overruleShutdown aborts a running shutdown first; since 8.2, and not with HA */
   stop(guest: GuestRef, {overruleShutdown = false} = {}): ResultAsync<string, Failure> {
     const body = overruleShutdown ? {'overrule-shutdown': true} : {}
-    return requestAndParse(`stop ${guestLabel(guest)}`, () => this.at(guest).status.stop.$post(body as never), upidText)
+    return requestTask(`stop ${guestLabel(guest)}`, () => this.at(guest).status.stop.$post(body as never))
   }
 
   shutdown(guest: GuestRef, options: ShutdownOptions = {}): ResultAsync<string, Failure> {
@@ -114,14 +114,14 @@ export class GuestRepository extends GuestApi {
       ...(options.timeoutSeconds !== undefined && {timeout: options.timeoutSeconds}),
       ...(options.force === true && {forceStop: true}),
     }
-    return requestAndParse(`shut down ${guestLabel(guest)}`, () => this.at(guest).status.shutdown.$post(body), upidText)
+    return requestTask(`shut down ${guestLabel(guest)}`, () => this.at(guest).status.shutdown.$post(body))
   }
 
   /** Reboots the guest's operating system, and applies pending changes of its configuration. */
   reboot(guest: GuestRef, options: ShutdownOptions = {}): ResultAsync<string, Failure> {
     const {timeoutSeconds} = options
     const body = timeoutSeconds === undefined ? {} : {timeout: timeoutSeconds}
-    return requestAndParse(`reboot ${guestLabel(guest)}`, () => this.at(guest).status.reboot.$post(body), upidText)
+    return requestTask(`reboot ${guestLabel(guest)}`, () => this.at(guest).status.reboot.$post(body))
   }
 
   delete(guest: GuestRef, options: DeleteOptions = {}): ResultAsync<string, Failure> {
@@ -129,7 +129,7 @@ export class GuestRepository extends GuestApi {
       ...(options.purge === true && {purge: true}),
       ...(options.unreferencedDisks === true && {'destroy-unreferenced-disks': true}),
     }
-    return requestAndParse(`delete ${guestLabel(guest)}`, () => this.at(guest).$delete(query), upidText)
+    return requestTask(`delete ${guestLabel(guest)}`, () => this.at(guest).$delete(query))
   }
 
   /**
@@ -138,10 +138,8 @@ export class GuestRepository extends GuestApi {
    */
   clone(source: GuestRef, options: CloneOptions): ResultAsync<string, Failure> {
     const body = cloneParameters(source.type, options)
-    return requestAndParse(
-      `clone ${guestLabel(source)} to VMID ${options.newid}`,
-      () => this.at(source).clone.$post(body as never),
-      upidText,
+    return requestTask(`clone ${guestLabel(source)} to VMID ${options.newid}`, () =>
+      this.at(source).clone.$post(body as never),
     ).mapErr((failed) =>
       source.type === 'lxc' && isNotStarted(failed)
         ? {
@@ -210,17 +208,17 @@ export function cloneParameters(
 /** Requests that only VMs have: `/nodes/{node}/qemu/…`. */
 export class QemuRepository extends GuestApi {
   reset(vm: GuestRef): ResultAsync<string, Failure> {
-    return requestAndParse(`reset ${guestLabel(vm)}`, () => this.at(vm).status.reset.$post(), upidText)
+    return requestTask(`reset ${guestLabel(vm)}`, () => this.at(vm).status.reset.$post())
   }
 
   /** @param toDisk true: save the memory to disk and stop the VM; false: pause it */
   suspend(vm: GuestRef, toDisk: boolean): ResultAsync<string, Failure> {
     const body = toDisk ? {todisk: true} : {}
-    return requestAndParse(`suspend ${guestLabel(vm)}`, () => this.at(vm).status.suspend.$post(body), upidText)
+    return requestTask(`suspend ${guestLabel(vm)}`, () => this.at(vm).status.suspend.$post(body))
   }
 
   resume(vm: GuestRef): ResultAsync<string, Failure> {
-    return requestAndParse(`resume ${guestLabel(vm)}`, () => this.at(vm).status.resume.$post(), upidText)
+    return requestTask(`resume ${guestLabel(vm)}`, () => this.at(vm).status.resume.$post())
   }
 }
 
@@ -232,9 +230,7 @@ export function revealed(parameters: GuestOptions): Record<string, boolean | num
 }
 
 /** Creates VMs and containers that are not clones: `POST /nodes/{node}/qemu` and `POST /nodes/{node}/lxc`. */
-export class NewGuestRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class NewGuestRepository extends Repository {
   /** Starts a `qmcreate` or `vzcreate` task on the node. If it fails, Proxmox VE removes what it has created. */
   create(
     type: GuestType,
@@ -243,13 +239,12 @@ export class NewGuestRepository {
     name: string,
     parameters: GuestOptions,
   ): ResultAsync<string, Failure> {
-    const at = this.connection.api.nodes.$(node)
+    const at = this.api.nodes.$(node)
     const body = revealed(parameters)
-    return requestAndParse(
+    return requestTask(
       `create ${guestLabel({type, vmid, name})}`,
       // The types of proxmox-api allow only four disks and NICs; Proxmox VE supports up to 32 of them.
       () => (type === 'qemu' ? at.qemu.$post({vmid, ...body}) : at.lxc.$post({vmid, ...body} as never)),
-      upidText,
     ).mapErr((failed) =>
       isNotStarted(failed) ? leftLocked(failed, {type, node, vmid, name}, parameters['force'] === true) : failed,
     )

@@ -4,17 +4,15 @@ import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import type {LocalDisk, MigrationCheck, MoveRequest} from '../../domain/migration/preconditions.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
-import {requestAndParse, asFlag, asNumber, asText, record, upidText, type Fields} from '../reply.js'
+import {asFlag, asNumber, asText, requestRecord, requestTask, type Fields} from '../reply.js'
 
 /** Moving guests between nodes: `/nodes/{node}/qemu|lxc/{vmid}/migrate`. */
 export class MigrateRepository extends GuestApi {
   /** Why a guest cannot be migrated; needs quorum. `GET …/migrate`, for containers since 9.0. */
   check(guest: GuestRef): ResultAsync<MigrationCheck, Failure> {
-    return requestAndParse(
-      `check whether ${guestLabel(guest)} can migrate`,
-      () => this.at(guest).migrate.$get(),
-      record,
-    ).map(checkFrom)
+    return requestRecord(`check whether ${guestLabel(guest)} can migrate`, () => this.at(guest).migrate.$get()).map(
+      checkFrom,
+    )
   }
 
   /**
@@ -35,11 +33,7 @@ export class MigrateRepository extends GuestApi {
       ...(storageMap !== undefined && {'target-storage': storageMap}),
     }
     const body = {...common, ...(guest.type === 'qemu' ? vm : container)}
-    return requestAndParse(
-      `move ${guestLabel(guest)} to ${target}`,
-      () => this.at(guest).migrate.$post(body as never),
-      upidText,
-    )
+    return requestTask(`move ${guestLabel(guest)} to ${target}`, () => this.at(guest).migrate.$post(body as never))
   }
 }
 

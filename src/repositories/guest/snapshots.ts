@@ -4,7 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
 import {CURRENT, oldestFirst, readDescription, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {GuestApi, type GuestRef} from './guest-api.js'
-import {requestAndParse, asFlag, asNumber, asText, record, records, upidText, type Fields} from '../reply.js'
+import {asFlag, asNumber, asText, requestRecord, requestRows, requestTask, type Fields} from '../reply.js'
 
 export interface NewSnapshot {
   readonly name: string
@@ -17,36 +17,31 @@ export interface NewSnapshot {
 export class SnapshotRepository extends GuestApi {
   /** `GET …/snapshot`. The API lists the current state as a snapshot, too. */
   list(guest: GuestRef): ResultAsync<SnapshotSet, Failure> {
-    return requestAndParse(
-      `list the snapshots of ${guestLabel(guest)}`,
-      () => this.at(guest).snapshot.$get(),
-      records,
-    ).map((rows) => {
-      const now = rows.find(({name}) => name === CURRENT)
-      const parent = asText(now?.['parent'])
-      return {
-        snapshots: oldestFirst(rows.flatMap((row) => (row === now ? [] : snapshotFrom(row)))),
-        ...(parent !== undefined && {parent}),
-        running: asFlag(now?.['running']),
-      }
-    })
+    return requestRows(`list the snapshots of ${guestLabel(guest)}`, () => this.at(guest).snapshot.$get()).map(
+      (rows) => {
+        const now = rows.find(({name}) => name === CURRENT)
+        const parent = asText(now?.['parent'])
+        return {
+          snapshots: oldestFirst(rows.flatMap((row) => (row === now ? [] : snapshotFrom(row)))),
+          ...(parent !== undefined && {parent}),
+          running: asFlag(now?.['running']),
+        }
+      },
+    )
   }
 
   /** The configuration that is stored in a snapshot, with the snapshot's own properties; `GET …/snapshot/{name}/config`. */
   config(guest: GuestRef, name: string): ResultAsync<Fields, Failure> {
-    return requestAndParse(
-      `read the snapshot ${name} of ${guestLabel(guest)}`,
-      () => this.at(guest).snapshot.$(name).config.$get(),
-      record,
+    return requestRecord(`read the snapshot ${name} of ${guestLabel(guest)}`, () =>
+      this.at(guest).snapshot.$(name).config.$get(),
     )
   }
 
   /** True if all disks of a guest support snapshots or linked clones; `GET …/feature`. */
   hasFeature(guest: GuestRef, feature: 'clone' | 'snapshot' = 'snapshot'): ResultAsync<boolean, Failure> {
-    return requestAndParse(
+    return requestRecord(
       `check whether ${guestLabel(guest)} supports ${feature === 'clone' ? 'linked clones' : 'snapshots'}`,
       () => this.at(guest).feature.$get({feature}),
-      record,
     ).map((row) => asFlag(row.hasFeature))
   }
 
@@ -56,34 +51,24 @@ export class SnapshotRepository extends GuestApi {
       ...(description !== undefined && {description}),
       ...(ram === true && {vmstate: true}),
     }
-    return requestAndParse(
-      `take the snapshot ${name} of ${guestLabel(guest)}`,
-      () => this.at(guest).snapshot.$post(body),
-      upidText,
-    )
+    return requestTask(`take the snapshot ${name} of ${guestLabel(guest)}`, () => this.at(guest).snapshot.$post(body))
   }
 
   /** @param start start the guest after the rollback; with a snapshot of the memory, it always runs */
   rollback(guest: GuestRef, name: string, start: boolean): ResultAsync<string, Failure> {
-    return requestAndParse(
-      `roll ${guestLabel(guest)} back to ${name}`,
-      () =>
-        this.at(guest)
-          .snapshot.$(name)
-          .rollback.$post(start ? {start: true} : {}),
-      upidText,
+    return requestTask(`roll ${guestLabel(guest)} back to ${name}`, () =>
+      this.at(guest)
+        .snapshot.$(name)
+        .rollback.$post(start ? {start: true} : {}),
     )
   }
 
   /** @param force remove the snapshot from the configuration even if the storage cannot delete it */
   delete(guest: GuestRef, name: string, force: boolean): ResultAsync<string, Failure> {
-    return requestAndParse(
-      `delete the snapshot ${name} of ${guestLabel(guest)}`,
-      () =>
-        this.at(guest)
-          .snapshot.$(name)
-          .$delete(force ? {force: true} : {}),
-      upidText,
+    return requestTask(`delete the snapshot ${name} of ${guestLabel(guest)}`, () =>
+      this.at(guest)
+        .snapshot.$(name)
+        .$delete(force ? {force: true} : {}),
     )
   }
 }

@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asNumber, asText, record, records, requestAndParse, type Fields} from '../reply.js'
 import {VolumeApi} from '../storage/volume-api.js'
 
 import type {ResultAsync} from 'neverthrow'

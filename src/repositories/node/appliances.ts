@@ -2,8 +2,8 @@ import type {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import type {Connection} from '../../proxmox/connection.js'
-import {requestAndParse, asText, records, upidText} from '../reply.js'
+import {asText, requestAndParse, requestRows, requestTask} from '../reply.js'
+import {Repository} from '../repository.js'
 
 export interface OfferedTemplate {
   readonly file: string
@@ -12,15 +12,11 @@ export interface OfferedTemplate {
 }
 
 /** Container templates in the catalogue and in OCI registries. */
-export class TemplateRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class TemplateRepository extends Repository {
   /** The container templates in the node's catalogue; `GET /nodes/{node}/aplinfo`. */
   offered(node: string): ResultAsync<OfferedTemplate[], Failure> {
-    return requestAndParse(
-      `list the container templates that ${node} can download`,
-      () => this.connection.api.nodes.$(node).aplinfo.$get(),
-      records,
+    return requestRows(`list the container templates that ${node} can download`, () =>
+      this.api.nodes.$(node).aplinfo.$get(),
     ).map((rows) =>
       rows.map((row) =>
         defined({
@@ -34,10 +30,8 @@ export class TemplateRepository {
 
   /** Starts a `download` task on the node; `POST /nodes/{node}/aplinfo`. */
   download(node: string, storage: string, file: string): ResultAsync<string, Failure> {
-    return requestAndParse(
-      `download ${file} to ${storage} on ${node}`,
-      () => this.connection.api.nodes.$(node).aplinfo.$post({storage, template: file}),
-      upidText,
+    return requestTask(`download ${file} to ${storage} on ${node}`, () =>
+      this.api.nodes.$(node).aplinfo.$post({storage, template: file}),
     )
   }
 
@@ -57,18 +51,15 @@ export class TemplateRepository {
    * @returns the UPID of an `ociregistrypull` task
    */
   ociPull(node: string, storage: string, reference: string, file: string): ResultAsync<string, Failure> {
-    return requestAndParse(
-      `download the image ${reference} to ${storage} on ${node}`,
-      () =>
-        this.oci(node)
-          .storage.$(storage)
-          ['oci-registry-pull'].$post({reference, filename: file.replace(/\.tar$/, '')}),
-      upidText,
+    return requestTask(`download the image ${reference} to ${storage} on ${node}`, () =>
+      this.oci(node)
+        .storage.$(storage)
+        ['oci-registry-pull'].$post({reference, filename: file.replace(/\.tar$/, '')}),
     )
   }
 
   private oci(node: string): OciPaths {
-    return this.connection.api.nodes.$(node) as unknown as OciPaths
+    return this.api.nodes.$(node) as unknown as OciPaths
   }
 }
 

@@ -1,52 +1,46 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, asNumber, asText, records, requestRecord, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 import type {Failure} from '../../domain/failure.js'
 import type {DiskCondition, PhysicalDisk, StoragePool} from '../../domain/node/physical-disk.js'
-import type {Connection} from '../../proxmox/connection.js'
 
 /** Physical disks of a node, and the pools on them: `/nodes/{node}/disks/…`. */
-export class PhysicalDiskRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class PhysicalDiskRepository extends Repository {
   /**
    * `GET /nodes/{node}/disks/list` (needs Sys.Audit). Reads SMART values, which can take a while and wakes sleeping
    * disks.
    */
   list(node: string): ResultAsync<PhysicalDisk[], Failure> {
-    return requestAndParse(
-      `list the disks of node ${node}`,
-      () => this.connection.api.nodes.$(node).disks.list.$get(),
-      records,
-    ).map((rows) => rows.map((row) => diskFrom(node, row)))
+    return requestRows(`list the disks of node ${node}`, () => this.api.nodes.$(node).disks.list.$get()).map((rows) =>
+      rows.map((row) => diskFrom(node, row)),
+    )
   }
 
   /**
    * IDs of the node's storage controllers (PCI class 01); `GET /nodes/{node}/hardware/pci` (needs Sys.Audit on `/`).
    */
   controllers(node: string): ResultAsync<string[], Failure> {
-    const {pci} = this.connection.api.nodes.$(node).hardware
-    return requestAndParse(`list the PCI devices of node ${node}`, () => pci.$get(), records).map((rows) =>
+    const {pci} = this.api.nodes.$(node).hardware
+    return requestRows(`list the PCI devices of node ${node}`, () => pci.$get()).map((rows) =>
       rows.flatMap((row) => (asText(row.class)?.startsWith('0x01') === true ? (asText(row.id) ?? []) : [])),
     )
   }
 
   /** `GET /nodes/{node}/disks/smart` (needs Sys.Audit on `/`) */
   smartData(node: string, device: string): ResultAsync<DiskCondition, Failure> {
-    return requestAndParse(
-      `read the SMART values of ${device} on node ${node}`,
-      () => this.connection.api.nodes.$(node).disks.smart.$get({disk: device}),
-      record,
+    return requestRecord(`read the SMART values of ${device} on node ${node}`, () =>
+      this.api.nodes.$(node).disks.smart.$get({disk: device}),
     ).map((row) => conditionFrom(row))
   }
 
   /** Pools of ZFS and thin pools of LVM; `GET /nodes/{node}/disks/zfs` and `/lvmthin` (need Sys.Audit on `/`). */
   pools(node: string): ResultAsync<StoragePool[], Failure> {
-    const {lvmthin, zfs} = this.connection.api.nodes.$(node).disks
-    const ofZfs = requestAndParse(`list the ZFS pools of node ${node}`, () => zfs.$get(), records)
+    const {lvmthin, zfs} = this.api.nodes.$(node).disks
+    const ofZfs = requestRows(`list the ZFS pools of node ${node}`, () => zfs.$get())
       .map((rows) => rows.map((row) => defined({node, name: asText(row.name) ?? '', health: asText(row.health)})))
       .orElse((failed) => (/not installed/.test(failed.message) ? ok([]) : err(failed)))
-    const ofLvm = requestAndParse(`list the thin pools of node ${node}`, () => lvmthin.$get(), records).map((rows) =>
+    const ofLvm = requestRows(`list the thin pools of node ${node}`, () => lvmthin.$get()).map((rows) =>
       rows.map((row) =>
         defined({
           node,

@@ -1,6 +1,19 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {asFlag, asNumber, asRounded, asText, record, records, requestAndParse, upidText, type Fields} from '../reply.js'
+import {
+  asFlag,
+  asNumber,
+  asRounded,
+  asText,
+  records,
+  requestAndParse,
+  requestChange,
+  requestRecord,
+  requestRows,
+  requestTask,
+  type Fields,
+} from '../reply.js'
+import {Repository} from '../repository.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {HistorySpan} from '../../domain/guest/now.js'
@@ -13,7 +26,6 @@ import type {
   Subscription,
 } from '../../domain/node/info.js'
 import type {PackageSources} from '../../domain/node/package-sources.js'
-import type {Connection} from '../../proxmox/connection.js'
 
 const sourceFiles = z.looseObject({
   files: z.array(z.looseObject({path: z.string(), repositories: records})),
@@ -31,22 +43,19 @@ export interface SyslogFilter {
 }
 
 /** Services, logs, packages and certificates of a node: `/nodes/{node}/…`. Needs Sys.Audit on the node, and Sys.Syslog for the logs. */
-export class NodeInfoRepository {
-  constructor(private readonly connection: Pick<Connection, 'api' | 'request'>) {}
-
+export class NodeInfoRepository extends Repository {
   /** `GET /nodes/{node}/services` */
   services(node: string): ResultAsync<NodeService[], Failure> {
-    return requestAndParse(`list the services of node ${node}`, () => this.at(node).services.$get(), records).map(
-      (rows) =>
-        rows.map((row) =>
-          defined({
-            service: asText(row.service) ?? asText(row.name) ?? '',
-            description: asText(row.desc),
-            state: asText(row.state) ?? 'unknown',
-            activeState: asText(row['active-state']),
-            unitState: asText(row['unit-state']),
-          }),
-        ),
+    return requestRows(`list the services of node ${node}`, () => this.at(node).services.$get()).map((rows) =>
+      rows.map((row) =>
+        defined({
+          service: asText(row.service) ?? asText(row.name) ?? '',
+          description: asText(row.desc),
+          state: asText(row.state) ?? 'unknown',
+          activeState: asText(row['active-state']),
+          unitState: asText(row['unit-state']),
+        }),
+      ),
     )
   }
 
@@ -70,26 +79,25 @@ export class NodeInfoRepository {
 
   /** Available updates, as of the last refresh; `GET /nodes/{node}/apt/update` (needs Sys.Modify on the node). */
   updates(node: string): ResultAsync<NodeUpdate[], Failure> {
-    return requestAndParse(`list the updates of node ${node}`, () => this.at(node).apt.update.$get(), records).map(
-      (rows) =>
-        rows.map((row) =>
-          defined({
-            node,
-            package: asText(row.Package) ?? '',
-            title: asText(row.Title),
-            installedVersion: asText(row.OldVersion),
-            version: asText(row.Version) ?? '',
-            origin: asText(row.Origin),
-            section: asText(row.Section),
-            priority: asText(row.Priority),
-          }),
-        ),
+    return requestRows(`list the updates of node ${node}`, () => this.at(node).apt.update.$get()).map((rows) =>
+      rows.map((row) =>
+        defined({
+          node,
+          package: asText(row.Package) ?? '',
+          title: asText(row.Title),
+          installedVersion: asText(row.OldVersion),
+          version: asText(row.Version) ?? '',
+          origin: asText(row.Origin),
+          section: asText(row.Section),
+          priority: asText(row.Priority),
+        }),
+      ),
     )
   }
 
   /** Updates the package database; task type `aptupdate`. `POST /nodes/{node}/apt/update` */
   refreshUpdates(node: string): ResultAsync<string, Failure> {
-    return requestAndParse(`check for updates on node ${node}`, () => this.at(node).apt.update.$post({}), upidText)
+    return requestTask(`check for updates on node ${node}`, () => this.at(node).apt.update.$post({}))
   }
 
   /** The node's APT repositories; `GET /nodes/{node}/apt/repositories`. */
@@ -114,31 +122,25 @@ export class NodeInfoRepository {
   /** Adds a standard APT repository, or enables it if it is already configured; `PUT /nodes/{node}/apt/repositories`. */
   enableRepository(node: string, handle: string): ResultAsync<unknown, Failure> {
     const request = () => this.at(node).apt.repositories.$put({handle})
-    return requestAndParse(`enable the ${handle} repository on node ${node}`, request, z.unknown())
+    return requestChange(`enable the ${handle} repository on node ${node}`, request)
   }
 
   /** Disables an APT repository; `POST /nodes/{node}/apt/repositories`. */
   disableRepository(node: string, {index, path}: PackageSource): ResultAsync<unknown, Failure> {
     const request = () => this.at(node).apt.repositories.$post({path, index, enabled: false})
-    return requestAndParse(`disable a repository in ${path} on node ${node}`, request, z.unknown())
+    return requestChange(`disable a repository in ${path} on node ${node}`, request)
   }
 
   /** `GET /nodes/{node}/certificates/info` */
   certificates(node: string): ResultAsync<NodeCertificate[], Failure> {
-    return requestAndParse(
-      `list the certificates of node ${node}`,
-      () => this.at(node).certificates.info.$get(),
-      records,
-    ).map((rows) => rows.map((row) => certificateFrom(node, row)))
+    return requestRows(`list the certificates of node ${node}`, () => this.at(node).certificates.info.$get()).map(
+      (rows) => rows.map((row) => certificateFrom(node, row)),
+    )
   }
 
   /** `GET /nodes/{node}/subscription`, open to every login. */
   subscription(node: string): ResultAsync<Subscription, Failure> {
-    return requestAndParse(
-      `read the subscription of node ${node}`,
-      () => this.at(node).subscription.$get(),
-      record,
-    ).map((row) =>
+    return requestRecord(`read the subscription of node ${node}`, () => this.at(node).subscription.$get()).map((row) =>
       defined({
         node,
         status: asText(row.status) ?? 'unknown',
@@ -154,10 +156,8 @@ export class NodeInfoRepository {
 
   /** Average usage, oldest first. Gaps have a time, but no values. `GET /nodes/{node}/rrddata` */
   history(node: string, span: HistorySpan): ResultAsync<NodeUsagePoint[], Failure> {
-    return requestAndParse(
-      `read the history of node ${node}`,
-      () => this.at(node).rrddata.$get({timeframe: span, cf: 'AVERAGE'}),
-      records,
+    return requestRows(`read the history of node ${node}`, () =>
+      this.at(node).rrddata.$get({timeframe: span, cf: 'AVERAGE'}),
     ).map((rows) =>
       rows
         .filter((row) => asNumber(row.time) !== undefined)
@@ -167,7 +167,7 @@ export class NodeInfoRepository {
   }
 
   private at(node: string) {
-    return this.connection.api.nodes.$(node)
+    return this.api.nodes.$(node)
   }
 }
 

@@ -2,11 +2,20 @@ import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import {deviceVotes, type QuorumDevice} from '../../domain/cluster/votes.js'
 import {asRecord} from '../../domain/unknown-value.js'
-import {requestAndParse, asNumber, asText, record, records, type Fields, asFlag} from '../reply.js'
+import {
+  asFlag,
+  asNumber,
+  asText,
+  requestAndParse,
+  requestChange,
+  requestRecord,
+  requestRows,
+  type Fields,
+} from '../reply.js'
+import {Repository} from '../repository.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
-import type {Connection} from '../../proxmox/connection.js'
 import type {NodeDetails, NodeTime} from '../../domain/node/info.js'
 
 /** Current usage and version of a node. */
@@ -17,9 +26,7 @@ export interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'statu
 }
 
 /** Status and votes of single nodes: `/nodes/{node}/…`. */
-export class NodeRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class NodeRepository extends Repository {
   details(node: string): ResultAsync<NodeDetails, Failure> {
     return this.read(node).map((row) => detailsFrom(node, row))
   }
@@ -43,11 +50,9 @@ export class NodeRepository {
 
   /** `GET /nodes/{node}/version`. Every login may call it, and even a busy node answers at once. */
   version(node: string): ResultAsync<string, Failure> {
-    return requestAndParse(
-      `read the version of node ${node}`,
-      () => this.connection.api.nodes.$(node).version.$get(),
-      record,
-    ).map(({version}) => asText(version) ?? '')
+    return requestRecord(`read the version of node ${node}`, () => this.api.nodes.$(node).version.$get()).map(
+      ({version}) => asText(version) ?? '',
+    )
   }
 
   /** Size and free space of the node's root file system, where uploads are stored temporarily. */
@@ -60,11 +65,7 @@ export class NodeRepository {
 
   /** Votes of each node; `GET /cluster/config/nodes` (needs Sys.Audit on `/`). */
   votes(): ResultAsync<Map<string, number>, Failure> {
-    return requestAndParse(
-      'read the cluster configuration',
-      () => this.connection.api.cluster.config.nodes.$get(),
-      records,
-    ).map(
+    return requestRows('read the cluster configuration', () => this.api.cluster.config.nodes.$get()).map(
       (rows) =>
         new Map(rows.map((row) => [asText(row.node) ?? asText(row.name) ?? '', asNumber(row.quorum_votes) ?? 1])),
     )
@@ -75,11 +76,7 @@ export class NodeRepository {
    * @param nodes number of nodes in the cluster
    */
   quorumDevice(nodes: number): ResultAsync<QuorumDevice | undefined, Failure> {
-    return requestAndParse(
-      'read the quorum device',
-      () => this.connection.api.cluster.config.qdevice.$get(),
-      record,
-    ).map((row) => {
+    return requestRecord('read the quorum device', () => this.api.cluster.config.qdevice.$get()).map((row) => {
       const host = asText(row['QNetd host'])
       const algorithm = asText(row['Algorithm'])
       const state = asText(row['State'])
@@ -95,11 +92,7 @@ export class NodeRepository {
 
   /** `GET /nodes/{node}/time`, in whole seconds (needs Sys.Audit on the node). */
   time(node: string): ResultAsync<NodeTime, Failure> {
-    return requestAndParse(
-      `read the time of node ${node}`,
-      () => this.connection.api.nodes.$(node).time.$get(),
-      record,
-    ).map((row) => {
+    return requestRecord(`read the time of node ${node}`, () => this.api.nodes.$(node).time.$get()).map((row) => {
       const seconds = asNumber(row.time) ?? 0
       return {
         node,
@@ -117,20 +110,14 @@ export class NodeRepository {
 
   /** Bridges and virtual networks that the login may use; `GET /nodes/{node}/network`. */
   bridges(node: string): ResultAsync<string[], Failure> {
-    return requestAndParse(
-      `list the bridges of node ${node}`,
-      () => this.connection.api.nodes.$(node).network.$get({type: 'any_bridge'}),
-      records,
+    return requestRows(`list the bridges of node ${node}`, () =>
+      this.api.nodes.$(node).network.$get({type: 'any_bridge'}),
     ).map((rows) => rows.flatMap((row) => asText(row.iface) ?? []))
   }
 
   /** `GET /nodes/{node}/status` (needs Sys.Audit on the node). */
   private read(node: string): ResultAsync<Fields, Failure> {
-    return requestAndParse(
-      `read the status of node ${node}`,
-      () => this.connection.api.nodes.$(node).status.$get(),
-      record,
-    )
+    return requestRecord(`read the status of node ${node}`, () => this.api.nodes.$(node).status.$get())
   }
 }
 
@@ -166,23 +153,17 @@ function detailsFrom(node: string, row: Fields): NodeDetails {
 }
 
 /** Switches nodes on and off. */
-export class NodePowerRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class NodePowerRepository extends Repository {
   /**
    * Shuts a node down, or reboots it. The response comes at once, two seconds before the node acts. `POST /nodes/{node}/status`
    * (needs Sys.PowerMgmt)
    */
   command(node: string, command: 'reboot' | 'shutdown'): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `${command} node ${node}`,
-      () => this.connection.api.nodes.$(node).status.$post({command}),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`${command} node ${node}`, () => this.api.nodes.$(node).status.$post({command}))
   }
 
   /** Sends a Wake-on-LAN packet and returns the MAC address. `POST /nodes/{node}/wakeonlan` (needs Sys.PowerMgmt) */
   wake(node: string): ResultAsync<string, Failure> {
-    return requestAndParse(`wake node ${node}`, () => this.connection.api.nodes.$(node).wakeonlan.$post(), z.string())
+    return requestAndParse(`wake node ${node}`, () => this.api.nodes.$(node).wakeonlan.$post(), z.string())
   }
 }

@@ -5,8 +5,18 @@ import type {Failure} from '../../domain/failure.js'
 import {outcomeOf, type TaskSummary} from '../../domain/task/task.js'
 import type {Upid} from '../../domain/task/upid.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
-import type {Connection} from '../../proxmox/connection.js'
-import {requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {
+  asNumber,
+  asText,
+  record,
+  records,
+  requestAndParse,
+  requestChange,
+  requestRecord,
+  requestRows,
+  type Fields,
+} from '../reply.js'
+import {Repository} from '../repository.js'
 
 /** The response to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
 export interface TaskStatus {
@@ -32,11 +42,9 @@ export interface TaskFilter {
 export type TaskEnding = 'error' | 'ok' | 'unknown' | 'warning'
 
 /** Tasks of all nodes. Requests for one task go to the node in its UPID, because no other node knows it. */
-export class TaskRepository {
-  constructor(private readonly connection: Pick<Connection, 'api' | 'serverTime'>) {}
-
+export class TaskRepository extends Repository<'serverTime'> {
   status(upid: Upid): ResultAsync<TaskStatus, Failure> {
-    return requestAndParse(`read task ${upid.upid}`, () => this.task(upid).status.$get(), record).map((row) => {
+    return requestRecord(`read task ${upid.upid}`, () => this.task(upid).status.$get()).map((row) => {
       const running = row.status !== 'stopped'
       return {
         running,
@@ -68,7 +76,7 @@ export class TaskRepository {
    * `DELETE /nodes/{node}/tasks/{upid}`
    */
   stop(upid: Upid): ResultAsync<void, Failure> {
-    return requestAndParse(`stop task ${upid.upid}`, () => this.task(upid).$delete(), z.unknown()).map(() => undefined)
+    return requestChange(`stop task ${upid.upid}`, () => this.task(upid).$delete())
   }
 
   /** `GET /nodes/{node}/tasks`: newest first. Without Sys.Audit on the node, only the login's own tasks. */
@@ -85,24 +93,16 @@ export class TaskRepository {
       until: seconds(filter.until),
       statusfilter: filter.endings === undefined ? undefined : filter.endings.join(','),
     })
-    return requestAndParse(
-      `list the tasks of node ${node}`,
-      () => this.connection.api.nodes.$(node).tasks.$get(query),
-      records,
-    ).map(summaries)
+    return requestRows(`list the tasks of node ${node}`, () => this.api.nodes.$(node).tasks.$get(query)).map(summaries)
   }
 
   /** The recent tasks of all nodes in one request. Tasks of a node that has failed stay listed as running. `GET /cluster/tasks` */
   recent(): ResultAsync<TaskSummary[], Failure> {
-    return requestAndParse(
-      'list the tasks of the cluster',
-      () => this.connection.api.cluster.tasks.$get(),
-      records,
-    ).map(summaries)
+    return requestRows('list the tasks of the cluster', () => this.api.cluster.tasks.$get()).map(summaries)
   }
 
   private task(upid: Upid) {
-    return this.connection.api.nodes.$(upid.node).tasks.$(upid.upid)
+    return this.api.nodes.$(upid.node).tasks.$(upid.upid)
   }
 }
 

@@ -9,7 +9,7 @@ import {errorsByParameter} from '../../proxmox/reply.js'
 import type {EntryRequest} from '../entry.js'
 import {schemaVersionFor, reasonOf} from '../parameter-errors.js'
 import type {Pve} from '../pve.js'
-import {requestAndParse, record, records} from '../reply.js'
+import {requestRecord, requestRows} from '../reply.js'
 
 /** The API schema of the server's release. It is loaded once, and shared by all readers. */
 export class ReleaseSchema {
@@ -64,12 +64,12 @@ export class ClusterReader {
 
   /** A GET request whose response is a list of objects. */
   rows(path: string, parameters: Parameters = {}): ResultAsync<Values[], Failure> {
-    return requestAndParse(`read ${path}`, () => this.#get(path, parameters), records)
+    return requestRows(`read ${path}`, () => this.#get(path, parameters))
   }
 
   /** A GET request whose response is an object. */
   object(path: string, parameters: Parameters = {}): ResultAsync<Values, Failure> {
-    return requestAndParse(`read ${path}`, () => this.#get(path, parameters), record)
+    return requestRecord(`read ${path}`, () => this.#get(path, parameters))
   }
 
   /**

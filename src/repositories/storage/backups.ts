@@ -12,10 +12,11 @@ import {
   asNumber,
   asPropertyString,
   asText,
-  record,
-  records,
   requestAndParse,
-  upidText,
+  requestChange,
+  requestRecord,
+  requestRows,
+  requestTask,
   type Fields,
 } from '../reply.js'
 
@@ -86,10 +87,8 @@ export class BackupRepository extends VolumeApi {
 
   /** The vzdump settings of the node; with a storage, its retention policy. */
   defaults(node: string, storage?: string): ResultAsync<{readonly storage?: string; readonly keep?: string}, Failure> {
-    return requestAndParse(
-      `read the backup defaults of node ${node}`,
-      () => this.node(node).vzdump.defaults.$get(defined({storage})),
-      record,
+    return requestRecord(`read the backup defaults of node ${node}`, () =>
+      this.node(node).vzdump.defaults.$get(defined({storage})),
     ).map((row) => defined({storage: asText(row.storage), keep: asPropertyString(row['prune-backups'])}))
   }
 
@@ -113,14 +112,11 @@ export class BackupRepository extends VolumeApi {
     volume: string,
     changes: {readonly notes?: string; readonly protected?: boolean},
   ): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `change backup ${volume}`,
-      () =>
-        this.at(node, storage)
-          .content.$(volume)
-          .$put(defined({...changes})),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`change backup ${volume}`, () =>
+      this.at(node, storage)
+        .content.$(volume)
+        .$put(defined({...changes})),
+    )
   }
 
   /** `GET …/vzdump/extractconfig`. */
@@ -134,19 +130,15 @@ export class BackupRepository extends VolumeApi {
 
   /** Shows which backups would be deleted, without deleting any; `GET …/prunebackups`. */
   prunePlan(node: string, storage: string, selection: PruneSelection): ResultAsync<PruneEntry[], Failure> {
-    return requestAndParse(
-      `preview the pruning of storage ${storage}`,
-      () => this.at(node, storage).prunebackups.$get(pruneQuery(selection)),
-      records,
+    return requestRows(`preview the pruning of storage ${storage}`, () =>
+      this.at(node, storage).prunebackups.$get(pruneQuery(selection)),
     ).map((rows) => rows.map((row) => pruneEntryFrom(row)))
   }
 
   /** `DELETE …/prunebackups`, with its parameters in the query. Starts a `prunebackups` task. */
   prune(node: string, storage: string, selection: PruneSelection): ResultAsync<string, Failure> {
-    return requestAndParse(
-      `prune the backups on storage ${storage}`,
-      () => this.at(node, storage).prunebackups.$delete(pruneQuery(selection)),
-      upidText,
+    return requestTask(`prune the backups on storage ${storage}`, () =>
+      this.at(node, storage).prunebackups.$delete(pruneQuery(selection)),
     )
   }
 
@@ -155,15 +147,13 @@ export class BackupRepository extends VolumeApi {
    * @param filepath `/`, or the `filepath` of an entry
    */
   files(node: string, storage: string, volume: string, filepath: string): ResultAsync<BackupFile[], Failure> {
-    return requestAndParse(
-      `list files in backup ${volume}`,
-      () => this.at(node, storage)['file-restore'].list.$get({volume, filepath}),
-      records,
+    return requestRows(`list files in backup ${volume}`, () =>
+      this.at(node, storage)['file-restore'].list.$get({volume, filepath}),
     ).map((rows) => rows.map((row) => fileFrom(row)))
   }
 
   private node(node: string) {
-    return this.connection.api.nodes.$(node)
+    return this.api.nodes.$(node)
   }
 }
 

@@ -1,7 +1,8 @@
 import {defined} from '../../domain/defined.js'
 import {failureFromRequest} from '../failure-from-request.js'
+import {Repository} from '../repository.js'
 import {VolumeApi} from './volume-api.js'
-import {asFlag, requestAndParse, asNumber, asText, record, records, upidText} from '../reply.js'
+import {asFlag, asNumber, asText, requestRecord, requestRows, requestTask} from '../reply.js'
 
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
@@ -60,7 +61,7 @@ export class VolumeFileRepository extends VolumeApi {
     return this.connection
       .upload(`/nodes/${node}/storage/${storage}/upload`, form, {...options, node: through})
       .mapErr((error) => failureFromRequest(error, {what}))
-      .andThen(({data}) => requestAndParse(what, () => Promise.resolve(data), upidText))
+      .andThen(({data}) => requestTask(what, () => Promise.resolve(data)))
   }
 
   /** `GET /cluster/status` and `GET /nodes` */
@@ -70,8 +71,8 @@ export class VolumeFileRepository extends VolumeApi {
         ({data}) => data,
         (error) => Promise.reject(error),
       )
-    return requestAndParse('read the cluster status', get('/cluster/status'), records).andThen((members) =>
-      requestAndParse('list the nodes', get('/nodes'), records).map(() => {
+    return requestRows('read the cluster status', get('/cluster/status')).andThen((members) =>
+      requestRows('list the nodes', get('/nodes')).map(() => {
         const answering = asText(members.find((row) => row.type === 'node' && asFlag(row.local))?.name)
         return {
           ...(answering !== undefined && {answering}),
@@ -99,9 +100,7 @@ export interface UrlFacts {
 }
 
 /** Lets a node download files: `/nodes/{node}/storage/{storage}/download-url`. */
-export class DownloadRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class DownloadRepository extends Repository {
   /** Starts a `download` task on the node. It fails if the file exists or has another checksum. */
   start(node: string, storage: string, download: UrlDownload): ResultAsync<string, Failure> {
     const {anyCertificate, checksum, compression, content, filename, url} = download
@@ -113,27 +112,21 @@ export class DownloadRepository {
       ...(compression !== undefined && {compression}),
       ...(anyCertificate === true && {'verify-certificates': false}),
     }
-    return requestAndParse(
+    return requestTask(
       `download ${filename} to ${storage} on ${node}`,
       // The types of proxmox-api do not include the content type `import`.
       () =>
-        this.connection.api.nodes
+        this.api.nodes
           .$(node)
           .storage.$(storage)
           ['download-url'].$post(body as never),
-      upidText,
     )
   }
 
   /** Size and name of a file on the web, requested by the node; `GET /nodes/{node}/query-url-metadata`. */
   facts(node: string, url: string, anyCertificate = false): ResultAsync<UrlFacts, Failure> {
-    return requestAndParse(
-      `read name and size of ${url} from ${node}`,
-      () =>
-        this.connection.api.nodes
-          .$(node)
-          ['query-url-metadata'].$get({url, ...(anyCertificate && {'verify-certificates': false})}),
-      record,
+    return requestRecord(`read name and size of ${url} from ${node}`, () =>
+      this.api.nodes.$(node)['query-url-metadata'].$get({url, ...(anyCertificate && {'verify-certificates': false})}),
     ).map((row) => defined({filename: asText(row.filename), sizeBytes: asNumber(row.size)}) as UrlFacts)
   }
 }

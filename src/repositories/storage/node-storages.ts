@@ -3,7 +3,7 @@ import type {ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {VolumeApi} from './volume-api.js'
-import {requestAndParse, asGuestType, asFlag, asNumber, asText, records, type Fields} from '../reply.js'
+import {asFlag, asGuestType, asNumber, asText, requestRows, type Fields} from '../reply.js'
 
 export interface StorageState extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   /** True if the storage is mounted or reachable. */
@@ -41,21 +41,18 @@ export class NodeStorageRepository extends VolumeApi {
    * `GET /nodes/{node}/storage`. The node tries to activate inactive storages.
    */
   list(node: string, filter: {readonly storage?: string} = {}): ResultAsync<StorageState[], Failure> {
-    return requestAndParse(
+    return requestRows(
       filter.storage === undefined
         ? `list the storages of node ${node}`
         : `read the state of storage ${filter.storage} on node ${node}`,
-      () => this.connection.api.nodes.$(node).storage.$get(defined({...filter})),
-      records,
+      () => this.api.nodes.$(node).storage.$get(defined({...filter})),
     ).map((rows) => rows.map((row) => stateFrom(row)))
   }
 
   /** Usage in the last month, without gaps; `GET /nodes/{node}/storage/{storage}/rrddata`. */
   history(node: string, storage: string): ResultAsync<{time: number; usedBytes: number}[], Failure> {
-    return requestAndParse(
-      `read the history of storage ${storage} on node ${node}`,
-      () => this.connection.api.nodes.$(node).storage.$(storage).rrddata.$get({timeframe: 'month', cf: 'AVERAGE'}),
-      records,
+    return requestRows(`read the history of storage ${storage} on node ${node}`, () =>
+      this.api.nodes.$(node).storage.$(storage).rrddata.$get({timeframe: 'month', cf: 'AVERAGE'}),
     ).map((rows) =>
       rows.flatMap((row) => {
         const [time, usedBytes] = [asNumber(row.time), asNumber(row.used)]

@@ -1,5 +1,4 @@
 import type {ResultAsync} from 'neverthrow'
-import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {listItems} from '../../domain/text/lines.js'
@@ -8,8 +7,8 @@ import {Secret} from '../../domain/text/secret.js'
 import type {StorageRule} from '../../domain/snapshot/limits.js'
 import type {StorageDefinition, StorageOptions} from '../../domain/storage/definition.js'
 import {SHARED_TYPES} from '../../domain/storage/types.js'
-import type {Connection} from '../../proxmox/connection.js'
-import {requestAndParse, asFlag, asText, records, type Fields} from '../reply.js'
+import {asFlag, asText, requestChange, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 
 export type StorageParameters = Readonly<Record<string, Secret | boolean | number | string>>
 
@@ -25,12 +24,10 @@ const COMMON_FIELDS: ReadonlySet<string> = new Set([
 ])
 
 /** The configuration of storages: `/storage`. */
-export class StorageRepository {
-  constructor(private readonly connection: Pick<Connection, 'api'>) {}
-
+export class StorageRepository extends Repository {
   /** Lists all storages; `GET /storage`. Reading a single storage would need Datastore.Allocate. */
   list(): ResultAsync<StorageDefinition[], Failure> {
-    return requestAndParse('list the storages', () => this.connection.api.storage.$get(), records).map((rows) =>
+    return requestRows('list the storages', () => this.api.storage.$get()).map((rows) =>
       rows.map((row) => definitionFrom(row)),
     )
   }
@@ -50,11 +47,9 @@ export class StorageRepository {
 
   /** `POST /storage` fails if the node cannot activate the storage; needs Datastore.Allocate on `/storage`. */
   add(storage: string, type: string, parameters: StorageParameters): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `add storage ${storage}`,
-      () => this.connection.api.storage.$post({storage, type, ...revealed(parameters)} as never),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`add storage ${storage}`, () =>
+      this.api.storage.$post({storage, type, ...revealed(parameters)} as never),
+    )
   }
 
   /**
@@ -75,20 +70,12 @@ export class StorageRepository {
       ...(remove.length > 0 && {delete: remove.join(',')}),
       ...(digest !== undefined && {digest}),
     }
-    return requestAndParse(
-      `change storage ${storage}`,
-      () => this.connection.api.storage.$(storage).$put(body as never),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`change storage ${storage}`, () => this.api.storage.$(storage).$put(body as never))
   }
 
   /** Removes a storage from the configuration, but not its contents; `DELETE /storage/{storage}`. */
   remove(storage: string): ResultAsync<void, Failure> {
-    return requestAndParse(
-      `remove storage ${storage}`,
-      () => this.connection.api.storage.$(storage).$delete(),
-      z.unknown(),
-    ).map(() => undefined)
+    return requestChange(`remove storage ${storage}`, () => this.api.storage.$(storage).$delete())
   }
 }
 

@@ -1,10 +1,10 @@
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
-import {asFlag, requestAndParse, asNumber, asText, record, records, type Fields} from '../reply.js'
+import {asFlag, asNumber, asText, requestAndParse, requestRecord, requestRows, type Fields} from '../reply.js'
+import {Repository} from '../repository.js'
 
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import type {Connection} from '../../proxmox/connection.js'
 
 export interface VolumeFacts {
   /** Path of the volume on the node. */
@@ -17,15 +17,11 @@ export interface VolumeFacts {
 }
 
 /** Requests to the volumes of a storage: `/nodes/{node}/storage/{storage}/content`. */
-export abstract class VolumeApi {
-  constructor(protected readonly connection: Pick<Connection, 'api'>) {}
-
+export abstract class VolumeApi extends Repository {
   /** `GET …/content/{volume}`. Needs Datastore.Audit on the storage, or privileges on the guest that owns the volume. */
   facts(node: string, storage: string, volume: string): ResultAsync<VolumeFacts, Failure> {
-    return requestAndParse(
-      `read volume ${volume} on node ${node}`,
-      () => this.at(node, storage).content.$(volume).$get(),
-      record,
+    return requestRecord(`read volume ${volume} on node ${node}`, () =>
+      this.at(node, storage).content.$(volume).$get(),
     ).map((row) =>
       defined({
         path: asText(row.path),
@@ -52,14 +48,12 @@ export abstract class VolumeApi {
     storage: string,
     filter: {readonly vmid?: number | undefined; readonly content?: string},
   ): ResultAsync<Fields[], Failure> {
-    return requestAndParse(
-      `list the ${what} of storage ${storage} on node ${node}`,
-      () => this.at(node, storage).content.$get(defined({...filter})),
-      records,
+    return requestRows(`list the ${what} of storage ${storage} on node ${node}`, () =>
+      this.at(node, storage).content.$get(defined({...filter})),
     )
   }
 
   protected at(node: string, storage: string) {
-    return this.connection.api.nodes.$(node).storage.$(storage)
+    return this.api.nodes.$(node).storage.$(storage)
   }
 }

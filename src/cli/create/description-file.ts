@@ -1,6 +1,7 @@
 import path from 'node:path'
 import {ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
+import {keysAt} from '../../config/format/known-keys.js'
 import {dictionary} from '../../domain/dictionary.js'
 import type {Values} from '../../config/format/parse-checked.js'
 import {problemsFailure} from '../../config/problem.js'
@@ -56,8 +57,6 @@ const REMEDIES = dictionary<string>({
   diskSize: 'write GiB as a number, or a size like 40GiB',
 })
 
-type Shape = Readonly<Record<string, z.ZodMiniType>>
-
 /**
  * Reads the file of `-f`, or stdin for `-`: one or more guests in YAML or JSON, as a list or as several documents. For unknown
  * keys and invalid values, the `usage` failure contains the position and the remedy.
@@ -77,21 +76,9 @@ export function readGuestSpecs<T>(
         parseEach(content, name, {
           schema,
           exactNumbers: true,
-          knownKeys: (place) => Object.keys(shapeAt(schema, place) ?? {}),
+          knownKeys: (place) => keysAt(schema, place),
           remedyAt: (place) => REMEDIES[String(place.at(-1))],
         }).mapErr((problems) => problemsFailure('usage', 'description of the guest', problems, 'correct them')),
       ),
     )
-}
-
-/** The keys that a schema allows at a path. */
-function shapeAt(schema: z.ZodMiniType, place: readonly PropertyKey[]): Shape | undefined {
-  let here: z.ZodMiniType | undefined = schema
-  for (const key of place) here = shapeOf(here)?.[String(key)]
-  return shapeOf(here)
-}
-
-function shapeOf(schema: z.ZodMiniType | undefined): Shape | undefined {
-  const {innerType, shape} = (schema?._zod.def ?? {}) as {innerType?: z.ZodMiniType; shape?: Shape}
-  return shape ?? (innerType === undefined ? undefined : shapeOf(innerType))
 }

@@ -1,9 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {$ZodIssue} from 'zod/v4/core'
-import type {ZodMiniType} from 'zod/mini'
 
 import type {Finding} from '../../config/format/cross-checks.js'
 import {findingsOf, valueAt, type Vocabulary} from '../../config/format/findings.js'
+import {keysAt} from '../../config/format/known-keys.js'
 import {checkValue, readValues, type LocatedValue} from '../../config/format/parse-checked.js'
 import type {Problem} from '../../config/problem.js'
 import {defined} from '../../domain/defined.js'
@@ -139,22 +139,4 @@ function expectedTypes([issue]: readonly $ZodIssue[]): string[] {
   if (issue.code === 'invalid_type') return [issue.expected]
   const inner = issue.code === 'invalid_union' ? issue.errors.map(expectedTypes) : [[]]
   return inner.some((types) => types.length === 0) ? [] : inner.flat()
-}
-
-interface SchemaDefinition {
-  readonly shape?: Readonly<Record<string, ZodMiniType>>
-  readonly innerType?: ZodMiniType
-  readonly options?: readonly ZodMiniType[]
-  readonly element?: ZodMiniType
-  readonly valueType?: ZodMiniType
-}
-
-/** The keys that a schema allows at a path. */
-function keysAt(schema: ZodMiniType | undefined, path: readonly PropertyKey[]): string[] {
-  const {element, innerType, options, shape, valueType} = (schema?._zod.def ?? {}) as SchemaDefinition
-  const alternatives = innerType === undefined ? options : [innerType]
-  if (alternatives !== undefined) return alternatives.flatMap((alternative) => keysAt(alternative, path))
-  const [first, ...rest] = path
-  if (first === undefined || schema === undefined) return Object.keys(shape ?? {})
-  return keysAt(element ?? valueType ?? shape?.[String(first)], rest)
 }

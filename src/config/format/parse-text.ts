@@ -3,9 +3,10 @@ import type {Result} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {crossChecks} from './cross-checks.js'
 import type {FileSettings} from '../configuration.js'
+import {keysAt} from './known-keys.js'
 import {parseChecked} from './parse-checked.js'
 import type {Problem} from '../problem.js'
-import {configurationSchema, knownKeys} from './schema.js'
+import {configurationSchema} from './schema.js'
 import {settingsOf, type Folders} from './settings-of.js'
 
 /**
@@ -14,7 +15,7 @@ import {settingsOf, type Folders} from './settings-of.js'
 export function parseText(text: string, folders: Folders): Result<FileSettings, Problem[]> {
   return parseChecked(text, folders.file, {
     schema: configurationSchema,
-    knownKeys,
+    knownKeys: (path) => keysAt(configurationSchema, path),
     remedyAt: (path) =>
       path.at(-2) === 'hosts' ? HOST_REMEDY : (REMEDIES[path.slice(2).join('.')] ?? REMEDIES[String(path.at(-1))]),
     crossChecks,

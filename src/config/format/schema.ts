@@ -176,22 +176,3 @@ export type RawConfiguration = z.infer<typeof configurationSchema>
 export type RawContext = z.infer<typeof context>
 export type RawImage = NonNullable<RawConfiguration['images']>[string]
 export type RawCreation = z.infer<z.ZodMiniObject<typeof creation>>
-
-/**
- * Returns the valid keys at a path of the file, for suggestions such as "did you mean". Names that the user chooses, e.g. of
- * contexts, are not included.
- */
-export function knownKeys(path: readonly PropertyKey[]): readonly string[] {
-  const creationKeys = Object.keys(creation)
-  const [top, , third] = path
-  if (path.length === 0) return Object.keys(configurationSchema.shape)
-  if (top === 'defaults' || top === 'nodes') return creationKeys
-  if (top === 'machineClasses') return [...creationKeys, 'template', 'image', 'node', 'count', 'spread']
-  if (top === 'images') return Object.keys(image)
-  if (third === 'token') return ['id', 'secret', 'secretFile', 'secretEnv', 'secretCommand']
-  if (third === 'ssh') return Object.keys(ssh)
-  if (third === 'audit') return Object.keys(audit)
-  if (third === 'placement') return Object.keys(placement)
-  if (third === 'defaults' || third === 'nodes') return creationKeys
-  return Object.keys(context.shape)
-}

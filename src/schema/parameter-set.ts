@@ -1,6 +1,6 @@
 import {dictionary, type Dictionary} from '../domain/dictionary.js'
 import {splitList, type Value} from '../domain/resource/settings.js'
-import {splitPropertyString} from '../domain/text/property-string.js'
+import {normalBoolean, splitPropertyString} from '../domain/text/property-string.js'
 import type {PropertySchema, Schema} from './schema.js'
 
 /** List formats whose order is irrelevant. The server returns some of them in a different order each time. */
@@ -63,7 +63,7 @@ export class ParameterSet {
     const {format, type} = property
     const text = value.trim()
     if (text === '') return ''
-    if (type === 'boolean') return /^(1|on|yes|true)$/i.test(text) ? '1' : /^(0|off|no|false)$/i.test(text) ? '0' : text
+    if (type === 'boolean') return normalBoolean(text)
     if (type === 'integer' || type === 'number') return Number.isNaN(Number(text)) ? text : String(Number(text))
     if (typeof format !== 'string') return format === undefined ? text : this.#propertyString(format, text)
     if (format === 'mac-addr') return text.toUpperCase()

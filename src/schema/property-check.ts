@@ -1,4 +1,4 @@
-import {splitPropertyString} from '../domain/text/property-string.js'
+import {normalBoolean, splitPropertyString} from '../domain/text/property-string.js'
 import type {PveVersion} from './schema.js'
 import type {CompiledProperties, CompiledProperty, PropertyStringFormat} from './compiled-properties.js'
 import type {FormatContext} from './format-check.js'
@@ -108,12 +108,6 @@ function textProblem(
   return undefined
 }
 
-/** Normalizes boolean words. Property strings accept them, but plain parameters do not. */
-function booleanText(text: string): string {
-  if (/^(?:1|on|yes|true)$/i.test(text)) return '1'
-  return /^(?:0|off|no|false)$/i.test(text) ? '0' : text
-}
-
 /** Parses the parts of a property string into a map, resolving aliases. Returns the error message if that fails. */
 function readParts(properties: CompiledProperties, text: string): Record<string, string> | string {
   const values = Object.create(null) as Record<string, string>
@@ -139,7 +133,7 @@ function readParts(properties: CompiledProperties, text: string): Record<string,
       }
       key = alias
     }
-    values[key] = properties.get(key)?.schema.type === 'boolean' ? booleanText(part.value) : part.value
+    values[key] = properties.get(key)?.schema.type === 'boolean' ? normalBoolean(part.value) : part.value
   }
   return values
 }

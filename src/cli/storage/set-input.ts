@@ -4,6 +4,7 @@ import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {BOOLEAN_OPTIONS} from '../../domain/storage/types.js'
+import {normalBoolean} from '../../domain/text/property-string.js'
 import {textFlag} from '../flags.js'
 import {bwlimitFlag, keyringFlag, passwordFlags, sharedFlag, wordsOf} from './flags.js'
 
@@ -77,6 +78,5 @@ export function changeText(
 
 /** The API accepts only 1 and 0 (docs/proxmox/api.md, "Parameters"). */
 function wireValue(key: string, value: string): string {
-  if (!BOOLEAN_OPTIONS.has(key)) return value
-  return /^(?:yes|on|true)$/i.test(value) ? '1' : /^(?:no|off|false)$/i.test(value) ? '0' : value
+  return BOOLEAN_OPTIONS.has(key) ? normalBoolean(value) : value
 }

@@ -3,7 +3,7 @@ import {readDisk} from '../device/disks.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
-import {parsePropertyString} from '../text/property-string.js'
+import {isFalseWord, isTrueWord, parsePropertyString} from '../text/property-string.js'
 
 /** A disk that is not backed up. */
 export interface ExcludedDisk {
@@ -28,10 +28,10 @@ export function excludedDisks(type: GuestType, config: Readonly<Record<string, u
     .flatMap(([key, value]): ExcludedDisk[] => {
       const {kind, volume, options} = readDisk(type, key, String(value))
       if (kind === 'bind') return [{key, volume, reason: 'bind mount'}]
-      if (kind === 'mount') return isOn(options['backup']) ? [] : [{key, volume, reason: 'not asked for'}]
+      if (kind === 'mount') return isTrueWord(options['backup']) ? [] : [{key, volume, reason: 'not asked for'}]
       // The root file system of a container is always backed up.
       const saved = kind === 'disk' || kind === 'efi' || kind === 'tpm'
-      return saved && isOff(options['backup']) ? [{key, volume, reason: 'backup=0'}] : []
+      return saved && isFalseWord(options['backup']) ? [{key, volume, reason: 'backup=0'}] : []
     })
 }
 
@@ -92,12 +92,4 @@ export function isUsable({
 /** Rewrites a Proxmox disk option so that the disk is included in backups. */
 export function withBackup(value: string): string {
   return `${value.replaceAll(/,backup=[^,]*/g, '')},backup=1`
-}
-
-function isOn(value: unknown): boolean {
-  return value === true || /^(?:1|on|yes|true)$/i.test(String(value))
-}
-
-function isOff(value: unknown): boolean {
-  return value === false || /^(?:0|off|no|false)$/i.test(String(value))
 }

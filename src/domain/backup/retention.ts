@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
-import {formatPropertyString, splitPropertyString} from '../text/property-string.js'
+import {formatPropertyString, isFalseWord, isTrueWord, splitPropertyString} from '../text/property-string.js'
 import {clockOf, isoWeekOf, type ZonedTime} from '../time/zone.js'
 
 /** The rules in the order in which Proxmox VE evaluates them. */
@@ -123,8 +123,8 @@ export function parseRetention(text: string): Result<Retention, Failure> {
   for (const {key, value} of splitPropertyString(text)) {
     const name = key?.trim() ?? ''
     const rule = KEEP_RULES.find((known) => name === `keep-${known}`)
-    if (name === 'keep-all' && /^(?:1|on|yes|true|0|off|no|false)$/i.test(value.trim()))
-      keep.all = /^(?:1|on|yes|true)$/i.test(value.trim())
+    if (name === 'keep-all' && (isTrueWord(value.trim()) || isFalseWord(value.trim())))
+      keep.all = isTrueWord(value.trim())
     else if (rule !== undefined && /^\d{1,9}$/.test(value.trim())) keep[rule] = Number(value)
     else return err(noRule(key === undefined ? value : `${name}=${value}`, text))
   }

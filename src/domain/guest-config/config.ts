@@ -5,7 +5,7 @@ import {configKind, isDiskKey, isSecretKey} from './keys.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {parseTags, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
-import {parsePropertyString} from '../text/property-string.js'
+import {isFalseWord, isTrueWord, parsePropertyString} from '../text/property-string.js'
 import {parseSize} from '../text/size.js'
 
 export type ConfigValue = boolean | number | string
@@ -63,8 +63,8 @@ export function wireValue(type: GuestType, key: string, text: string): Result<st
 
   switch (configKind(type, key)) {
     case 'boolean':
-      if (/^(?:1|on|yes|true)$/i.test(text)) return ok('1')
-      if (/^(?:0|off|no|false)$/i.test(text)) return ok('0')
+      if (isTrueWord(text)) return ok('1')
+      if (isFalseWord(text)) return ok('0')
       return err(wrong(key, text, `Use ${key}=yes or ${key}=no`))
 
     case 'number':

@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import type {PropertyPart} from './property-string.js'
+import {isFalseWord, isTrueWord, type PropertyPart} from './property-string.js'
 import {closest} from './suggest.js'
 
 /**
@@ -19,9 +19,6 @@ export type OptionRule =
 
 /** The options of one kind of device, by name. */
 export type OptionGrammar = Readonly<Record<string, OptionRule>>
-
-const YES = /^(?:1|on|yes|true)$/i
-const NO = /^(?:0|off|no|false)$/i
 
 /**
  * Parses options and converts them for Proxmox VE, in the given order: `ssd,discard,backup=no` becomes `ssd=1`, `discard=on`,
@@ -79,8 +76,8 @@ function validValue(rule: Exclude<OptionRule, {sameAs: string}>, value: string |
   if (typeof rule === 'object' && 'matches' in rule) return validValue(rule.matches, value)
   if (Array.isArray(rule)) return value !== undefined && rule.includes(value) ? value : undefined
   const {off, on} = rule === 'flag' ? {on: '1', off: '0'} : (rule as {on: string; off: string})
-  if (value === undefined || YES.test(value) || value === on) return on
-  return NO.test(value) || value === off ? off : undefined
+  if (value === undefined || isTrueWord(value) || value === on) return on
+  return isFalseWord(value) || value === off ? off : undefined
 }
 
 function expected(name: string, rule: OptionRule): string {

@@ -46,3 +46,19 @@ export function formatPropertyString(
   }
   return [...bare, ...named].join(',')
 }
+
+/** True for the spellings of "true" that Proxmox VE accepts in a property string. */
+export function isTrueWord(value: unknown): boolean {
+  return /^(?:1|on|yes|true)$/i.test(String(value))
+}
+
+/** True for the spellings of "false". A missing or invalid value is neither true nor false. */
+export function isFalseWord(value: unknown): boolean {
+  return /^(?:0|off|no|false)$/i.test(String(value))
+}
+
+/** Converts boolean words to 1 or 0, because plain API parameters accept only these. Other values are not changed. */
+export function normalBoolean(text: string): string {
+  if (isTrueWord(text)) return '1'
+  return isFalseWord(text) ? '0' : text
+}

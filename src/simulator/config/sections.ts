@@ -1,6 +1,6 @@
 import {createHash} from 'node:crypto'
 
-import {parsePropertyString} from '../../domain/text/property-string.js'
+import {isTrueWord, parsePropertyString} from '../../domain/text/property-string.js'
 import {die, PveError, type Json} from '../kernel/pve-error.js'
 
 import type {Params} from '../kernel/call.js'
@@ -82,9 +82,6 @@ export function propertyObject(
 ): {[key: string]: Json} {
   const parts = parsePropertyString(text, defaultKey === undefined ? {} : {defaultKey})
   return Object.fromEntries(
-    [...parts].map(([key, value]) => [
-      key,
-      booleans.includes(key) ? Number(/^(?:1|on|yes|true)$/i.test(value)) : value,
-    ]),
+    [...parts].map(([key, value]) => [key, booleans.includes(key) ? Number(isTrueWord(value)) : value]),
   )
 }

@@ -1,10 +1,11 @@
+import {normalBoolean} from '../../domain/text/property-string.js'
 import {MIB} from '../../domain/units.js'
 import {haStatus} from '../guest/ha-request.js'
 import {guestLimits, guestUsage} from '../views/guest-figures.js'
 import {PRESSURES, qmpStatus} from '../views/guest-status.js'
 import {drivesOf, isPlainCdrom} from './disk/drives.js'
 import {qemuVersion} from './config/identity.js'
-import {parseProperties, normalBoolean} from './config/property-string.js'
+import {parseProperties} from './config/property-string.js'
 
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'

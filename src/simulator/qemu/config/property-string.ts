@@ -24,9 +24,3 @@ export function printProperties({head, properties}: PropertyString): string {
   const rest = [...properties].sort(([a], [b]) => (a < b ? -1 : 1)).map(([key, value]) => `${key}=${value}`)
   return [...(head === undefined ? [] : [head]), ...rest].join(',')
 }
-
-/** Converts `on`, `yes` and `true` to 1, and their opposites to 0; other values are not changed. */
-export function normalBoolean(value: string): string {
-  if (/^(?:1|on|yes|true)$/i.test(value)) return '1'
-  return /^(?:0|off|no|false)$/i.test(value) ? '0' : value
-}

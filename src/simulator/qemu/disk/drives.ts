@@ -1,4 +1,5 @@
-import {normalBoolean, parseProperties, printProperties} from '../config/property-string.js'
+import {normalBoolean} from '../../../domain/text/property-string.js'
+import {parseProperties, printProperties} from '../config/property-string.js'
 import {DRIVE_KEYS} from '../config/options.js'
 
 /** A drive of a VM, from one line of its configuration. */

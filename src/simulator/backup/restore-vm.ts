@@ -1,5 +1,6 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {MIB} from '../../domain/units.js'
+import {moveToPool} from '../guest/references.js'
 import {addUnused} from '../guest/snapshots.js'
 import {backupContents, type BackupContents} from '../guest/backup-contents.js'
 import {checkLock, checkProtection, checkVmidUnused, withOptions} from '../guest/guests.js'
@@ -9,7 +10,7 @@ import {die, errorText, paramError, permissionError, PveError} from '../kernel/p
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
 import {checkDeviceAccess, checkOptionAccess, checkSavedDevices} from '../qemu/access.js'
-import {addToPool, autostart, checkSshKeys} from '../qemu/create.js'
+import {autostart, checkSshKeys} from '../qemu/create.js'
 import {drivesOf, isCdrom, isCloudInit, parseDrive, printDrive, withProperties} from '../qemu/disk/drives.js'
 import {newUuid, renewSmbios} from '../qemu/config/identity.js'
 import {completeNet, renewMac} from '../qemu/config/network.js'
@@ -163,7 +164,7 @@ async function restore(
   })
   if (contents.firewall) world.store.of('firewall').put(`qemu/${vmid}`, contents.firewall)
   const pool = call.text('pool')
-  if (pool !== undefined) addToPool(world, pool, vmid)
+  if (pool !== undefined) moveToPool(world, pool, vmid)
   if (call.flag('live-restore')) await fillWhileRunning(call, task, archive, contents)
 
   if (Number(restored['template'] ?? 0) === 1) task.log('Convert to template.')

@@ -8,6 +8,7 @@ import {
   loadGuest,
   setOptions,
 } from '../guest/guests.js'
+import {addToPool, copyFirewall} from '../guest/references.js'
 import {snapshotOf} from '../guest/snapshots.js'
 import {die, errorText} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
@@ -65,7 +66,7 @@ export async function cloneContainer(call: Call): Promise<string> {
   }
 
   world.store.of('guests').put(newid, {vmid: newid, type: 'lxc', node, config: {...plan.options, lock: 'create'}})
-  copyFirewall(world, vmid, newid)
+  copyFirewall(world, 'lxc', vmid, newid)
   return call.startTask('vzclone', vmid, (task) => run(world, task, plan))
 }
 
@@ -135,11 +136,6 @@ function clonedOptions(call: Call, config: GuestConfig): GuestConfig {
   return options
 }
 
-function copyFirewall(world: World, from: number, to: number): void {
-  const record = world.store.of('firewall').get(`lxc/${from}`)
-  if (record) world.store.of('firewall').put(`lxc/${to}`, record)
-}
-
 async function run(world: World, task: Task, plan: Plan): Promise<void> {
   const {source, newid, options} = plan
   const {node, vmid} = source
@@ -161,8 +157,7 @@ async function run(world: World, task: Task, plan: Plan): Promise<void> {
       config,
       ...(source.behaviour && {behaviour: source.behaviour}),
     })
-    const pool = plan.pool === undefined ? undefined : world.store.of('pools').get(plan.pool)
-    if (pool) world.store.of('pools').update(plan.pool!, {vms: [...pool.vms, newid]})
+    if (plan.pool !== undefined) addToPool(world, plan.pool, newid)
   } catch (error) {
     for (const volume of made) freeVolume(world, volumeKey(volume))
     world.store.of('guests').delete(newid)

@@ -1,5 +1,6 @@
 import {GIB} from '../../domain/units.js'
 import {checkReadable} from '../backup/damage.js'
+import {addToPool} from '../guest/references.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {backupContents, rawLxcLines, type BackupContents} from '../guest/backup-contents.js'
 import {isHaManaged} from '../guest/ha-request.js'
@@ -255,7 +256,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
       behaviour: {shutdownSeconds: SHUTDOWN_SECONDS, ...(system && {system})},
     })
     if (recovered?.contents.firewall) world.store.of('firewall').put(`lxc/${vmid}`, recovered.contents.firewall)
-    addToPool(world, plan.pool, vmid)
+    if (plan.pool !== undefined) addToPool(world, plan.pool, vmid)
   } catch (error) {
     freeVolumes(world, volumes)
     if (isOldGone) world.store.of('guests').delete(vmid)
@@ -398,11 +399,6 @@ function ociOptions(
     // the interface already has a MAC address, so no new one is generated
     ...Object.fromEntries(nets.map(([key, value]) => [key, printNetwork(`${value},host-managed=1`, () => '')])),
   }
-}
-
-function addToPool(world: World, pool: string | undefined, vmid: number): void {
-  const record = pool === undefined ? undefined : world.store.of('pools').get(pool)
-  if (record && !record.vms.includes(vmid)) world.store.of('pools').update(pool!, {vms: [...record.vms, vmid]})
 }
 
 function addToHa(world: World, vmid: number): void {

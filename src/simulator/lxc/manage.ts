@@ -10,10 +10,11 @@ import {
   withOptions,
 } from '../guest/guests.js'
 import {haId, haResource} from '../guest/ha-request.js'
+import {removeAccess} from '../guest/references.js'
 import {addUnused} from '../guest/snapshots.js'
 import {awaitStorageLock} from '../guest/storage-lock.js'
 import {die, paramError} from '../kernel/pve-error.js'
-import {aclKey, volumeKey, type GuestRecord} from '../kernel/state.js'
+import {volumeKey, type GuestRecord} from '../kernel/state.js'
 import {resizeVolume} from '../storage/allocate.js'
 import {findVolume, freeVolume, storageOnNode} from '../storage/volumes.js'
 import {parseVolumeName} from '../storage/volume-name.js'
@@ -58,7 +59,7 @@ export function destroyContainer(call: Call): string {
       await destroyVolumes(world, guest, task)
       if (call.flag('destroy-unreferenced-disks')) await destroyUnreferenced(world, guest, task)
       checkWritable(world, 'lxc', node, vmid, task.upid)
-      removeAccess(world, vmid)
+      removeAccess(world, 'lxc', vmid)
       if (purge) {
         task.log(`purging CT ${vmid} from related configurations..`)
         removeReferences(world, vmid, task)
@@ -88,21 +89,6 @@ async function destroyUnreferenced(world: World, {vmid, node}: GuestRecord, task
     await awaitStorageLock(world, task, volume.storage)
     freeVolume(world, volumeKey(volume))
   }
-}
-
-/** Removes the guest's ACL entries, pool membership and firewall. */
-function removeAccess(world: World, vmid: number): void {
-  for (const entry of [...world.store.of('acl').values()]) {
-    if (entry.path === `/vms/${vmid}`) world.store.of('acl').delete(aclKey(entry))
-  }
-
-  for (const pool of [...world.store.of('pools').values()]) {
-    if (pool.vms.includes(vmid)) {
-      world.store.of('pools').update(pool.poolid, {vms: pool.vms.filter((member) => member !== vmid)})
-    }
-  }
-
-  world.store.of('firewall').delete(`lxc/${vmid}`)
 }
 
 function removeReferences(world: World, vmid: number, task: Task): void {

@@ -1,3 +1,4 @@
+import {copyFirewall, moveToPool} from '../guest/references.js'
 import {die, errorText, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {allocateVolume} from '../storage/allocate.js'
@@ -15,8 +16,7 @@ import {
 import {storageType} from '../storage/types.js'
 import {isShared} from '../views/node-figures.js'
 import {checkBridgeAccess, checkPoolExists} from '../guest/access.js'
-import {copyData, copySeconds, renderBytes} from './copy.js'
-import {addToPool} from './create.js'
+import {copyData, copySeconds, mirrorDrive} from './copy.js'
 import {missingVolume} from './disk/disks.js'
 import {splitVolid} from '../storage/volume-name.js'
 import {type Drive, isCloudInit, isPlainCdrom, parseDrive, printDrive, withProperties} from './disk/drives.js'
@@ -213,7 +213,7 @@ async function copyVm(
   const {world, node, vmid} = call
   const {newid, target, pool} = wishes
   createVm(world, node, newid, TEMPORARY)
-  copyFirewall(world, vmid, newid)
+  copyFirewall(world, 'qemu', vmid, newid)
   const made: VolumeRecord[] = []
   try {
     let current: GuestConfig = {...config, lock: 'clone'}
@@ -239,18 +239,13 @@ async function copyVm(
       config: withOptions(current, {lock: null}),
       ...(behaviour && {behaviour}),
     })
-    if (pool !== undefined) addToPool(world, pool, newid)
+    if (pool !== undefined) moveToPool(world, pool, newid)
   } catch (error) {
     for (const volume of made) freeVolume(world, volumeKey(volume))
     world.store.of('firewall').delete(`qemu/${newid}`)
     world.store.of('guests').delete(newid)
     throw new PveError(500, `clone failed: ${errorText(error)}`)
   }
-}
-
-function copyFirewall({store}: World, from: number, to: number): void {
-  const rules = store.of('firewall').get(`qemu/${from}`)
-  if (rules) store.of('firewall').put(`qemu/${to}`, rules)
 }
 
 interface CopiedDrive {
@@ -344,28 +339,10 @@ function logLinked(world: World, task: Task, base: VolumeRecord, clone: VolumeRe
 }
 
 /** Mirrors the disks of a running VM, and freezes its file systems for the moment when the copy is completed. */
-export async function mirror(
-  task: Task,
-  key: string,
-  volume: VolumeRecord,
-  bwlimit: number,
-  isLast: boolean,
-): Promise<void> {
+async function mirror(task: Task, key: string, volume: VolumeRecord, bwlimit: number, isLast: boolean): Promise<void> {
   const drive = `drive-${key}`
-  task.log(`drive mirror is starting for ${drive}`)
-  const total = renderBytes(volume.size)
   const seconds = Math.max(1, copySeconds(volume.used, bwlimit))
-  for (let passed = 0; passed <= Math.floor(seconds); passed++) {
-    const share = Math.min(1, passed / seconds)
-    const done = passed >= Math.floor(seconds) ? 1 : share
-    const ready = done === 1 ? ', ready' : ''
-    task.log(
-      `${drive}: transferred ${renderBytes(volume.size * done)} of ${total} (${(done * 100).toFixed(2)}%) in ${passed}s${ready}`,
-    )
-    if (done < 1) await task.sleep(1)
-  }
-
-  task.log("all 'mirror' jobs are ready")
+  await mirrorDrive(drive, volume.size, seconds, task)
   if (!isLast) return
   task.log('suspend vm')
   await task.sleep(0.1)

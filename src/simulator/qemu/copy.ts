@@ -49,3 +49,19 @@ export async function copyData(
   line(100)
   if (twice) line(100)
 }
+
+/** Mirrors a drive of a running VM until the copy is synchronized, and logs the progress every second. */
+export async function mirrorDrive(drive: string, bytes: number, seconds: number, progress: Progress): Promise<void> {
+  const total = renderBytes(bytes)
+  const last = Math.floor(seconds)
+  progress.log(`drive mirror is starting for ${drive}`)
+  for (let passed = 0; passed < last; passed++) {
+    const share = passed / seconds
+    const percent = (share * 100).toFixed(2)
+    progress.log(`${drive}: transferred ${renderBytes(bytes * share)} of ${total} (${percent}%) in ${passed}s`)
+    await progress.sleep(1)
+  }
+
+  progress.log(`${drive}: transferred ${total} of ${total} (100.00%) in ${last}s, ready`)
+  progress.log("all 'mirror' jobs are ready")
+}

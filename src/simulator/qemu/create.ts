@@ -1,3 +1,4 @@
+import {moveToPool} from '../guest/references.js'
 import {die, errorText, permissionError, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig} from '../kernel/state.js'
 import {freeVolume} from '../storage/volumes.js'
@@ -116,7 +117,7 @@ async function build(task: Task, {world, node, vmid, options, pool, defaultStora
     throw error
   }
 
-  if (pool !== undefined) addToPool(world, pool, vmid)
+  if (pool !== undefined) moveToPool(world, pool, vmid)
 }
 
 /** Adds options that Proxmox VE generates: boot order, UUID and VM generation ID. */
@@ -182,16 +183,4 @@ export function checkDriveRights(
     if (pool !== undefined && call.has(`/pool/${pool}`, privilege)) continue
     call.check(`/vms/${call.vmid}`, privilege)
   }
-}
-
-/** Adds a guest to a pool, and removes it from its previous one. */
-export function addToPool(world: World, poolid: string, vmid: number): void {
-  for (const pool of [...world.store.of('pools').values()]) {
-    if (pool.vms.includes(vmid)) {
-      world.store.of('pools').update(pool.poolid, {vms: pool.vms.filter((other) => other !== vmid)})
-    }
-  }
-
-  const pool = world.store.of('pools').get(poolid)
-  if (pool) world.store.of('pools').update(poolid, {vms: [...pool.vms, vmid]})
 }

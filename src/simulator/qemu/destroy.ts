@@ -1,4 +1,5 @@
 import {removeFromJobs} from '../backup/job-options.js'
+import {removeAccess} from '../guest/references.js'
 import {die, errorText, paramError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {storageType} from '../storage/types.js'
@@ -130,13 +131,7 @@ function volumesToFree(world: World, guest: GuestRecord, unreferenced: boolean):
  */
 function forget(world: World, vmid: number, purge: boolean): void {
   const {store} = world
-  for (const [key, entry] of [...store.of('acl').entries()])
-    if (entry.path === `/vms/${vmid}`) store.of('acl').delete(key)
-  store.of('firewall').delete(`qemu/${vmid}`)
-  for (const pool of [...store.of('pools').values()]) {
-    if (pool.vms.includes(vmid)) store.of('pools').update(pool.poolid, {vms: pool.vms.filter((id) => id !== vmid)})
-  }
-
+  removeAccess(world, 'qemu', vmid)
   if (!purge) return
   store.of('haResources').delete(`vm:${vmid}`)
   for (const id of [...store.of('replication').keys()])

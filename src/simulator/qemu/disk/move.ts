@@ -14,7 +14,7 @@ import {
 } from '../../storage/volumes.js'
 import {checkGuestPrivileges} from '../../guest/access.js'
 import {copyFormat, dataOf} from '../clone.js'
-import {copyData, copySeconds, renderBytes} from '../copy.js'
+import {copyData, copySeconds, mirrorDrive} from '../copy.js'
 import {missingVolume} from './disks.js'
 import {splitVolid} from '../../storage/volume-name.js'
 import {type Drive, isCloudInit, isPlainCdrom, parseDrive, printDrive, withProperties} from './drives.js'
@@ -173,19 +173,8 @@ async function copyTo(
 /** Switches a running VM to the copy of a disk after it is synchronized. */
 async function mirrorOver(task: Task, key: string, volume: VolumeRecord, bwlimit: number): Promise<void> {
   const drive = `drive-${key}`
-  const total = renderBytes(volume.size)
   const seconds = Math.max(1, Math.round(copySeconds(volume.used, bwlimit)))
-  task.log(`drive mirror is starting for ${drive}`)
-  for (let passed = 0; passed <= seconds; passed++) {
-    const share = passed / seconds
-    const ready = share === 1 ? ', ready' : ''
-    task.log(
-      `${drive}: transferred ${renderBytes(volume.size * share)} of ${total} (${(share * 100).toFixed(2)}%) in ${passed}s${ready}`,
-    )
-    if (share < 1) await task.sleep(1)
-  }
-
-  task.log("all 'mirror' jobs are ready")
+  await mirrorDrive(drive, volume.size, seconds, task)
   task.log(`${drive}: Completing block job...`)
   await task.sleep(0.2)
   task.log(`${drive}: Completed successfully.`)

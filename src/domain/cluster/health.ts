@@ -1,4 +1,5 @@
 import type {ClusterResources} from './resources.js'
+import {defined} from '../defined.js'
 import {byVmid, type Guest, type Usage} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import type {ClusterNode} from '../node/node.js'
@@ -37,20 +38,20 @@ export function resourceList({guests, nodes, storages}: ClusterResources): Clust
   return [
     ...[...guests].sort(byVmid).map((guest) => {
       const {name, node, status, type, vmid} = guest
-      return known({id: `${type}/${vmid}`, type, name, node, status, ...figuresOf(guest)})
+      return defined({id: `${type}/${vmid}`, type, name, node, status, ...figuresOf(guest)})
     }),
     ...[...nodes]
       .sort((a, b) => naturalOrder(a.node, b.node))
       .map((entry) => {
         const {node, status} = entry
-        return known({id: `node/${node}`, type: 'node', name: node, node, status, ...figuresOf(entry)})
+        return defined({id: `node/${node}`, type: 'node' as const, name: node, node, status, ...figuresOf(entry)})
       }),
     ...[...storages]
       .sort((a, b) => naturalOrder(a.storage, b.storage) || naturalOrder(a.node, b.node))
       .map(({available, node, storage, totalBytes, usedBytes}) =>
-        known({
+        defined({
           id: `storage/${node}/${storage}`,
-          type: 'storage',
+          type: 'storage' as const,
           name: storage,
           node,
           status: available ? 'available' : 'unknown',
@@ -61,8 +62,6 @@ export function resourceList({guests, nodes, storages}: ClusterResources): Clust
   ]
 }
 
-type Loose = {[K in keyof ClusterResource]: ClusterResource[K] | undefined}
-
 function figuresOf({
   cpuUsage,
   diskBytes,
@@ -72,13 +71,6 @@ function figuresOf({
   uptimeSeconds,
 }: ClusterNode | Guest) {
   return {cpuUsage, memoryUsedBytes, memoryBytes, diskUsedBytes, diskBytes, uptimeSeconds}
-}
-
-/** Removes values that Proxmox VE did not report. */
-function known(row: Loose): ClusterResource {
-  return Object.fromEntries(
-    Object.entries(row).filter(([, value]) => value !== undefined),
-  ) as unknown as ClusterResource
 }
 
 export interface CephHealth {

@@ -4,7 +4,17 @@ import {defined} from '../../domain/defined.js'
 import {parseVmidRange, type VmidRange} from '../../domain/guest/vmid.js'
 import {isVmidTaken} from '../failure.js'
 import {guestFrom} from '../guest/guests.js'
-import {asFlag, asNumber, asText, record, requestAndParse, requestRecord, requestRows, type Fields} from '../reply.js'
+import {
+  asFlag,
+  asNumber,
+  asPropertyString,
+  asText,
+  record,
+  requestAndParse,
+  requestRecord,
+  requestRows,
+  type Fields,
+} from '../reply.js'
 import {Repository} from '../repository.js'
 
 import type {CephHealth, ClusterLogEntry, HaStatus} from '../../domain/cluster/health.js'
@@ -75,17 +85,8 @@ export class ClusterRepository extends Repository {
 
   /** The range that new VMIDs are chosen from. */
   vmidRange(): ResultAsync<VmidRange, Failure> {
-    return this.options().map((options) => {
-      const range = options['next-id']
-      // Recent releases return an object, older ones a property string.
-      return typeof range === 'object' && range !== null
-        ? parseVmidRange(
-            Object.entries(range)
-              .map(([key, value]) => `${key}=${String(value)}`)
-              .join(','),
-          )
-        : parseVmidRange(asText(range))
-    })
+    // Recent releases return an object, older ones a property string.
+    return this.options().map((options) => parseVmidRange(asPropertyString(options['next-id'])))
   }
 }
 

@@ -1,5 +1,5 @@
 import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
-import {nextEvent} from './schedule.js'
+import {zonedNextRun} from '../../domain/time/zoned-run.js'
 import {startBackup} from './vzdump.js'
 
 import type {PropertyRecord} from '../kernel/state.js'
@@ -27,7 +27,7 @@ function runWhereDue(world: World, job: PropertyRecord, since: number): void {
     if (power !== 'on' || !world.isQuorate(node)) continue
     if (job['node'] !== undefined && job['node'] !== node) continue
     const counts = world.store.of('backupJobsSince').get(String(job['id'])) ?? 0
-    const due = nextEvent(event.value, Math.max(since, counts), timezone)
+    const due = zonedNextRun(event.value, Math.max(since, counts), timezone)
     if (due === undefined || due > world.clock.now()) continue
     try {
       startBackup({world, node, user: 'root@pam'}, runOptions(job))

@@ -25,7 +25,7 @@ export function startup({config}: GuestRecord): {readonly order: number; readonl
 export function guestGroups(
   call: Call,
   node: string | undefined,
-  wanted: (guest: GuestRecord) => boolean,
+  wanted: (guest: GuestRecord) => boolean = () => true,
 ): readonly (readonly GuestRecord[])[] {
   const named = new Set(call.list('vms').map(Number))
   const groups = new Map<number, GuestRecord[]>()

@@ -17,7 +17,7 @@ export function serveHere(stateDir: string, name: string, request: InstanceReque
       })
     }
 
-    return ResultAsync.fromPromise(serveInstance(prepared.files, prepared.plan.options, pid), (error) =>
+    return ResultAsync.fromPromise(serveInstance(prepared.files, prepared.options, pid), (error) =>
       failure('unexpected', `cannot start the simulator ${name}: ${(error as Error).message}`),
     )
   })

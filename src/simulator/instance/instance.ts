@@ -2,9 +2,11 @@ import {spawn} from 'node:child_process'
 import {closeSync, existsSync, openSync, readFileSync} from 'node:fs'
 import {createRequire} from 'node:module'
 import {execPath, kill} from 'node:process'
+import {setTimeout as sleep} from 'node:timers/promises'
 import {fileURLToPath, pathToFileURL} from 'node:url'
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 
+import {defined} from '../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {findFixture} from '../fixtures/load.js'
 import {askControl, type ControlRequest, type ControlSuccess} from './control.js'
@@ -34,13 +36,6 @@ export interface InstanceStatus {
   readonly record?: InstanceRecord
 }
 
-/** How a simulator will be started. */
-export interface InstancePlan {
-  readonly options: InstanceOptions
-  /** True: continue with the stored state. */
-  readonly resume: boolean
-}
-
 /**
  * Starts a named simulator in the background, and returns when it answers. A running one is not changed.
  * @returns `conflict` if it is running with another fixture than the requested one; `unexpected` with the reason if it does not
@@ -53,13 +48,13 @@ export function startInstance(
 ): ResultAsync<InstanceRecord, Failure> {
   return prepareInstance(stateDir, name, request).andThen((prepared) => {
     if (prepared.kind === 'running') return okAsync(prepared.record)
-    return spawnInstance(prepared.files, stateDir, prepared.plan.options)
+    return spawnInstance(prepared.files, stateDir, prepared.options)
   })
 }
 
-/** Result of `prepareInstance`: a running simulator, or a plan to start one. */
+/** Result of `prepareInstance`: a running simulator, or the options to start one. */
 export type Prepared =
-  | {readonly kind: 'ready'; readonly files: InstanceFiles; readonly plan: InstancePlan}
+  | {readonly kind: 'ready'; readonly files: InstanceFiles; readonly options: InstanceOptions}
   | {readonly kind: 'running'; readonly record: InstanceRecord}
 
 /**
@@ -92,11 +87,8 @@ export function prepareInstance(
       return failAsync('conflict', `the simulator ${name} resumes from its saved state`, {
         hint: `Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
       })
-    const {fixture, pveVersion, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...given(request)}
-    const plan: InstancePlan = {
-      options: {fixture, pveVersion, speed, offline, port: request.port ?? (record ? 0 : port)},
-      resume,
-    }
+    const {fixture, pveVersion, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...defined(request)}
+    const options = {fixture, pveVersion, speed, offline, port: request.port ?? (record ? 0 : port)}
     if (resume && request.pveVersion !== undefined && request.pveVersion !== record.pveVersion) {
       return failAsync('conflict', `the state of the simulator ${name} is for Proxmox VE ${record.pveVersion}`, {
         hint: `to start with a fresh cluster: homelab simulator stop --name ${name} --purge`,
@@ -105,11 +97,7 @@ export function prepareInstance(
 
     files.create()
     if (!resume) files.removeState()
-    return okAsync({
-      kind: 'ready',
-      files,
-      plan: resume ? {...plan, options: {...plan.options, fixture: record.fixture}} : plan,
-    })
+    return okAsync({kind: 'ready', files, options: resume ? {...options, fixture: record.fixture} : options})
   })
 }
 
@@ -141,7 +129,7 @@ export function instanceStatus(stateDir: string, name: string): ResultAsync<Inst
   const record = new InstanceFiles(stateDir, name).read()
   if (!record) return okAsync({name, state: 'unknown'})
   if (record.pid === undefined) return okAsync({name, state: 'stopped', record})
-  return fromSafe(askControl(record.control, {action: 'status'})).map((reply) => {
+  return ResultAsync.fromSafePromise(askControl(record.control, {action: 'status'})).map((reply) => {
     const alive = reply === 'silent' || (reply !== 'refused' && reply.ok)
     return {name, state: alive ? 'running' : 'crashed', record}
   })
@@ -212,17 +200,19 @@ function askInstance(stateDir: string, name: string, command: ControlRequest): R
     hint: `homelab simulator start --name ${name}`,
   })
   if (record?.pid === undefined) return errAsync(notRunning)
-  return fromSafe(askControl(record.control, command)).andThen((reply): ResultAsync<ControlSuccess, Failure> => {
-    if (reply === 'refused') return errAsync(notRunning)
-    if (reply === 'silent') return failAsync('timeout', `the simulator ${name} does not answer`)
-    if (reply.ok) return okAsync(reply)
-    const hint = HINTS[command.action]
-    return failAsync(
-      reply.kind ?? 'unexpected',
-      reply.message,
-      hint === undefined ? {} : {hint: `${hint} --name ${name}`},
-    )
-  })
+  return ResultAsync.fromSafePromise(askControl(record.control, command)).andThen(
+    (reply): ResultAsync<ControlSuccess, Failure> => {
+      if (reply === 'refused') return errAsync(notRunning)
+      if (reply === 'silent') return failAsync('timeout', `the simulator ${name} does not answer`)
+      if (reply.ok) return okAsync(reply)
+      const hint = HINTS[command.action]
+      return failAsync(
+        reply.kind ?? 'unexpected',
+        reply.message,
+        hint === undefined ? {} : {hint: `${hint} --name ${name}`},
+      )
+    },
+  )
 }
 
 /** The secret of the token for the user who has started the simulator; it comes from the fixture. */
@@ -238,14 +228,6 @@ function checkFixture(fixture: string | undefined): Failure | undefined {
   } catch (error) {
     return failure('usage', (error as Error).message)
   }
-}
-
-function given(request: InstanceRequest): Partial<InstanceOptions> {
-  return Object.fromEntries(Object.entries(request).filter(([, value]) => value !== undefined))
-}
-
-function fromSafe<T>(promise: Promise<T>): ResultAsync<T, Failure> {
-  return ResultAsync.fromSafePromise(promise)
 }
 
 function spawnInstance(
@@ -323,9 +305,7 @@ async function isGone(pid: number, timeoutMs: number): Promise<boolean> {
     }
 
     if (isZombie(pid)) return true
-    await new Promise<void>((resolve) => {
-      setTimeout(resolve, POLL_MS)
-    })
+    await sleep(POLL_MS)
   }
 
   return false

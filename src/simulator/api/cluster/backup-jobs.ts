@@ -1,6 +1,7 @@
 import {randomUUID} from 'node:crypto'
 
 import {parseCalendarEvent} from '../../../domain/time/calendar-event.js'
+import {zonedNextRun} from '../../../domain/time/zoned-run.js'
 import {guestVolumes} from '../../backup/guest-volumes.js'
 import {
   checkOptionRights,
@@ -11,7 +12,6 @@ import {
   selectedVmids,
   withObjects,
 } from '../../backup/job-options.js'
-import {nextEvent} from '../../backup/schedule.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
 import {checkPoolExists} from '../../guest/access.js'
@@ -27,7 +27,7 @@ export const backupJobsRoutes: Routes = {
     const {timezone} = world.node(call.node)
     return [...world.store.of('backupJobs').values()].map((job) => {
       const event = parseCalendarEvent(String(job['schedule'] ?? ''))
-      const next = event.isOk() ? nextEvent(event.value, world.clock.now(), timezone) : undefined
+      const next = event.isOk() ? zonedNextRun(event.value, world.clock.now(), timezone) : undefined
       return {...job, ...(next !== undefined && {'next-run': next})}
     })
   },

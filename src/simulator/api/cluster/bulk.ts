@@ -28,12 +28,7 @@ export const bulkRoutes: Routes = {
   [`POST ${NODE}/stopall`](call) {
     checkBulkAccess(call, 'VM.PowerMgmt')
     return call.startTask('stopall', '', async (task) => {
-      await stopGuests(
-        call,
-        task,
-        guestGroups(call, call.node, () => true),
-        stopOptions(call),
-      )
+      await stopGuests(call, task, guestGroups(call, call.node), stopOptions(call))
     })
   },
 
@@ -53,7 +48,7 @@ export const bulkRoutes: Routes = {
     if (!call.world.members().some(({node}) => node === target)) die(`no such cluster node '${target}'`)
     const workers = workersOf(call)
     return call.startTask('migrateall', '', async (task) => {
-      const guests = guestGroups(call, call.node, () => true).flat()
+      const guests = guestGroups(call, call.node).flat()
       const withLocalDisks = call.flag('with-local-disks') ?? false
       await migrateGuests(call, task, guests, {target, workers, withLocalDisks})
     })
@@ -63,29 +58,14 @@ export const bulkRoutes: Routes = {
     checkBulkAccess(call, 'VM.PowerMgmt')
     return call.startTask('bulk-start', '', async (task) => {
       await waitForQuorum(call, task)
-      report(
-        'start',
-        await startGuests(
-          call,
-          task,
-          guestGroups(call, undefined, () => true),
-        ),
-      )
+      report('start', await startGuests(call, task, guestGroups(call, undefined)))
     })
   },
 
   [`POST ${CLUSTER}/shutdown`](call) {
     checkBulkAccess(call, 'VM.PowerMgmt')
     return call.startTask('bulk-shutdown', '', async (task) => {
-      report(
-        'shutdown',
-        await stopGuests(
-          call,
-          task,
-          guestGroups(call, undefined, () => true),
-          stopOptions(call),
-        ),
-      )
+      report('shutdown', await stopGuests(call, task, guestGroups(call, undefined), stopOptions(call)))
     })
   },
 

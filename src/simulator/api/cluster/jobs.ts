@@ -1,6 +1,6 @@
 import {parseCalendarEvent} from '../../../domain/time/calendar-event.js'
 import {nextRun} from '../../../domain/time/next-run.js'
-import {nextEvent} from '../../backup/schedule.js'
+import {zonedNextRun} from '../../../domain/time/zoned-run.js'
 import {changed, digestOf, sectionValues} from '../../config/sections.js'
 import {die, paramError} from '../../kernel/pve-error.js'
 
@@ -17,7 +17,7 @@ export const clusterJobsRoutes: Routes = {
     const count = call.number('iterations') ?? DEFAULT_ITERATIONS
     const {timezone} = call.world.node(call.node)
     while (event.isOk() && runs.length < count) {
-      time = nextEvent(event.value, time, timezone)
+      time = zonedNextRun(event.value, time, timezone)
       if (time === undefined) break
       runs.push({timestamp: time, utc: perlTime(time)})
     }

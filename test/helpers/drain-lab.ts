@@ -222,7 +222,7 @@ export class DrainLab {
       status: () =>
         mortal.look(() =>
           okAsync({
-            cluster: {name: 'lab', quorate: this.quorate, nodeCount: this.nodes.size, configVersion: 1},
+            cluster: {name: 'lab', quorate: this.quorate},
             members: [...this.nodes.keys()].map((node) => ({node, online: !this.offline.has(node)})),
           }),
         ),

@@ -12,8 +12,6 @@ export interface Progress {
   update(text: string, fraction?: number): void
   /** Shows lines below the current step, until the next call replaces them. Only on a terminal. */
   details(lines: readonly string[]): void
-  succeed(text?: string): void
-  fail(text?: string): void
   /** Prints a line that stays visible. */
   note(text: string): void
   /** Removes the animation. */
@@ -41,8 +39,6 @@ class SilentProgress implements Progress {
   start(): void {}
   update(): void {}
   details(): void {}
-  succeed(): void {}
-  fail(): void {}
   note(): void {}
   stop(): void {}
 }
@@ -68,14 +64,6 @@ class ScriptProgress implements Progress {
   }
 
   details(): void {}
-
-  succeed(text = `${this.#current}: done`): void {
-    this.#step(text)
-  }
-
-  fail(text = `${this.#current}: failed`): void {
-    this.#step(text)
-  }
 
   note(text: string): void {
     writeNote(this.runtime, text)
@@ -119,14 +107,6 @@ class TerminalProgress implements Progress {
     if (this.#spinner?.isSpinning) this.#spinner.text = this.#frame()
   }
 
-  succeed(text = this.#text): void {
-    this.#end('✔', text)
-  }
-
-  fail(text = this.#text): void {
-    this.#end('✖', text)
-  }
-
   note(text: string): void {
     const running = this.#spinner?.isSpinning ?? false
     this.#spinner?.stop()
@@ -142,11 +122,6 @@ class TerminalProgress implements Progress {
   #frame(): string {
     const width = (this.runtime.stderr.columns ?? 80) - 1
     return [this.#text, ...this.#details.map((line) => truncate(printable(line), width))].join('\n')
-  }
-
-  #end(symbol: string, text: string | undefined): void {
-    this.stop()
-    if (text !== undefined) writeNote(this.runtime, `${symbol} ${text}`)
   }
 
   #load(): void {

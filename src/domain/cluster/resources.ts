@@ -13,7 +13,6 @@ export interface ClusterResources {
 export interface ClusterMember {
   readonly node: string
   readonly online: boolean
-  readonly nodeId?: number
   readonly ip?: string
 }
 
@@ -22,8 +21,6 @@ export interface ClusterStatus {
   readonly cluster?: {
     readonly name: string
     readonly quorate: boolean
-    readonly nodeCount: number
-    readonly configVersion: number
   }
   readonly members: readonly ClusterMember[]
 }

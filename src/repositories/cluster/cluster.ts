@@ -57,8 +57,6 @@ export class ClusterRepository extends Repository {
           cluster: {
             name: asText(cluster.name) ?? '',
             quorate: asFlag(cluster.quorate),
-            nodeCount: asNumber(cluster.nodes) ?? 0,
-            configVersion: asNumber(cluster.version) ?? 0,
           },
         }),
         members: rows.filter((row) => row.type === 'node').map((row) => memberFrom(row)),
@@ -122,7 +120,6 @@ function memberFrom(row: Fields): ClusterMember {
   return defined({
     node: asText(row.name) ?? '',
     online: asFlag(row.online),
-    nodeId: asNumber(row.nodeid),
     ip: asText(row.ip),
   })
 }

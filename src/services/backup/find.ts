@@ -65,14 +65,10 @@ export interface ListingOptions {
 export class BackupInventoryService extends Service {
   private readonly backups = this.pve.repository(BackupRepository)
 
-  list(
-    places: BackupPlaces = {},
-    owners?: readonly Owner[],
-    signal?: AbortSignal,
-  ): ResultAsync<BackupInventory, Failure> {
+  list(places: BackupPlaces = {}, owners?: readonly Owner[]): ResultAsync<BackupInventory, Failure> {
     return this.cluster
       .resources(undefined, places.storages ?? 'all')
-      .andThen((resources) => new ResultAsync(this.collect(resources, places, owners, {signal})))
+      .andThen((resources) => new ResultAsync(this.collect(resources, places, owners)))
   }
 
   /** Like `list`, but includes the backups that Proxmox VE hides from a login that may not read them. */

@@ -256,7 +256,7 @@ describe('untrusted text from servers and guests', () => {
     const progress = createProgress(runtime, {quiet: false, verbose: true})
     progress.start(hostile)
     progress.note(hostile)
-    progress.fail(hostile)
+    progress.update(`1${hostile}`)
     expect(written).to.have.length(6)
     expect(written.join('')).not.to.match(acts)
   })
@@ -273,7 +273,8 @@ describe('untrusted text from servers and guests', () => {
         await import('ora')
         await new Promise(setImmediate)
         progress.note(`2${hostile}`)
-        progress.succeed(`3${hostile}`)
+        progress.stop()
+        progress.note(`3${hostile}`)
         // Answered after it is shown.
         const interrupt = new AbortController()
         const answer = createPrompt(runtime, {noInput: false, signal: interrupt.signal}).confirm(`4${hostile}`, '--yes')

@@ -32,7 +32,6 @@ describe('progress', () => {
     progress.update('clone', 0.5)
     progress.note('on pve1')
     progress.update('resize')
-    progress.succeed()
     progress.stop()
     return written.join('')
   }
@@ -42,15 +41,7 @@ describe('progress', () => {
   })
 
   it('prints each step once under --verbose, and no percentages', () => {
-    expect(everything(true, false, {isTTY: false})).to.equal('clone\non pve1\nresize\nresize: done\n')
-  })
-
-  it('says under --verbose what has failed', () => {
-    const {runtime, written} = fakeRuntime({isTTY: false})
-    const progress = createProgress(runtime, {quiet: false, verbose: true})
-    progress.start('clone')
-    progress.fail()
-    expect(written).to.deep.equal(['clone\n', 'clone: failed\n'])
+    expect(everything(true, false, {isTTY: false})).to.equal('clone\non pve1\nresize\n')
   })
 
   it('prints nothing under --quiet', () => {
@@ -73,11 +64,8 @@ describe('progress on a terminal', () => {
     return written.join('')
   }
 
-  it('progress leaves a line for finished steps, and none for stopped ones', () => {
-    expect(left((progress) => (progress.start('clone'), progress.succeed()))).to.equal('✔ clone\n')
-    expect(left((progress) => (progress.update('clone', 0.459), progress.fail()))).to.equal('✖ clone 45%\n')
-    expect(left((progress) => (progress.start('clone'), progress.succeed('cloned')))).to.equal('✔ cloned\n')
-    expect(left((progress) => (progress.start('clone'), progress.stop(), progress.succeed()))).to.equal('')
+  it('progress leaves a line for notes, and none for stopped steps', () => {
+    expect(left((progress) => (progress.start('clone'), progress.stop()))).to.equal('')
     expect(left((progress) => (progress.start('clone'), progress.note('on pve1')))).to.equal('on pve1\n')
   })
 })

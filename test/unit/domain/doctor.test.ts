@@ -123,7 +123,7 @@ describe('doctor: nodes', () => {
     ],
   ] as const) {
     it(`doctor checks the quorum: ${title}`, () => {
-      const cluster = {name: 'lab', quorate, nodeCount: nodes.length, configVersion: 1}
+      const cluster = {name: 'lab', quorate}
       const found = quorumFindings({cluster, members: nodes}, new Map(), qdevice)
       expect(found.map(({evidence, message, severity}) => `${severity} ${message} (${evidence})`)).to.deep.equal(
         expected,

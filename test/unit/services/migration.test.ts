@@ -190,7 +190,7 @@ function world({guests = [vm], quorate = true, offline = [] as string[], members
   cluster.resources.callsFake(() => okAsync({nodes: nodes as never, guests, storages: []}))
   cluster.status.callsFake(() =>
     okAsync({
-      cluster: {name: 'lab', quorate, nodeCount: members.length, configVersion: 1},
+      cluster: {name: 'lab', quorate},
       members: members.map((node) => ({node, online: online(node)})) as never,
     }),
   )

@@ -19,7 +19,7 @@ function setUp({isCluster = true, now = 0} = {}) {
     status: node === 'off' ? ('offline' as const) : ('online' as const),
   }))
   cluster.resources.callsFake(() => okAsync({nodes, guests: [], storages: []}))
-  const info = {name: 'lab', quorate: true, nodeCount: 3, configVersion: 1}
+  const info = {name: 'lab', quorate: true}
   cluster.status.callsFake(() => okAsync({members: [], ...(isCluster && {cluster: info})}))
   return {info: pve.stub(NodeInfoRepository), nodes: pve.stub(NodeRepository), service: pve.service(NodeInfoService)}
 }

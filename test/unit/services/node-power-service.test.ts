@@ -52,7 +52,7 @@ function lab(uptimeBefore: number, {device, guests = [], journal, live = {}}: Ap
   const cluster = {
     status: () =>
       okAsync({
-        cluster: {name: 'lab', quorate: true, nodeCount: 3, configVersion: 1},
+        cluster: {name: 'lab', quorate: true},
         members: [
           {node: 'n1', online: true},
           {node: 'n2', online: true},

@@ -271,7 +271,7 @@ describe('capturing a guest', () => {
       pve.stub(Inventory).current.returns(okAsync({nodes, storages: [], guests}))
       pve.stub(Inventory).status.returns(okAsync({members: []}))
       expect(await check()).to.deep.include({kind: 'node-offline', message: 'node a is offline', details: {node: 'a'}})
-      const cluster = {name: 'lab', quorate: false, nodeCount: 3, configVersion: 1}
+      const cluster = {name: 'lab', quorate: false}
       pve.stub(Inventory).status.returns(okAsync({members: [], cluster}))
       expect((await check()).kind).to.equal('no-quorum')
     }

@@ -11,6 +11,7 @@ import {
   type UnknownAddresses,
 } from '../../services/guest/addresses.js'
 import {parsedBy} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import type {Pve} from '../../repositories/pve.js'
 
 import type {AddressFilter} from '../../domain/guest/address.js'
@@ -75,10 +76,7 @@ export const addressFilterFlags = {
   }),
 }
 
-export interface AddressFilterFlags {
-  readonly net?: string | undefined
-  readonly cidr?: Cidr | undefined
-}
+export type AddressFilterFlags = FlagValues<typeof addressFilterFlags>
 
 export function requestFrom({cidr, net}: AddressFilterFlags): AddressFilter {
   return {...(net !== undefined && {net}), ...(cidr !== undefined && {cidr})}

@@ -8,6 +8,7 @@ import {formatSize} from '../../domain/text/size.js'
 import {MigrateService, type MovedGuest, type MovePreview} from '../../services/migration/migrate.js'
 import {PlacementService, type AlternativeNode} from '../../services/placement/explain.js'
 import {countFlag, durationFlag, nativeFlag, bandwidthFlag, textFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {
   GuestActionCommand,
   guestActionFlags,
@@ -64,16 +65,9 @@ export const lxcMigrateFlags = {
   grace: durationFlag({description: 'Time to wait for the container to shut down. Default: 3m.'}),
 }
 
-export interface MigrateFlags extends GuestActionFlags {
-  readonly to: string
-  readonly 'target-storage'?: string | undefined
-  readonly bandwidth?: number | undefined
-  readonly 'with-local-disks'?: boolean
-  readonly restart?: boolean
-  readonly grace?: number | undefined
-  readonly 'memory-ceiling'?: number | undefined
-  readonly overcommit?: boolean
-}
+export type MigrateFlags = GuestActionFlags &
+  FlagValues<typeof migrateFlags> &
+  Partial<FlagValues<typeof vmMigrateFlags & typeof lxcMigrateFlags>>
 
 /** Migrates guests to another node, after checking what Proxmox VE reports about the preconditions. */
 export abstract class GuestMigrateCommand extends GuestActionCommand<MigrateFlags, MovedGuest, MovePreview> {

@@ -3,6 +3,7 @@ import {ok} from 'neverthrow'
 
 import {fail} from '../../domain/failure.js'
 import {parsedBy} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 
 export const filesFlag = Flags.custom<string>({
   char: 'f',
@@ -38,10 +39,4 @@ export const restartFlag = {
   restart: Flags.boolean({description: 'Restart running guests whose changes need it, one at a time.'}),
 }
 
-export interface PlanFlags {
-  readonly prune: boolean
-  readonly set: string | undefined
-  readonly 'allow-no-backup': boolean
-  readonly 'empty-disks': boolean
-  readonly secrets: boolean
-}
+export type PlanFlags = FlagValues<typeof planFlags>

@@ -3,6 +3,7 @@ import type {Failure} from '../../domain/failure.js'
 import {nameOfEscapeKey, parseEscapeKey} from '../../domain/shell/terminal.js'
 import {BaseCommand} from '../base-command.js'
 import {durationFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {processStreams} from '../process/raw-streams.js'
 import {CommandError} from '../command-error.js'
 
@@ -41,11 +42,7 @@ export const consoleFlags = {
   }),
 }
 
-export interface ConsoleFlags {
-  readonly escape?: number | undefined
-  readonly stdin: boolean
-  readonly linger?: number | undefined
-}
+export type ConsoleFlags = FlagValues<typeof consoleFlags>
 
 /** Result of a console session. */
 export interface ConsoleReport {

@@ -4,6 +4,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {BaseCommand} from '../base-command.js'
 import {durationFlag} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
 import {localSink, localSource, type LocalSink, type LocalSource} from '../process/local-file.js'
 import {GuestService} from '../../services/lookup/guests.js'
 
@@ -13,9 +14,7 @@ export const fileFlags = {
   }),
 }
 
-export interface FileFlags {
-  readonly timeout?: number | undefined
-}
+export type FileFlags = FlagValues<typeof fileFlags>
 
 /** Result of copying a file, without the guest. */
 export interface CopiedFile {

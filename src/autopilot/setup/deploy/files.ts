@@ -60,6 +60,8 @@ export async function filesToDeploy(
     }
 
     const documents = parseAllDocuments(fs.readFileSync(configFile, 'utf8')) as Document.Parsed[]
+    // This comes first, so that the password of the user's own login is not among the secrets below.
+    if (configFile === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
     for (const {pair, base, kind} of documents.flatMap((document) => sources(document))) {
       const value = (pair.value as {toJSON(): string[] | string}).toJSON()
       const source = sourceOf(
@@ -79,7 +81,6 @@ export async function filesToDeploy(
       pair.value = documents[0]!.createNode(`${FOLDER}/${target}`)
     }
 
-    if (configFile === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
     files.push({
       path: name,
       content: Buffer.from(

@@ -145,9 +145,11 @@ async function ask(
     }))
     const shown = {message, choices: items, pageSize: PAGE, loop: false, theme: {style: {keysHelpTip: keys}}}
     const several = question.isMany === true
+    // Without a default, the cursor would start on the first choice even if that is disabled.
+    const preselected = usual ?? choices.find(({obstacle}) => obstacle === undefined)?.value
     const values = several
       ? await checkbox({...shown, required: true}, context)
-      : [await select({...shown, ...(usual !== undefined && {default: usual})}, context)]
+      : [await select({...shown, ...defined({default: preselected})}, context)]
     settled(values.map((value) => items.find((item) => item.value === value)?.short ?? value).join(', '))
     if (several) return values
     const [chosen = ''] = values

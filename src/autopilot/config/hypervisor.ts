@@ -11,11 +11,17 @@ export function expandHypervisor({hypervisor, hypervisor_host: host, ...others}:
   return {...others, hypervisor: {...(typeof hypervisor === 'object' && hypervisor), ...defined({host})}}
 }
 
+/** These settings have no effect, because the Proxmox storage has its own login to the backup server. */
+const UNUSED_PASSWORDS = ['', '_command', '_env', '_file'].map((form) => `backup.proxmox_backup_server.password${form}`)
+
 /** Prepares a config file for another machine: removes the local paths, and replaces the address and login of the cluster. */
 export function replaceMachineSettings(document: Document, hypervisor: RawHypervisor): void {
   const pathsOf = (...keys: string[]) =>
-    keys.flatMap((key) => [[key], ['global', key]]).filter((path) => document.hasIn(path))
+    keys
+      .flatMap((key) => [key, `global.${key}`])
+      .map((key) => key.split('.'))
+      .filter((path) => document.hasIn(path))
   const [first] = pathsOf('hypervisor', 'hypervisor_host')
   if (first !== undefined) document.setIn([...first.slice(0, -1), 'hypervisor'], hypervisor)
-  for (const path of pathsOf('hypervisor_host', 'state_dir', 'log_file')) document.deleteIn(path)
+  for (const path of pathsOf('hypervisor_host', 'state_dir', 'log_file', ...UNUSED_PASSWORDS)) document.deleteIn(path)
 }

@@ -252,7 +252,7 @@ const backupServer = z.strictObject({
   ),
   port: ignored(port),
   username: ignored(text),
-  // A secret needs all of its forms: the recovery bundle rewrites `password_command` to `password_file`.
+  // A secret needs all of its forms: the recovery bundles of version 0.1.0 rewrote `password_command` to `password_file`.
   password: ignored(text),
   password_command: ignored(words),
   password_file: ignored(text),

@@ -1,15 +1,17 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
-import {isScalar, parseAllDocuments, stringify, visit, type Document, type Pair} from 'yaml'
+import {Document, isScalar, parseAllDocuments, stringify, visit, type Pair} from 'yaml'
 
 import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import {sourceOf} from '../../../config/format/settings-of.js'
-import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
+import {secretsFolder, userFile, type AppEnvironment} from '../../../config/locations.js'
 import {resolveSecret} from '../../../config/resolve-secret.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {secretCommandEnvironment} from '../../core/programs/environment.js'
+import {isWithin} from '../../core/programs/paths.js'
+import {realPath} from '../../platforms/files/backup-folders.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
 
@@ -32,7 +34,7 @@ export interface DeployedFile {
  * Returns the files to deploy: the config file, its services and plugins, and all secrets and files that they refer to.
  * Each secret is written to a file, because the environment variables and commands that supply it here do not exist in
  * the container. Fails with `config-invalid` if a secret cannot be read, and `refused` if a file name contains a line
- * break.
+ * break or a link leads to the user's saved logins.
  */
 export async function filesToDeploy(
   {approved, environment: passed, file}: Pick<AutopilotSettings, 'approved' | 'environment' | 'file'>,
@@ -46,6 +48,7 @@ export async function filesToDeploy(
   const folder = path.dirname(main)
   const reading = {file, env: environment.env, home: environment.home, uid: environment.uid, signal}
   const commandEnv = secretCommandEnvironment(environment.env, passed)
+  const logins = [secretsFolder(environment), userFile(environment)].map((login) => realPath(login))
   for (const configFile of filesOf(main)) {
     const name = configFile === main ? AUTOPILOT_FILE : path.relative(folder, configFile)
     if (/[\n\r]/.test(name))
@@ -54,12 +57,18 @@ export async function filesToDeploy(
       })
     const isSettings = configFile === main || /^services\.d[/\\][^.].*\.ya?ml$/.test(name)
     if (!isSettings) {
+      if (logins.some((login) => isWithin(realPath(configFile), login)))
+        return fail('refused', `cannot deploy ${name}: it may hold your own login`, {
+          hint: 'A symbolic link in services.d or plugins.d leads into the config folder. Replace the link with its file',
+        })
       const isProgram = (fs.statSync(configFile).mode & 0o100) !== 0
       files.push({path: name, content: fs.readFileSync(configFile), isProgram})
       continue
     }
 
-    const documents = parseAllDocuments(fs.readFileSync(configFile, 'utf8')) as Document.Parsed[]
+    // Only the values are copied, because comments and anchors can hold old passwords.
+    const parsed = parseAllDocuments(fs.readFileSync(configFile, 'utf8'), {merge: true})
+    const documents = parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
     // This comes first, so that the password of the user's own login is not among the secrets below.
     if (configFile === main) for (const document of documents) replaceMachineSettings(document, {context: CONTEXT})
     for (const {pair, base, kind} of documents.flatMap((document) => sources(document))) {

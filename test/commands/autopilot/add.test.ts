@@ -169,6 +169,14 @@ describe('autopilot add and autopilot edit', () => {
     expect(stderr).not.to.contain('usb would be lost with')
   })
 
+  it('add folder warns if the saved logins would be stored unencrypted', async () => {
+    const options = {configDir: at('photos/config'), cwd: folder.path}
+    const line = 'add folder photos --root backups --dry-run'
+    expect((await succeeds(line, options)).stderr).to.contain('gets your saved logins')
+    const excluded = await succeeds(`${line} --exclude ${at('photos/config')}`, options)
+    expect(excluded.stderr).not.to.contain('gets your saved logins')
+  })
+
   it('refuses a folder that no schedule would back up', async () => {
     folder.write(FILE, `${original}  enabled: false\n`)
     await isRefused('add folder photos', 6, 'backup.enabled')

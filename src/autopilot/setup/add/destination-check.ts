@@ -69,6 +69,7 @@ export function checkDestination(
       yield* checkWritable(folder)
       warnings.push(...(yield* await checkSpace(autopilot, targets, folder, medium !== undefined)))
       warnings.push(...(await sameDiskWarnings(autopilot, destination, folder, sources)))
+      warnings.push(...secretWarnings(autopilot, isPrimary ? destinationsOf(settings) : [destination], sources))
     }
 
     yield* checkRepository(autopilot, destination)
@@ -142,16 +143,34 @@ async function localSources({programs}: Autopilot, services: readonly ServiceSet
   return sources
 }
 
+function backsUp(source: Source, folder: string): boolean {
+  const contains = (parent: string): boolean => isWithin(realPath(folder), realPath(parent))
+  return contains(source.path) && !source.exclude.some((other) => path.isAbsolute(other) && contains(other))
+}
+
+/** Warns if homelab's own secrets would be stored unencrypted, as they are in a backup of the whole home folder. */
+function secretWarnings(
+  {installation}: Autopilot,
+  destinations: readonly DestinationSettings[],
+  sources: readonly Source[],
+): string[] {
+  if (installation.keyFile === undefined) return []
+  const secrets = path.dirname(installation.keyFile)
+  const readable = destinations.flatMap(({backup}) => (isEncrypted(backup) ? [] : (folderOf(backup) ?? [])))
+  if (readable.length === 0 || !sources.some((source) => backsUp(source, secrets))) return []
+  return [
+    `the backups include ${secrets}, so anyone who can read ${readable.join(' or ')} gets your saved logins and the passwords of encrypted copies. Encrypt that destination, or exclude the folder`,
+  ]
+}
+
 function checkSeparate(source: Source, folder: string): Result<void, Failure> {
-  const [realSource, realFolder] = [realPath(source.path), realPath(folder)]
-  if (isWithin(realSource, realFolder)) {
+  if (isWithin(realPath(source.path), realPath(folder))) {
     return fail('usage', `cannot store backups in ${folder}: it contains ${source.path}, which is backed up`, {
       hint: 'Keep the backups in a folder of their own',
     })
   }
 
-  const isExcluded = source.exclude.some((other) => path.isAbsolute(other) && isWithin(realFolder, realPath(other)))
-  if (isExcluded || !isWithin(realFolder, realSource)) return ok()
+  if (!backsUp(source, folder)) return ok()
   return fail('usage', `cannot store backups in ${folder}: it is inside ${source.path}, which is backed up`, {
     hint: `Choose a folder outside it, or exclude it, e.g. in "add folder" with --exclude ${shellWord(folder)}`,
   })

@@ -4,6 +4,7 @@ import {stagedRecords} from '../../cli/resource/staged-records.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {isWithin} from '../core/programs/paths.js'
+import type {AutopilotSettings} from '../core/settings/settings.js'
 import {PRIMARY} from '../core/settings/target.js'
 import {nodeShell} from '../platforms/proxmox/volume-files.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -12,7 +13,9 @@ import type {HeldBackup} from '../restore/recover/backups.js'
 import {planWithGuests, sshObstacle} from '../restore/recover/guests.js'
 import {
   checkMoves,
+  checkNewRoot,
   homeMove,
+  lostRoot,
   movableFolders,
   movedPath,
   parseMoves,
@@ -122,7 +125,25 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     }
 
     this.unwrap(checkMoves(movableFolders(settings.services), moves))
-    return moves
+    const root = lostRoot(settings)
+    if (root === undefined) return moves
+    if (mapped[root] !== undefined) this.unwrap(checkNewRoot(mapped[root], settings, moves))
+    const needsRoot = mayAsk && movableFolders(selected).length > 0 && movedPath(root, moves) === root
+    return needsRoot ? this.askNewRoot(root, settings, moves) : moves
+  }
+
+  /** Asks for a folder that replaces the lost backup folder, and adds it to the moves. */
+  private async askNewRoot(root: string, settings: AutopilotSettings, moves: Moves): Promise<Moves> {
+    this.note(`Your backups used to go to ${root}, which this machine does not have.`)
+    for (;;) {
+      const question = 'Folder for new backups, e.g. ~/backups (Enter to keep the old path):'
+      const answer = (await this.unwrap(this.prompt.text(question, '--map'))).trim()
+      if (answer === '') return moves
+      const folder = typedPath(answer, this.environment)
+      const checked = checkNewRoot(folder, settings, moves)
+      if (checked.isOk()) return {...moves, [root]: folder}
+      this.note(checked.error.message)
+    }
   }
 
   /** Asks whether to start the recovery. Ends the command otherwise, and names the storages that it has added. */

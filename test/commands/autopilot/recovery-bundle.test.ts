@@ -12,6 +12,7 @@ import {parseNodeFiles, withoutSecrets} from '../../../src/autopilot/restore/bun
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 import {PROGRAM, RUNTIME} from '../../helpers/program.js'
+import {answer} from '../../helpers/transcript.js'
 
 describe('the recovery bundle and the kit', () => {
   let cluster: TestCluster
@@ -114,6 +115,36 @@ describe('the recovery bundle and the kit', () => {
     expect(fs.readFileSync(at('new/secrets/backup-key'), 'utf8')).to.equal(key)
     const installed = parse(fs.readFileSync(at('new/homelab-autopilot.yaml'), 'utf8'))
     expect(installed.backup.copies[0].root).to.equal(at('mounted'))
+  })
+
+  describe('if only a copy has survived', () => {
+    beforeEach(async () => {
+      await run('backup run')
+      await run('recovery-kit --yes --destination usb --to kit.yaml')
+      for (const name of ['old', 'main', 'photos']) fs.rmSync(at(name), {recursive: true})
+    })
+
+    async function expectBackupsIn(root: string): Promise<void> {
+      await run('backup run', 0, 'new')
+      await run('status', 0, 'new')
+      expect(fs.readdirSync(at(root))).to.include('photos')
+      expect(fs.existsSync(at('main'))).to.equal(false)
+    }
+
+    it('recover --map replaces the lost backup folder, but not with the folder of the copy', async () => {
+      const recover = `recover --kit kit.yaml --yes --map folder:${at('main')}`
+      expect((await run(`${recover}=usb`, 2, 'new')).stderr).to.contain(`it overlaps with ${at('usb')}`)
+      expect((await run(`${recover}=disk`, 0, 'new')).stdout).not.to.contain('Reconnect or replace')
+      await expectBackupsIn('disk')
+    })
+
+    it('recover asks for a new backup folder until it is outside the recovered files', async () => {
+      const answers = ['y', at('photos/backups'), at('disk'), 'y', 'n']
+      const argv = ['autopilot', 'recover', '--kit', at('kit.yaml')]
+      const {stderr, stdout} = await answer(cluster, argv, {configDir: at('new')}, answers)
+      expect(stdout + stderr).to.contain('overlaps')
+      await expectBackupsIn('disk')
+    })
   })
 
   it("moves folders to the new user's home or a chosen path, and continues their history", function () {

@@ -27,6 +27,21 @@ export function movableFolders(services: readonly ServiceSettings[]): string[] {
   return outermost(services.filter((service) => isMovable(service)).flatMap(({paths}) => paths))
 }
 
+/** Returns the primary backup folder if this machine lacks it, for example because only a copy has survived. */
+export function lostRoot({backup: {repository, root}}: AutopilotSettings): string | undefined {
+  return root === undefined || repository !== undefined || fs.existsSync(root) ? undefined : root
+}
+
+/** Fails with `usage` if a folder cannot replace the `lostRoot`. */
+export function checkNewRoot(root: string, {copies, services}: AutopilotSettings, moves: Moves): Result<void, Failure> {
+  const sources = movableFolders(services).map((folder) => movedPath(folder, moves))
+  const taken = [...sources, ...copies.flatMap(({backup}) => backup.repository ?? backup.root ?? [])]
+  const overlap = taken.find((other) => isWithin(root, other) || isWithin(other, root))
+  if (overlap === undefined && isWritable(root)) return ok()
+  const reason = overlap === undefined ? 'it is not writable' : `it overlaps with ${overlap}`
+  return fail('usage', `cannot store backups in ${root}: ${reason}`, {hint: 'Choose another folder'})
+}
+
 export function movedPath(old: string, moves: Moves = {}): string {
   const [from] = Object.keys(moves)
     .filter((folder) => isWithin(old, folder))
@@ -50,16 +65,16 @@ export function typedPath(text: string, {cwd, home}: AppEnvironment): string {
 /** Reads the `folder:OLD=NEW` values of `--map`. Fails with `usage` if one is malformed, or OLD cannot be moved. */
 export function parseMoves(
   map: readonly string[],
-  {services}: AutopilotSettings,
+  settings: AutopilotSettings,
   environment: AppEnvironment,
 ): Result<Moves, Failure> {
-  const folders = movableFolders(services)
+  const folders = movableFolders(settings.services).concat(lostRoot(settings) ?? [])
   const moves: Record<string, string> = {}
   for (const value of map.filter((entry) => entry.startsWith(FOLDER_PREFIX))) {
     const [, from, to] = /^folder:(\/[^=]*)=(.+)$/.exec(value) ?? []
     if (from === undefined || to === undefined || !folders.some((folder) => isWithin(folder, path.resolve(from)))) {
       return fail('usage', `--map: invalid value "${value}": expected folder:OLD=NEW`, {
-        hint: `OLD must be or contain a folder that was backed up on this machine: ${folders.join(', ') || 'none'}`,
+        hint: `OLD must be or contain a folder that was backed up on this machine, or a lost backup folder: ${folders.join(', ') || 'none'}`,
       })
     }
 

@@ -384,7 +384,8 @@ function generalNotes({autopilot, bundle, moves, request}: Planning): Note[] {
     })
   }
 
-  if (bundle.destination !== PRIMARY) {
+  const hasNewRoot = Object.values(moves ?? {}).includes(autopilot.settings.backup.root ?? '')
+  if (bundle.destination !== PRIMARY && !hasNewRoot) {
     notes.push({
       subject: 'autopilot',
       message: `the recovery uses the backup copies in ${bundle.destination} instead of the primary destination, which may be lost`,

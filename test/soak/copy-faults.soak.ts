@@ -59,7 +59,7 @@ const packOf = (lab: CopyLab): string => [...lab.s3.objects.keys()].find((key) =
 const FAULTS: Readonly<Record<string, Fault>> = {
   'a disk that is not mounted': {
     place: 'usb',
-    says: /not the folder that holds the earlier backups/,
+    says: /cannot find the earlier backups/,
     break(lab) {
       fs.renameSync(lab.at('usb'), lab.at('aside'))
       fs.mkdirSync(lab.at('usb'))
@@ -71,7 +71,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'another disk': {
     place: 'usb',
-    says: /not the folder that holds the earlier backups/,
+    says: /cannot find the earlier backups/,
     break: (lab) => mount(lab, 'size=9m'),
   },
   'a disk that is full': {

@@ -116,7 +116,7 @@ describe('copies', () => {
     const verified = await lab
       .run('backup', 'verify', '--from', 'usb', '--all')
       .finally(() => (process.env.PATH = PATH))
-    expect(verified.result.results[0].error.message).to.contain('is not the folder that holds the earlier backups')
+    expect(verified.result.results[0].error.message).to.contain('cannot find the earlier backups')
     fs.rmSync(usb, {recursive: true})
     fs.renameSync(removed, usb)
     const states = (await lab.run('backup', 'list')).result.map(({state}: {state: string}) => state)

@@ -215,7 +215,7 @@ function requireMounted(root: string, destination: Named): Result<void, Failure>
 }
 
 function wrongDiskFailure(root: string, destination: Named): Failure {
-  return failure('refused', `${root} is not the folder that holds the earlier backups; is its disk connected?`, {
+  return failure('refused', `cannot find the earlier backups in ${root}; is its disk connected?`, {
     hint: `Check whether the disk is mounted. To use a new disk, mount it and run: ${adoptCommand(destination)}`,
     details: {reason: 'folder-away', root},
   })

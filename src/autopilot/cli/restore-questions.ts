@@ -53,7 +53,11 @@ export async function askRestore(
       {
         key: 'service',
         ask: 'What do you want to restore?',
-        choices: () => services.map(({name, paths, type}) => ({value: name, text: `${name}  ${paths[0] ?? type}`})),
+        choices: () =>
+          services.map(({isRemoved, name, paths, type}) => ({
+            value: name,
+            text: `${name}  ${isRemoved ? 'removed' : (paths[0] ?? type)}`,
+          })),
       },
       {
         key: '?what',
@@ -102,11 +106,11 @@ async function searchCandidates(
   const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
   const {backup: preferred} = await chooseAmong(found, newest)
   const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
-  const {partInPlace} = autopilot.drivers.source(service).capabilities
+  const canPutBack = !service.isRemoved && autopilot.drivers.source(service).capabilities.partInPlace
   const candidates: Candidate[] = []
   const failures = new Set<string>()
   for (const [index, backup] of backups.entries()) {
-    const isSearched = partInPlace && (index < MAX_SEARCHED || backup.heldBy !== undefined)
+    const isSearched = canPutBack && (index < MAX_SEARCHED || backup.heldBy !== undefined)
     const planned = isSearched ? await planMissing({autopilot, service}, backup, '/', true) : undefined
     if (planned?.isErr()) failures.add(planned.error.message)
     candidates.push({backup, missing: planned?.unwrapOr(undefined)?.missing})
@@ -148,12 +152,10 @@ function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] 
     ]
   }
 
+  const toFolder = {value: 'to', text: 'All files, into a new folder'}
+  if (service.isRemoved) return [toFolder]
   return [
-    {
-      value: 'to',
-      text: 'All files, into a new folder',
-      details: 'to get older versions; the originals stay as they are',
-    },
+    {...toFolder, details: 'to get older versions; the originals stay as they are'},
     {
       value: 'in-place',
       text: `All of ${service.name}, exactly as it was`,

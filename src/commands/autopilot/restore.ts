@@ -95,19 +95,21 @@ export default class AutopilotRestore extends AutopilotCommand {
     const services = await (name === undefined ? this.services([]) : this.restorableServices([name]))
     if (name !== undefined) return {service: services[0]!, chosen: {}}
     const autopilot = await this.open()
-    const removed = removedServices(autopilot).map(
-      (service) => `To restore the removed service ${service.name}: homelab autopilot restore ${service.name} --to DIR`,
-    )
-    if (services.length === 0 || !this.prompt.possible) {
+    const removed = removedServices(autopilot)
+    const restorable = [...services, ...removed]
+    if (restorable.length === 0 || !this.prompt.possible) {
       const names = services.map((service) => service.name).join(', ')
       const current = names === '' ? [] : [`Services: ${names}`]
-      const hint = [...current, ...removed].join('. ') || 'Services: none'
+      const others = removed.map(
+        (service) =>
+          `To restore the removed service ${service.name}: homelab autopilot restore ${service.name} --to DIR`,
+      )
+      const hint = [...current, ...others].join('. ') || 'Services: none'
       return this.fail('usage', 'missing argument: the service to restore', {hint})
     }
 
-    for (const line of removed) this.note(line)
     const {askRestore} = await import('../../autopilot/cli/restore-questions.js')
-    const {chosen, service} = await askRestore(this, autopilot, services, asksHow)
+    const {chosen, service} = await askRestore(this, autopilot, restorable, asksHow)
     const words = Object.entries(chosen).flatMap(([flag, value]) =>
       value === true ? `--${flag}` : [`--${flag}`, String(value)],
     )

@@ -138,6 +138,19 @@ describe('autopilot remove, rename and uninstall', () => {
     expect((await run('restore', EXIT_CODES.usage)).stderr).not.to.contain('photos')
   })
 
+  it('the guided restore lists a removed service, and restores it into a new folder', async () => {
+    await backUp()
+    await run('remove photos --yes')
+    const cluster = await startCluster()
+    const outcome = await answer(cluster, ['autopilot', 'restore'], {configDir: folder.path}, ['', '', '', at('out')])
+    await cluster.stop()
+    expect(outcome.exitCode, outcome.stderr).to.equal(0)
+    expect(outcome.stderr)
+      .to.contain('photos  removed')
+      .and.not.match(/exactly as it was|missing files/)
+    expect(fs.readdirSync(at('out'), {recursive: true}).join()).to.contain('cat.txt')
+  })
+
   it('the restore of a removed service names the folder that has the files', async () => {
     await backUp()
     await run('remove photos --yes')

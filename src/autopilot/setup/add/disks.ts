@@ -43,7 +43,7 @@ export async function diskChoices(used: readonly string[], mounts = mountTable()
   return disks.map(({free, point}) => {
     const folder = path.join(point, DISK_FOLDER)
     const unwritable = checkWritable(folder).isOk() ? undefined : 'not writable'
-    const obstacle = usedDisks.includes(point) ? 'already used for backups' : unwritable
+    const obstacle = usedDisks.includes(point) ? 'mount point already used for backups' : unwritable
     return {value: folder, text: `${point}  ${formatSize(free)} free`, details: `in ${folder}`, obstacle}
   })
 }

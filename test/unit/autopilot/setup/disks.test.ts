@@ -20,8 +20,8 @@ describe('the destinations that the setup offers', () => {
     const [unused] = await diskChoices([`${disk}/inner/backups`, 'sftp:nas:/copies'], mounts)
     fs.unlinkSync(disk)
     fs.rmdirSync(parent)
-    expect(used?.obstacle).to.equal('already used for backups')
-    expect(unused).not.to.include({obstacle: 'already used for backups'})
+    expect(used?.obstacle).to.equal('mount point already used for backups')
+    expect(unused).not.to.include({obstacle: 'mount point already used for backups'})
   })
 
   it('names a destination after its disk instead of the suggested folder', () => {

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {Result} from 'neverthrow'
-import {Document, isMap, isPair, isScalar, isSeq, parseAllDocuments, visit, type Pair} from 'yaml'
+import {Document, isAlias, isMap, isPair, isScalar, isSeq, parseAllDocuments, visit, type Pair} from 'yaml'
 import {AUTOPILOT_FILE, filesOf} from '../../../config/autopilot-files.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {decodeText} from '../../../domain/text/decode.js'
@@ -61,9 +61,11 @@ export async function portableConfig(
     if (source !== main && !/^services\.d\/[^./][^/]*\.ya?ml$/.test(name)) continue
     const parsed = parseAllDocuments(decodeText(fs.readFileSync(source), source).unwrapOr(''), {merge: true})
     // When secrets must be left out, also strip YAML comments and anchors, because they can contain secrets too.
-    const documents: Document[] = withSecrets
-      ? [...parsed]
-      : parsed.map((document) => new Document(document.toJS(), {aliasDuplicateObjects: false}))
+    const documents: Document[] = parsed.map((document) =>
+      withSecrets && !hasReferences(document)
+        ? document
+        : new Document(document.toJS(), {aliasDuplicateObjects: false}),
+    )
     for (const [index, document] of documents.entries()) {
       if (source === main) replaceMachineSettings(document, {type: 'proxmox'})
       const prefix = source === main ? [] : [path.parse(name).name, ...(index === 0 ? [] : [String(index)])]
@@ -78,6 +80,15 @@ export async function portableConfig(
   }
 
   return config
+}
+
+/** True if a document has aliases or merge keys. Its settings then cannot be found and replaced by their path. */
+function hasReferences(document: Document): boolean {
+  let isFound = false
+  visit(document, (_, node) => {
+    isFound ||= isAlias(node) || (isScalar(node) && node.source === '<<')
+  })
+  return isFound
 }
 
 function addPlugin({files, lacks}: PortableConfig, source: string, name: string, withSecrets: boolean): void {

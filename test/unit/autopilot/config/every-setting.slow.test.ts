@@ -70,8 +70,9 @@ function valuesOf(schema: Schema): unknown[] {
 
     case 'object': {
       const {properties = {}, required = []} = schema
-      const extra = typeof schema.additionalProperties === 'object' ? {pve1: '/srv/elsewhere'} : {}
-      return [{...extra, ...Object.fromEntries(required.map((key) => [key, valuesOf(properties[key]!)[0]]))}]
+      const base = Object.fromEntries(required.map((key) => [key, valuesOf(properties[key]!)[0]]))
+      if (typeof schema.additionalProperties !== 'object') return [base]
+      return ['pve1', '/srv/former'].map((key) => ({[key]: '/srv/elsewhere', ...base}))
     }
 
     default: {

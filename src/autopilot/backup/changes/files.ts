@@ -6,9 +6,9 @@ import {type Comparison, contains, hasContents, type IndexedBackup} from './comp
 import {componentOf, holdsData, pathsOf} from './components.js'
 import type {InspectionContext} from './context.js'
 import {areFilesBack, corruptionNotice, treeNotice, vitalNotice} from './file-notices.js'
-import {isWithinAny, withoutSuffix} from './paths.js'
+import {isWithinAny, parentOf, withoutSuffix} from './paths.js'
 import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './small-losses.js'
-import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees} from './trees.js'
+import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees, type Tree} from './trees.js'
 import {vitalLosses, withoutRotated} from './vital.js'
 import {holdOf, pathOfSubject} from './wording.js'
 
@@ -159,15 +159,32 @@ function judge(changes: Comparison, before: readonly SmallLoss[], ages: FileAges
   ]
 
   const isReported = (path: string) => isWithinAny(path, paths)
-  const unreported = trees
-    .filter(({own}) => own.lost > 0)
-    .map((tree) => ({directory: pathOf(tree), count: tree.own.lost, before: earlier.time, at: context.now}))
+  const unreported = lossesByDirectory(trees, changes, ages, context.now)
   return {
     notices: isMostlyChanged(root) ? drafts.map((draft) => ({...draft, isCritical: true})) : drafts,
     smallLosses: [...before, ...unreported].filter(({directory}) => !isReported(directory)),
     quiet: rest.losses.length,
     isSuspicious: trees.some((tree) => mayBeSlowLoss(tree) && !isReported(pathOf(tree))),
   }
+}
+
+function lossesByDirectory(
+  trees: readonly Tree[],
+  {arrivals, earlier}: Comparison,
+  ages: FileAges,
+  at: number,
+): SmallLoss[] {
+  const losses = trees
+    .filter(({own}) => own.lost > 0)
+    .map((tree) => ({directory: pathOf(tree), count: tree.own.lost, replaced: 0, before: earlier.time, at}))
+  const byDirectory = new Map(losses.map((loss) => [loss.directory, loss]))
+  for (const file of arrivals) {
+    const loss = byDirectory.get(parentOf(file.path))
+    if (loss === undefined || loss.replaced === loss.count) continue
+    if (ages.isOld(file) && !earlier.files.has(file.path)) loss.replaced++
+  }
+
+  return losses
 }
 
 function only(comparison: Comparison, isWanted: (path: string) => boolean): Comparison {

@@ -15,6 +15,8 @@ export const MAX_PAUSE_MS = 10 * DAY_MS
 export interface SmallLoss {
   readonly directory: string
   readonly count: number
+  /** How many of them gave way to a new file with an old modification time, as some ransomware writes it. */
+  readonly replaced?: number
   /** The time of the last backup that had the files, in ms since 1970. */
   readonly before: number
   /** The time of the backup that lacked them. */
@@ -29,7 +31,8 @@ export function compacted(losses: readonly SmallLoss[]): readonly SmallLoss[] {
     for (const loss of records) {
       const directory = loss.directory.split('/', depth + 1).join('/')
       const key = `${loss.before} ${directory}`
-      sums.set(key, {...loss, directory, count: loss.count + (sums.get(key)?.count ?? 0)})
+      const {count = 0, replaced = 0} = sums.get(key) ?? {}
+      sums.set(key, {...loss, directory, count: count + loss.count, replaced: replaced + (loss.replaced ?? 0)})
     }
     records = [...sums.values()]
   }

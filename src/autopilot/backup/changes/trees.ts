@@ -72,7 +72,12 @@ export function tallyTrees(
     if (tree.own.lost++ === 0) tree.example = change
     if (!ages.isOld(change.file)) tree.own.old++
   }
-  for (const {count, directory} of earlier) treeAt(directory).own.lostEarlier += count
+  for (const {count, directory, replaced = 0} of earlier) {
+    const {own} = treeAt(directory)
+    own.lostEarlier += count
+    // Replacements only look old. Counting them as survivors would keep a slow loss below the threshold forever.
+    own.old -= replaced
+  }
 
   trees.reverse()
   for (const tree of trees) {

@@ -353,6 +353,16 @@ for (const hasChecksums of [true, false]) {
       expect(heldRuns(service)).to.deep.equal(['run0', 'run5'])
     })
 
+    it('slow encryption that keeps the modification times is reported as early as slow deletion', () => {
+      const service = library(100)
+      service.nights(30, (night) => {
+        service.move(`/srv/img${night}.jpg`, `/srv/img${night}.jpg.locked`)
+        service.corrupt(`/srv/img${night}.jpg.locked`)
+      })
+      expect(messages(service)).to.deep.equal(['/srv lost 26 files within 26 days, such as img25.jpg'])
+      expect(heldRuns(service)).to.contain('run0')
+    })
+
     it('the baseline of a loss that has stopped is released', () => {
       const service = library(100)
       service.nights(2, () => service.remove(service.below('/srv').slice(0, 5)))

@@ -3,6 +3,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import {Autopilot} from '../../../src/autopilot/core/autopilot.js'
+import {serviceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import {targetStatus} from '../../../src/autopilot/backup/catalog/target-status.js'
 import {backupCalendar} from '../../../src/autopilot/server/dashboard/data/calendar.js'
 import {BuiltInDrivers} from '../../../src/autopilot/destinations/drivers.js'
@@ -96,7 +97,8 @@ describe('the backups of a Proxmox job in the catalog', () => {
 
   it('shows the history without a configured storage, and reads each saved configuration once', async () => {
     await start()
-    expect(backupCalendar(autopilot).rows[0]?.states.slice(-4)).to.eql(['none', 'ok', 'ok', 'ok'])
+    const {rows} = backupCalendar(autopilot, serviceStatus(autopilot, autopilot.timing.now()))
+    expect(rows[0]?.states.slice(-4)).to.eql(['none', 'ok', 'ok', 'ok'])
     await scanAfter(DAY)
     await scanAfter(60)
     expect([state(), backups().length, configReads(), findings()]).to.deep.equal(['ok', 3, 4, []])

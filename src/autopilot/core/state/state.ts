@@ -289,8 +289,8 @@ export class AutopilotState implements ValueStore {
 
   /** Returns the restores of a service that have begun and were not completed, newest first. */
   openRestores(service: string): ServiceStep<'restore'>[] {
-    const sql = `select steps.*, kind from steps join runs on id = run
-      where service = ? and kind = 'restore' and (state = 'started' or outcome = 'unknown') order by run desc`
+    const sql = `select steps.*, kind from runs cross join steps on run = id and service = ?
+      where kind = 'restore' and (state = 'started' or outcome = 'unknown') order by run desc`
     return this.database.all(sql, service).map((row) => serviceStepOf(row))
   }
 

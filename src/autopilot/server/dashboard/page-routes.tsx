@@ -8,6 +8,7 @@ import type {Pages} from './actions.js'
 import type {DataSources} from '../api.js'
 import {openFindings} from './components/findings.js'
 import {alertsOf} from './data/alerts.js'
+import {serviceStatus} from '../../backup/catalog/status.js'
 import {backupCalendar} from './data/calendar.js'
 import {configurationText} from './data/configuration.js'
 import {destinationSummaries, offlineDestinations} from './data/destinations.js'
@@ -72,19 +73,21 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
     return c.body(fs.readFileSync(screenshot.file), 200, {'Content-Type': 'image/png'})
   })
 
-  app.get('/backups', async (c) =>
-    show(
+  app.get('/backups', async (c) => {
+    const storages = (await cluster.latest()).facts?.storages ?? []
+    const statuses = serviceStatus(autopilot, autopilot.timing.now())
+    return show(
       c,
       <BackupsPage
-        storages={(await cluster.latest()).facts?.storages ?? []}
-        calendar={backupCalendar(autopilot)}
-        destinations={destinationSummaries(autopilot)}
+        storages={storages}
+        calendar={backupCalendar(autopilot, statuses)}
+        destinations={destinationSummaries(autopilot, statuses)}
         forecasts={slow.forecasts.latest()}
         scenarios={slow.survival.latest()}
         clock={clock()}
       />,
-    ),
-  )
+    )
+  })
   app.get('/storage', async (c) =>
     show(c, <StoragePage cluster={await cluster.latest()} estimate={slow.estimate.latest()} clock={clock()} />),
   )

@@ -7,6 +7,7 @@ import type {Observation} from '../../../../src/autopilot/core/state/catalog-rec
 import {actionsOf} from '../../../../src/autopilot/cli/actions.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
 import {BackupScans} from '../../../../src/autopilot/server/dashboard/data/backup-scans.js'
+import {serviceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
 import {backupCalendar} from '../../../../src/autopilot/server/dashboard/data/calendar.js'
 import {SlowFacts} from '../../../../src/autopilot/server/dashboard/data/slow-facts.js'
 import {ClusterWatch} from '../../../../src/autopilot/monitoring/cluster-health.js'
@@ -289,7 +290,8 @@ describe('pages of the dashboard', () => {
   it('the calendar and the primary destination are not green after a failed restore test', async () => {
     store(NOW - 9 * HOUR_MS)
     recordRun('restore-test', NOW - HOUR_MS, 'failed')
-    expect(backupCalendar(autopilot).rows.map(({states}) => states.at(-1))).to.deep.equal(['problem', 'ok'])
+    const {rows} = backupCalendar(autopilot, serviceStatus(autopilot, autopilot.timing.now()))
+    expect(rows.map(({states}) => states.at(-1))).to.deep.equal(['problem', 'ok'])
     expect(await get('/backups')).to.contain('1 of 2 services up to date')
   })
 
@@ -324,7 +326,8 @@ describe('pages of the dashboard', () => {
 
   describe('backup calendar', () => {
     const night = (daysAgo: number): number => NOW - 9 * HOUR_MS - daysAgo * DAY_MS
-    const lastDays = (count: number) => backupCalendar(autopilot).rows[0]?.states.slice(-count).join(' ')
+    const calendar = () => backupCalendar(autopilot, serviceStatus(autopilot, autopilot.timing.now()))
+    const lastDays = (count: number) => calendar().rows[0]?.states.slice(-count).join(' ')
 
     it('the calendar tells ok, held, damaged, missing and expired backups apart', () => {
       for (const daysAgo of [7, 6, 2, 1, 0]) recordRun('backup', night(daysAgo))

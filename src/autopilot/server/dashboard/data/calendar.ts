@@ -6,7 +6,7 @@ import type {Autopilot} from '../../../core/autopilot.js'
 import type {Replica} from '../../../core/state/catalog-records.js'
 import {heldReplicas} from '../../../backup/catalog/retention.js'
 import {GRACE_SECONDS} from '../../../backup/catalog/schedule.js'
-import {backupVerdict, serviceStatus} from '../../../backup/catalog/status.js'
+import {backupVerdict, type ServiceStatus} from '../../../backup/catalog/status.js'
 import {schedulesOf} from '../../../backup/catalog/target-status.js'
 import {isUsable, verdict} from '../../../backup/catalog/verdict.js'
 import type {AutopilotSettings, ServiceSettings} from '../../../core/settings/settings.js'
@@ -41,7 +41,7 @@ interface DatedState {
 }
 
 /** Returns the state of each service's backups at the primary destination for the last 30 days, from recorded data only. */
-export function backupCalendar(autopilot: Autopilot): BackupCalendar {
+export function backupCalendar(autopilot: Autopilot, statuses: readonly ServiceStatus[]): BackupCalendar {
   const {settings, state, timing} = autopilot
   const today = localDay(timing.now(), settings.timeZone)
   const days = Array.from({length: CALENDAR_DAYS}, (_, index) => today - (CALENDAR_DAYS - 1 - index) * DAY_MS)
@@ -49,6 +49,7 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
   // Read further back than the calendar shows. Days before a service's first backup do not count as missed, so we need
   // to know whether there were earlier backups.
   const attempts = groupBy(state.backupAttempts(today - 2 * CALENDAR_DAYS * DAY_MS), ({service}) => service)
+  const withProblem = new Set(statuses.filter((status) => backupVerdict(status) === 'problem').map(({name}) => name))
 
   const services = settings.services.filter(({backup, isGone}) => backup || isGone)
   const rows = services.map((service) => {
@@ -56,7 +57,8 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
     const key = `${schedules.backup.schedule} ${schedules.timeZone}`
     const dueTimes = dueBySchedule.get(key) ?? firstDueTimes(schedules, today - CALENDAR_DAYS * DAY_MS, timing.now())
     dueBySchedule.set(key, dueTimes)
-    const byDay = statesByDay(autopilot, service, attempts.get(service.name) ?? [], dueTimes)
+    const stored = storedStates(autopilot, service, withProblem.has(service.name))
+    const byDay = statesByDay(autopilot, service, stored, attempts.get(service.name) ?? [], dueTimes)
     return {service: service.name, states: days.map((day) => byDay.get(day) ?? 'none')}
   })
   return {days, rows}
@@ -65,10 +67,10 @@ export function backupCalendar(autopilot: Autopilot): BackupCalendar {
 function statesByDay(
   autopilot: Autopilot,
   service: ServiceSettings,
+  stored: readonly DatedState[],
   attempts: readonly BackupAttempt[],
   dueTimes: readonly number[],
 ): Map<number, DayState> {
-  const stored = storedStates(autopilot, service)
   const newestTime = Math.max(0, ...stored.map(({time}) => time))
   const made = attempts.filter(({isOk}) => isOk)
   // If a backup no longer exists but a newer one does, assume that it expired. If there is no newer one, show it as
@@ -91,18 +93,21 @@ function statesByDay(
   return new Map(layers.flatMap((layer) => [...groupByDay(layer, autopilot.settings.timeZone)]))
 }
 
-function storedStates({catalog, settings, state: records, timing}: Autopilot, service: ServiceSettings): DatedState[] {
+function storedStates(
+  {catalog, settings, timing}: Autopilot,
+  service: ServiceSettings,
+  hasProblem: boolean,
+): DatedState[] {
   const replicas = catalog.replicas(primaryTarget(settings, service))
   const holds = catalog.openFindings(service.name).flatMap((finding) => finding.holds ?? [])
   const held = new Set(holds.flatMap((hold) => heldReplicas(replicas, hold)))
-  const [status] = serviceStatus({catalog, settings: {...settings, services: [service]}, state: records}, timing.now())
   // Problems of the service as a whole, such as a failed restore test, are shown on the day of its newest usable
   // backup.
   const newest = replicas.find((replica) => isUsable(verdict(replica, timing.now())))
   const stateOf = (replica: Replica): DayState => {
     const {condition} = verdict(replica, timing.now())
     if (condition !== 'ok') return condition
-    if (replica === newest && backupVerdict(status!) === 'problem') return 'problem'
+    if (replica === newest && hasProblem) return 'problem'
     if (held.has(replica)) return 'held'
     return replica.serverVerification === 'pending' ? 'unverified' : 'ok'
   }

@@ -1,7 +1,7 @@
 import {parseBackupVolume} from '../../../../domain/backup/backup.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {Receipt} from '../../../core/state/catalog-records.js'
-import {backupVerdict, copyVerdict, serviceStatus, type ServiceStatus} from '../../../backup/catalog/status.js'
+import {backupVerdict, copyVerdict, type ServiceStatus} from '../../../backup/catalog/status.js'
 import {assess} from '../../../backup/catalog/verdict.js'
 import {copyTargets, isInCluster, primaryTargets, type Target} from '../../../core/settings/target.js'
 
@@ -30,10 +30,12 @@ export interface DestinationSummary {
  * Summarizes the known backups at each destination. The primary destination appears once for file backups, and once for
  * each Proxmox storage.
  */
-export function destinationSummaries(autopilot: Autopilot): DestinationSummary[] {
-  const {catalog, settings, timing} = autopilot
+export function destinationSummaries(
+  {catalog, settings}: Autopilot,
+  statuses: readonly ServiceStatus[],
+): DestinationSummary[] {
   const backedUp = settings.services.filter(({backup}) => backup)
-  const statuses = new Map(serviceStatus(autopilot, timing.now()).map((status) => [status.name, status]))
+  const byName = new Map(statuses.map((status) => [status.name, status]))
   const summaries = new Map<string, DestinationSummary>()
   for (const target of [...primaryTargets(settings), ...copyTargets(settings, backedUp)]) {
     const existing = catalog.replicas(target).filter((replica) => assess(replica).condition !== 'missing')
@@ -47,7 +49,7 @@ export function destinationSummaries(autopilot: Autopilot): DestinationSummary[]
     summary.scanProblem ??= catalog.scan(target)?.failure?.message
     if (!target.service.backup) continue
     summary.services += 1
-    summary.current += Number(verdictAt(target, statuses.get(target.service.name)!) === 'ok')
+    summary.current += Number(verdictAt(target, byName.get(target.service.name)!) === 'ok')
   }
 
   return [...summaries.values()]

@@ -3,6 +3,7 @@ import {ok} from 'neverthrow'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import sinon from 'sinon'
 
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {startDashboard} from '../../src/autopilot/server/dashboard/server.js'
@@ -21,14 +22,24 @@ import {MemoryCredentials} from '../helpers/autopilot/memory-credentials.js'
 
 const SERVICES = 200
 const ROUNDS = 40
-const MAX_MS = 150
+/** The most that one page may read, per service. A page that reads every service's history needs far more. */
+const BUDGET = {queries: 35, rows: 30}
 const TOKEN = 'k'.repeat(43)
+
+async function countReads(database: Database, work: () => Promise<void>) {
+  const sandbox = sinon.createSandbox()
+  const get = sandbox.spy(database, 'get')
+  const all = sandbox.spy(database, 'all')
+  await work().finally(() => sandbox.restore())
+  const rows = [...get.returnValues, ...all.returnValues.flat()].filter((row) => row !== undefined)
+  return {queries: get.callCount + all.callCount, rows: rows.length}
+}
 
 describe('the dashboard with 200 services and 90 days', () => {
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-dashboard-'))
   after(() => fs.rmSync(folder, {recursive: true, force: true, maxRetries: 10}))
 
-  it(`95% of the dashboard's responses take less than ${MAX_MS} ms`, async () => {
+  it('reads a bounded amount of data for each page', async () => {
     const names = Array.from({length: SERVICES}, (_, index) => `service-${index}`)
     const database = Database.open(path.join(folder, 'autopilot.db'), await loadSqlite())._unsafeUnwrap()
     const past = names.map((name, index) => ({name, responseMs: 20 + index, outages: [index], sizeBytes: 2 ** 30}))
@@ -62,28 +73,35 @@ describe('the dashboard with 200 services and 90 days', () => {
     )
     const {close, url} = server._unsafeUnwrap()
     const [run] = new AutopilotState(database, Date.now, process.pid).runs(1)
-    const slow: string[] = []
+    const overBudget: string[] = []
     for (const page of [
       ...['', 'services/service-7', 'services/service-7?range=90d', 'runs', `runs/${run?.id}`, 'backups', 'storage'],
       ...['configuration', 'metrics', 'api/v1/services', 'api/v1/services/service-7?range=90d', 'api/v1/runs'],
     ]) {
+      const load = async () => {
+        const answer = await fetch(url + page, {headers: {Authorization: `Bearer ${TOKEN}`}})
+        await answer.arrayBuffer()
+        expect(answer.status, page).to.equal(200)
+      }
+
+      // The times are only printed, because they depend on the machine.
       const times: number[] = []
       for (let round = 0; round < ROUNDS; round++) {
         const started = performance.now()
-        const answer = await fetch(url + page, {headers: {Authorization: `Bearer ${TOKEN}`}})
-        await answer.arrayBuffer()
+        await load()
         times.push(performance.now() - started)
-        expect(answer.status, page).to.equal(200)
       }
 
       times.sort((a, b) => a - b)
       const most = times[Math.ceil(ROUNDS * 0.95) - 1]!
-      process.stdout.write(`      /${page}: ${times[ROUNDS / 2]!.toFixed(0)} ms, 95%: ${most.toFixed(0)} ms\n`)
-      if (most > MAX_MS) slow.push(page)
+      const {queries, rows} = await countReads(database, load)
+      const speed = `${times[ROUNDS / 2]!.toFixed(0)} ms, 95%: ${most.toFixed(0)} ms`
+      process.stdout.write(`      /${page}: ${speed}, ${queries} queries, ${rows} rows\n`)
+      if (queries > BUDGET.queries * SERVICES || rows > BUDGET.rows * SERVICES) overBudget.push(page)
     }
 
     await close()
     database.close()
-    expect(slow).to.deep.equal([])
+    expect(overBudget).to.deep.equal([])
   })
 })

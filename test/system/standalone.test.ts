@@ -176,9 +176,9 @@ services:
         /^[^]* ann\nrestrict,from="\S+" ssh-ed25519 \S+ homelab-autopilot@autopilot\n$/,
       )
       const folder = '/root/.config/homelab'
-      expect(container.read(`${folder}/homelab-autopilot.yaml`)).to.match(
-        /^# our lab\n[^]* url_file: \/root.* # phone\n/,
-      )
+      const deployed = container.read(`${folder}/homelab-autopilot.yaml`)
+      expect(deployed).to.contain(`url_file: ${folder}/secrets/autopilot/0-url`)
+      expect(deployed, 'comments can hold old passwords').not.to.contain('#')
       expect(container.read(`${folder}/secrets/autopilot/0-url`)).to.equal(`${env.TOPIC}\n`)
       const secrets = [env.TOPIC, container.read(`${folder}/secrets/cluster`).trim()]
       expect(commands.filter((line) => secrets.some((secret) => line.includes(secret)))).to.deep.equal([])

@@ -34,7 +34,9 @@ function mocha(args, {env = {}, isolated = false, jobs = JOBS} = {}) {
   const parallel = jobs > 1 ? ['--parallel', '--jobs', String(jobs)] : []
   // No test on loopback needs these certificates, and parsing them triples the start-up time of every Node process.
   const withoutCertificates = {NODE_EXTRA_CA_CERTS: undefined, ...env}
-  return node([MOCHA, '--fail-zero', ...parallel, ...args, ...mochaOptions], {env: withoutCertificates, isolated})
+  // A parallel run applies this option to each file, so it would fail every file in which `--grep` matches nothing.
+  const failZero = mochaOptions.length === 0 ? ['--fail-zero'] : []
+  return node([MOCHA, ...failZero, ...parallel, ...args, ...mochaOptions], {env: withoutCertificates, isolated})
 }
 
 const installPrograms = () => node(['scripts/test/install-programs.mjs'])

@@ -22,7 +22,7 @@ import type {Fixture} from './fixtures/fixture.js'
 export interface SimulatorOptions {
   /** Name that is shown to users. */
   readonly name?: string
-  /** `demo`, `demo-backups`, `recorded`, `recorded-offline-nodes`, `recorded-cluster`, `empty`, a JSON file, or the data itself. */
+  /** `demo`, `demo-backups`, `home`, `recorded`, `recorded-offline-nodes`, `recorded-cluster`, `empty`, a JSON file, or the data itself. */
   readonly fixture?: Fixture | string
   readonly pveVersion?: '8.4' | '9.2'
   /** Virtual seconds per real second, `instant`, or `stepped` (time only passes with `advance`). Default 1. */

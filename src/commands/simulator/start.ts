@@ -25,7 +25,7 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
     }),
     fixture: Flags.string({
       description:
-        'Predefined cluster to load: demo (three nodes with guests), demo-backups (with a week of backups), empty, recorded, recorded-offline-nodes, recorded-cluster, or the path of a JSON file. Default: demo.',
+        'Predefined cluster to load: demo (three nodes with guests), demo-backups (with a week of backups), home (one overcommitted mini-PC), empty, recorded, recorded-offline-nodes, recorded-cluster, or the path of a JSON file. Default: demo.',
       helpValue: 'NAME|FILE',
     }),
     'pve-version': Flags.option({options: ['8.4', '9.2'] as const})({

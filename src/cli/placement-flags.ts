@@ -8,7 +8,7 @@ import {countFlag} from './flags.js'
 export const memoryCeilingFlag = {
   'memory-ceiling': countFlag({
     description:
-      "Do not place a guest on a node if the node's allocated memory would exceed this percentage. Default: 90.",
+      "Do not place a guest on a node if more than this percentage of the node's memory would be in use. Default: 100 to start a new guest, 90 to migrate one.",
     helpValue: 'PERCENT',
     min: 1,
     max: 1000,

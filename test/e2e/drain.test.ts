@@ -89,8 +89,8 @@ for (const pveVersion of NEWEST) {
 
     it('all guests return to a node that was above its load limit', async () => {
       const nodes = cluster.simulator.world.store.of('nodes')
-      // The running guests use all 5 GiB, and the node itself also needs memory.
-      nodes.update('pve2', {memoryBytes: 5 * 1024 ** 3, baseMemoryBytes: 1024 ** 3})
+      // The running guests use 1.7 GiB, and the node itself 3 GiB.
+      nodes.update('pve2', {memoryBytes: 5 * 1024 ** 3, baseMemoryBytes: 3 * 1024 ** 3})
       const before = await where()
       expect((await node('drain', 'pve2')).exitCode).to.equal(0)
       const kept = await node('return', 'pve2', '--memory-ceiling', '90')

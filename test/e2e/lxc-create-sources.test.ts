@@ -43,7 +43,18 @@ for (const pveVersion of NEWEST) {
 
     it('creates several numbered containers, and places each after the previous ones', async () => {
       const {exitCode, result, stdout} = await create(
-        ...['work', 'debian-12', ...ON_LVM, '--memory', '20GiB', '--count', '3', '--start', '--wait-for', 'running'],
+        ...[
+          'work',
+          'debian-12',
+          ...ON_LVM,
+          '--disk-size',
+          '500GiB',
+          '--count',
+          '3',
+          '--start',
+          '--wait-for',
+          'running',
+        ],
       )
       expect(exitCode, stdout).to.equal(0)
       expect(result.summary).to.deep.equal({ok: 3, failed: 0})
@@ -258,12 +269,12 @@ for (const pveVersion of NEWEST) {
         reason: 'no bridge vmbr7, only vmbr0',
       })
       cluster.requests.length = 0
-      const named = await create('sql', 'debian-12', ...ON_LVM, '--bridge', 'vmbr7', '--node', 'pve1')
+      const named = await create('sql', 'debian-12', ...ON_LVM, '--bridge', 'vmbr7', '--node', 'pve1', '--start')
       expect(named.exitCode).to.equal(8)
       expect(named.result.error.message).to.contain('no bridge vmbr7, only vmbr0')
-      const nowhere = await create('sql', 'debian-12', ...ON_LVM, '--net', 'bridge=vmbr9,ip=dhcp')
+      const nowhere = await create('sql', 'debian-12', ...ON_LVM, '--net', 'bridge=vmbr9,ip=dhcp', '--start')
       expect(nowhere.exitCode).to.equal(8)
-      const vm = await cluster.run(['proxmox', 'vm', 'create', 'x', '--empty', ...ON_LVM, '--net', 'vmbr9', '--json'])
+      const vm = await cluster.run(['proxmox', 'vm', 'create', 'x', '--empty', ...ON_LVM, '--net', 'vmbr9', '--start'])
       expect(vm.exitCode).to.equal(8)
       expect(writes()).to.deep.equal([])
     })

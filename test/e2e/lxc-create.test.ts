@@ -144,7 +144,6 @@ for (const pveVersion of NEWEST) {
 
     const refusals: readonly (readonly [string, number, string, string[]])[] = [
       ['no source', 2, 'no template given', ['web']],
-      ['a storage left open', 2, 'more than one storage', ['web', 'debian-12']],
       ['an unknown storage', 5, 'storage "nope" not found', ['web', 'debian-12', '--storage', 'nope']],
       ['a storage without container disks', 8, 'does not allow', ['web', 'debian-12', '--storage', 'local']],
       ['an unknown node', 5, 'node "pve9" not found', ['web', 'debian-12', ...ON_LVM, '--node', 'pve9']],

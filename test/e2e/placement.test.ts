@@ -162,8 +162,8 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(refused.exitCode).to.equal(8)
       expect(refused.json().error.message).to.contain('of memory left below 10%')
       expect(refused.json().error.hint).to.contain('--memory-ceiling')
-      expect((await create('--memory', '60GiB')).exitCode).to.equal(8)
-      expect((await create('--memory', '60GiB', '--memory-ceiling', '500')).exitCode).to.equal(0)
+      expect((await create('--memory', '64GiB', '--start')).exitCode).to.equal(8)
+      expect((await create('--memory', '64GiB', '--start', '--memory-ceiling', '500')).exitCode).to.equal(0)
     })
 
     it('placement explain needs one guest or a file', async () => {

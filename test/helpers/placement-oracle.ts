@@ -62,11 +62,12 @@ export class Oracle {
     return this.world.store.of('nodes').get(node)!.baseMemoryBytes
   }
 
-  memoryOf({config}: GuestRecord): number {
-    return Number(config['memory'] ?? 512) * MIB
+  /** The memory that a running guest uses in the simulator. */
+  memoryOf({config, type}: GuestRecord): number {
+    return Math.floor(Number(config['memory'] ?? 512) * MIB * (type === 'qemu' ? 0.4 : 0.1))
   }
 
-  /** Returns the configured memory of the guests that run on a node, optionally excluding one. */
+  /** Returns the memory used by the guests that run on a node, optionally excluding one. */
   promised(node: string, without?: number): number {
     return this.guests()
       .filter((guest) => guest.node === node && guest.run !== undefined && guest.vmid !== without)
@@ -96,7 +97,7 @@ export class Oracle {
     const needed = this.memoryOf(guest)
     const load = this.promised(to, guest.vmid)
     if (live && to !== guest.node && load + needed > ceiling * this.total(to)) hard.add('memory')
-    // Upper bound for the node's usage: its own memory plus its guests' configured memory, or half of the node.
+    // Upper bound for the node's usage: its own memory plus that of its guests.
     if (load + this.base(to) + needed + this.total(to) * 0.02 > ceiling * this.total(to)) fair.add('memory')
     return {hard, fair: new Set([...hard, ...fair])}
   }

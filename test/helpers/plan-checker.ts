@@ -74,7 +74,7 @@ function loads(facts: PlacementFacts, where: (guest: PlacementGuest) => readonly
   const now = new Map(facts.nodes.map(({memoryUsedBytes = 0, node}) => [node, memoryUsedBytes]))
   const first = new Map<string, number>()
   for (const guest of facts.guests) first.set(guest.node, (first.get(guest.node) ?? 0) + memoryOf(guest))
-  for (const [node, used] of now) now.set(node, Math.max(0, used - (first.get(node) ?? 0)))
+  for (const [node, used] of now) now.set(node, used - (first.get(node) ?? 0))
   for (const guest of facts.guests)
     for (const node of where(guest)) now.set(node, (now.get(node) ?? 0) + memoryOf(guest))
   return now

@@ -27,7 +27,7 @@ describe('everyday work on a cluster', () => {
   })
 
   it('lxc create starts a container, and refuses its name a second time', async () => {
-    await run('lxc create cache debian-12 --storage local-lvm --start')
+    await run('lxc create cache debian-12 --start')
     expect(await json('lxc show cache')).to.include({type: 'lxc', status: 'running'})
     expect((await cluster.run(['lxc', 'create', 'cache', 'debian-12'])).exitCode).to.equal(6)
   })
@@ -54,6 +54,36 @@ describe('everyday work on a cluster', () => {
     expect(stdout).to.match(/quor/i)
     expect(stdout).to.match(/pve1 .*online/)
     expect(stdout).to.match(/pve3 .*offline/)
+  })
+})
+
+describe('everyday work on an overcommitted mini-PC', () => {
+  let cluster: TestCluster
+  const run = (line: string) => succeeds(cluster.run(['proxmox', ...line.split(' ')]))
+  const value = async (line: string) => (await run(line)).stdout.trim()
+
+  before(async () => void (cluster = await startCluster({fixture: 'home'})))
+  after(() => cluster.stop())
+
+  it('creates, snapshots, backs up, deletes and restores guests without further flags', async () => {
+    await run('vm create web ubuntu-22.04 --start')
+    const {stderr} = await run('lxc create dns debian-12 --start')
+    expect(stderr).to.contain('using local-lvm (change with --storage: nas)')
+    await run('snapshot create web before-upgrade')
+    await run(`task wait ${await value('backup run web dns --jq .results[0].task.upid')}`)
+    expect(await value('cluster status')).to.match(/pve .*online/)
+    await run('vm stop web --yes')
+    await run('lxc stop unifi --yes')
+    await run('lxc delete unifi --yes')
+    await run('backup restore unifi --start')
+    expect(await value('lxc show unifi --jq [.vmid,.status]|@csv')).to.equal('209,"running"')
+  })
+
+  it('refuses only the start of a VM that would push running guests out of memory', async () => {
+    const started = await cluster.run(['vm', 'create', 'big', 'ubuntu-22.04', '--memory', '12GiB', '--start'])
+    expect(started.exitCode).to.equal(8)
+    await run('vm create big ubuntu-22.04 --memory 12GiB')
+    await run('lxc create worker debian-12 --memory 12GiB --count 2 --start')
   })
 })
 

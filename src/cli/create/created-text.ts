@@ -4,11 +4,16 @@ import type {ExistingGuest} from '../../services/create/existing.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {metConditions} from '../guest/wait-for-flag.js'
 
-/** Describes why the node was chosen, and why others were excluded. */
-export function placementLines({node, reason, rejected}: PlacementReport): string[] {
+/** Describes why the node was chosen, why others were excluded, and which storages were chosen. */
+export function placementLines({node, reason, rejected, storages = []}: PlacementReport): string[] {
   const others = rejected.map((other) => `${other.node}: ${other.reason}`).join('; ')
   const known = others === '' || reason.includes(others)
-  return [`on ${node}: ${reason}${known ? '' : ` (not ${others})`}`]
+  return [
+    `on ${node}: ${reason}${known ? '' : ` (not ${others})`}`,
+    ...storages.map(
+      ({alternatives, flag, storage}) => `using ${storage} (change with ${flag}: ${alternatives.join(', ')})`,
+    ),
+  ]
 }
 
 function sourceText(source: GuestSource): string {

@@ -70,7 +70,7 @@ const audit = {
 const placement = {
   memoryCeiling: optional(
     z.int().check(z.minimum(1), z.maximum(1000)),
-    'Maximum percentage of the memory of a node that homelab assigns to guests. A `memoryCeiling` above 100 allows overcommitting the memory of a node.',
+    'Maximum percentage of the memory of a node that may be in use after homelab places a guest there. Above 100, memory is overcommitted. Default: 100 to start a new guest, 90 to migrate one.',
     90,
   ),
 }

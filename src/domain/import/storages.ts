@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import type {StorageNeed} from '../placement/new-guest.js'
-import {defaultStorage} from '../storage/choose.js'
+import {storageOrDefault, type StorageChoice} from '../storage/choose.js'
 import type {NodeStorage} from '../storage/storage.js'
 import type {PlannedDevices} from './devices.js'
 import type {SourceVm} from './metadata.js'
@@ -20,6 +20,8 @@ export interface PlannedImport {
 export interface ImportStorages {
   /** Default storage, used for the EFI disk and for disks without their own storage. */
   readonly usual: string
+  /** Present if the user has named no storage. */
+  readonly choice?: StorageChoice | undefined
   /** Storage for extracting an OVA file. Absent for other sources. */
   readonly working?: string
   readonly needs: readonly StorageNeed[]
@@ -30,8 +32,8 @@ const FILE_BASED: ReadonlySet<string | undefined> = new Set(['btrfs', 'cifs', 'd
 const EFI_BYTES = 4 * 2 ** 20
 
 /**
- * Chooses the storages on a node, and calculates the space that the import needs on them. Fails with `usage` if the
- * user has to choose a storage, and with `refused` if the node has no suitable one.
+ * Chooses the storages on a node, and calculates the space that the import needs on them. Fails with `refused` if the
+ * node has no suitable one.
  * @param requested the storage from the command line or the configuration
  */
 export function importStorages(
@@ -43,18 +45,20 @@ export function importStorages(
   const {devices, source, vm} = planned
   const isComplete = devices.disks.every(({storage}) => storage !== undefined)
   const named = requested ?? (isComplete ? devices.disks[0]?.storage : undefined)
-  const chosen = named === undefined ? defaultStorage(node, 'qemu', storages, '--storage') : ok<string, Failure>(named)
-  return chosen.andThen((usual): Result<ImportStorages, Failure> => {
-    const needs = devices.disks.map(({sizeBytes = 0, storage = usual}) => need(storage, sizeBytes))
-    if (vm.options['bios'] === 'ovmf') needs.push(need(usual, EFI_BYTES))
-    if (source.kind !== 'ova') return ok({usual, needs})
-    // The disks are extracted one at a time, so the size of the whole file is an upper limit.
-    return workingStorage(planned, node, storages).map((working) => ({
-      usual,
-      working,
-      needs: [...needs, need(working, source.sizeBytes ?? 0)],
-    }))
-  })
+  return storageOrDefault(named, node, 'qemu', storages).andThen(
+    ({choice, storage: usual}): Result<ImportStorages, Failure> => {
+      const needs = devices.disks.map(({sizeBytes = 0, storage = usual}) => need(storage, sizeBytes))
+      if (vm.options['bios'] === 'ovmf') needs.push(need(usual, EFI_BYTES))
+      if (source.kind !== 'ova') return ok({usual, choice, needs})
+      // The disks are extracted one at a time, so the size of the whole file is an upper limit.
+      return workingStorage(planned, node, storages).map((working) => ({
+        usual,
+        choice,
+        working,
+        needs: [...needs, need(working, source.sizeBytes ?? 0)],
+      }))
+    },
+  )
 }
 
 /** The requested storage, or else the suitable one with the most free space. */

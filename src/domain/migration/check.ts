@@ -1,9 +1,8 @@
 import type {ClusterResources} from '../cluster/resources.js'
 import {guestLabel} from '../guest.js'
 import type {PlacementPolicy} from '../placement/reach.js'
-import {ClusterCapacity} from '../placement/capacity.js'
-import {memoryLoad, type PlacementFacts} from '../placement/facts.js'
-import {formatSize} from '../text/size.js'
+import {ClusterCapacity, memoryShortage} from '../placement/capacity.js'
+import type {PlacementFacts} from '../placement/facts.js'
 
 interface KnownMove {
   readonly vmid: number
@@ -48,17 +47,15 @@ export function planObstacles(
  * @param coming memory of guests that are migrating to the node, in bytes
  */
 export function memoryObstacle(
-  {guests, nodes}: Pick<ClusterResources, 'guests' | 'nodes'>,
+  {nodes}: Pick<ClusterResources, 'nodes'>,
   node: string,
   bytes: number,
   coming: number,
-  {memoryCeiling}: PlacementPolicy,
+  policy: PlacementPolicy,
 ): string | undefined {
   if (bytes === 0) return undefined
   const there = nodes.find((entry) => entry.node === node)
   if (there?.memoryBytes === undefined || there.memoryUsedBytes === undefined) return `the memory of ${node} is unknown`
-  const left = there.memoryBytes * memoryCeiling - memoryLoad(there, guests) - coming
-  return left >= bytes
-    ? undefined
-    : `${node}: ${formatSize(Math.max(0, left))} of memory left below ${Math.round(memoryCeiling * 100)}%, ${formatSize(bytes)} needed`
+  const left = there.memoryBytes * policy.memoryCeiling - there.memoryUsedBytes - coming
+  return left >= bytes ? undefined : `${node}: ${memoryShortage(left, bytes, policy)}`
 }

@@ -51,8 +51,6 @@ export interface DrainJournal {
   readonly steps: readonly DrainStep[]
   /** Set before the drain enables the maintenance mode of the node. */
   readonly maintenance?: true
-  /** Memory in use on the node when the drain started: see `returnMemoryCeiling`. */
-  readonly memoryBytes?: number
   /** After the drain: VMIDs of guests that were intentionally left running. */
   readonly left?: readonly number[]
 }

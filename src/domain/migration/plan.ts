@@ -3,7 +3,7 @@ import {copiedDisks, type CopiedDisk, type PlacementPolicy} from '../placement/r
 import {assignUnits} from './assignment.js'
 import {ClusterCapacity, type MoveUnit} from '../placement/capacity.js'
 import {groupOf} from './groups.js'
-import {takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
+import {runningMemory, takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
 import type {Rejection} from '../placement/placement.js'
 import type {ScorePart} from '../placement/score.js'
 
@@ -214,7 +214,7 @@ export function movesOf(
         from: guest.node,
         to,
         manner: takesMemory(guest) ? (guest.type === 'qemu' ? 'online' : 'restart') : 'offline',
-        memoryBytes: takesMemory(guest) ? (guest.memoryBytes ?? 0) : 0,
+        memoryBytes: runningMemory(guest),
         ...(copies.length > 0 && {copies}),
         ...(after.length > 0 && {after}),
         ...(company.length > 0 && {with: company}),

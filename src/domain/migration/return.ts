@@ -13,9 +13,8 @@ import {sequenceMoves, type Arrival} from './sequence.js'
 import {PlaceIndex, type PlacementPolicy} from '../placement/reach.js'
 import {nodeObstacle} from '../node/node.js'
 import {guestLabel, guestRef, type GuestRef} from '../guest.js'
-import {takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
+import {startMemory, takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
 import {haObstacle} from '../placement/ha-rules.js'
-import {formatSize} from '../text/size.js'
 
 /** The original node of a guest, from the journal of a drain. */
 export interface GuestOrigin {
@@ -109,7 +108,7 @@ export function planReturn(
 
     const node = board.whereIs(guest.vmid) ?? guest.node
     const memoryBytes = guest.memoryBytes ?? 0
-    board.take(board.numberOf(node), memoryBytes)
+    board.take(board.numberOf(node), startMemory(guest.type, memoryBytes))
     starts.push({...guestRef(guest), node, memoryBytes})
   }
 
@@ -147,16 +146,11 @@ export function haReturns(
   }
 }
 
-/** Why a guest that was shut down cannot be started on its present node. */
+/** Why a guest that was shut down cannot be started on its present node. Memory is no reason: it ran there before. */
 function startObstacle(board: ClusterCapacity, guest: PlacementGuest): string | undefined {
   const node = board.whereIs(guest.vmid) ?? guest.node
   const there = board.index.node(node)
   const out = there === undefined ? 'no such node' : nodeObstacle(there)
   if (out !== undefined) return `${node}: ${out}`
-  if (guest.lock !== undefined) return `it is locked (${guest.lock})`
-  const room = board.freeMemory(board.numberOf(node))
-  const need = guest.memoryBytes ?? 0
-  return room >= need
-    ? undefined
-    : `${node}: ${formatSize(Math.max(0, room))} of memory left, ${formatSize(need)} needed`
+  return guest.lock === undefined ? undefined : `it is locked (${guest.lock})`
 }

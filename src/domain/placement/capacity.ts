@@ -2,7 +2,7 @@ import {guestLabel} from '../guest.js'
 import {migrationBlocker, copiedDisks, PlaceIndex, reachObstacle, type PlacementPolicy} from './reach.js'
 import {haPreference} from './ha-rules.js'
 import {naturalOrder} from '../text/natural-order.js'
-import {memoryLoad, runningMemory, type PlacementFacts, type PlacementGuest} from './facts.js'
+import {runningMemory, type PlacementFacts, type PlacementGuest} from './facts.js'
 import {freeShare, similarGuestsOf, scoreOf, type Score} from './score.js'
 import {formatSize} from '../text/size.js'
 
@@ -18,6 +18,12 @@ export interface MoveUnit {
   readonly apart: readonly number[]
   /** Why the unit can never move to a node, for each node; undefined if it can. */
   readonly out: readonly (string | undefined)[]
+}
+
+/** Describes why a node has too little memory for a guest. */
+export function memoryShortage(leftBytes: number, neededBytes: number, {memoryCeiling}: PlacementPolicy): string {
+  const limit = memoryCeiling === 1 ? 'free' : `left below ${Math.round(memoryCeiling * 100)}%`
+  return `${formatSize(Math.max(0, leftBytes))} of memory ${limit}, ${formatSize(neededBytes)} needed`
 }
 
 /**
@@ -46,7 +52,7 @@ export class ClusterCapacity {
     this.nodes = nodes.map(({node}) => node)
     this.#number = new Map(this.nodes.map((node, number) => [node, number]))
     this.#where = new Map(facts.guests.map(({node, vmid}) => [vmid, this.numberOf(node)]))
-    this.#load = nodes.map((node) => memoryLoad(node, facts.guests))
+    this.#load = nodes.map(({memoryUsedBytes = 0}) => memoryUsedBytes)
     this.#ceiling = nodes.map(({memoryBytes, memoryUsedBytes}) =>
       memoryBytes === undefined || memoryUsedBytes === undefined ? undefined : memoryBytes * policy.memoryCeiling,
     )
@@ -86,7 +92,7 @@ export class ClusterCapacity {
     return this.nodes[this.#at(vmid)]
   }
 
-  /** Memory usage of a node: see `PlacementPolicy.memoryCeiling`. */
+  /** Memory in use on a node at this point of the plan, in bytes. */
   load(node: number): number {
     return this.#load[node] ?? 0
   }
@@ -166,9 +172,7 @@ export class ClusterCapacity {
     if (lack === 'none') return undefined
     if (lack === 'blind') return 'its memory is not visible to this user'
     if (lack === 'memory') {
-      const {memoryBytes} = unit
-      const percent = Math.round(this.policy.memoryCeiling * 100)
-      return `${formatSize(Math.max(0, this.freeMemory(node)))} of memory left below ${percent}%, ${formatSize(memoryBytes)} needed`
+      return memoryShortage(this.freeMemory(node), unit.memoryBytes, this.policy)
     }
 
     if (lack === 'room') {

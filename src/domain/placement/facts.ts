@@ -1,7 +1,8 @@
-import type {Guest} from '../guest.js'
+import type {Guest, GuestType} from '../guest.js'
 import type {HaRules} from './ha-rules.js'
 import type {ClusterNode} from '../node/node.js'
 import type {NodeStorage} from '../storage/storage.js'
+import {MIB} from '../units.js'
 
 /**
  * Snapshot of everything that decides where guests can run. Values that could not be read are absent. Missing bridges
@@ -26,7 +27,18 @@ export interface PlacementNode extends ClusterNode {
 
 export interface PlacementGuest extends Pick<
   Guest,
-  'cpus' | 'cpuUsage' | 'lock' | 'memoryBytes' | 'name' | 'node' | 'status' | 'tags' | 'template' | 'type' | 'vmid'
+  | 'cpus'
+  | 'cpuUsage'
+  | 'lock'
+  | 'memoryBytes'
+  | 'memoryUsedBytes'
+  | 'name'
+  | 'node'
+  | 'status'
+  | 'tags'
+  | 'template'
+  | 'type'
+  | 'vmid'
 > {
   /** Present if HA manages the guest and may move it; see `HaRules`. */
   readonly ha?: HaResource
@@ -83,34 +95,23 @@ export function takesMemory({status, template}: Pick<PlacementGuest, 'status' | 
   return !template && status !== 'stopped'
 }
 
-/** Memory usage of a node: the configured memory of its guests, plus what the node uses beyond that. */
-export function memoryLoad(
-  {node, memoryUsedBytes = 0}: Pick<ClusterNode, 'memoryUsedBytes' | 'node'>,
-  guests: readonly Pick<PlacementGuest, 'memoryBytes' | 'node' | 'status' | 'template'>[],
+/** Memory that a guest uses now, in bytes: 0 if it is stopped, and its limit if its usage is unknown. */
+export function runningMemory(
+  guest: Pick<PlacementGuest, 'memoryBytes' | 'memoryUsedBytes' | 'status' | 'template'>,
 ): number {
-  const there = guests.filter((guest) => guest.node === node)
-  return Math.max(
-    memoryUsedBytes,
-    there.reduce((sum, guest) => sum + runningMemory(guest), 0),
-  )
+  if (!takesMemory(guest)) return 0
+  // A guest that has just started reports 0 until the next status update.
+  const used = guest.memoryUsedBytes ?? 0
+  return used > 0 ? used : (guest.memoryBytes ?? 0)
 }
+
+/** A generous estimate for a container that has just started. It is also the default limit in Proxmox VE. */
+const CONTAINER_START_BYTES = 512 * MIB
 
 /**
- * Returns the memory ceiling, as a fraction of the node's memory, that lets all drained guests return. May exceed 1.
- * @param bytes `memoryLoad` before the drain
+ * Memory that must be free to start a guest, in bytes. A VM takes its configured memory from the node, but the limit of
+ * a container reserves nothing.
  */
-export function returnMemoryCeiling(
-  node: string,
-  bytes: number,
-  {guests, nodes}: Pick<PlacementFacts, 'guests' | 'nodes'>,
-): number {
-  const there = nodes.find((entry) => entry.node === node)
-  if (there?.memoryBytes === undefined) return 0
-  const beyond = memoryLoad(there, guests) - memoryLoad({node}, guests)
-  return Math.ceil(((bytes + beyond) / there.memoryBytes) * 1e6) / 1e6
-}
-
-/** Memory of a running guest; 0 if it is stopped. */
-export function runningMemory(guest: Pick<PlacementGuest, 'memoryBytes' | 'status' | 'template'>): number {
-  return takesMemory(guest) ? (guest.memoryBytes ?? 0) : 0
+export function startMemory(type: GuestType, limitBytes: number): number {
+  return type === 'qemu' ? limitBytes : Math.min(limitBytes, CONTAINER_START_BYTES)
 }

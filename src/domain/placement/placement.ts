@@ -54,8 +54,10 @@ export interface Placement<C extends NodeCandidate = Candidate> {
 }
 
 export interface NodeRequirements {
-  /** Configured memory of the guest. */
+  /** Memory that the guest needs to start; see `startMemory`. */
   readonly memoryBytes: number | undefined
+  /** True if the guest will be started. Otherwise memory only ranks the nodes, unless there is a `memoryCeiling`. */
+  readonly starts?: boolean
   /** Nodes that the server has already refused, with the reason. */
   readonly refused: ReadonlyMap<string, string>
   /**
@@ -66,7 +68,7 @@ export interface NodeRequirements {
   readonly tags?: readonly string[]
   /** Never place two guests whose names differ only in their number on one node. */
   readonly spread?: boolean
-  /** Maximum memory usage, see `PlacementPolicy`; undefined: the default. */
+  /** The user's limit, see `PlacementPolicy`; undefined: a guest that starts may use all free memory. */
   readonly memoryCeiling?: number
   /** Range of VMIDs for guests on a node; undefined: any VMID. */
   readonly vmidsOn?: (node: string) => VmidSpan | undefined
@@ -134,7 +136,8 @@ export function rankNodes<Extra extends object>(
   resources: ClusterResources,
   judge: (node: string) => Extra | string,
 ): Placement<Extra & NodeCandidate> {
-  const {memoryCeiling = PLACEMENT_POLICY.memoryCeiling, name, refused, tags = [], vmidsOn} = requirements
+  const {name, refused, starts = false, tags = [], vmidsOn} = requirements
+  const memoryCeiling = requirements.memoryCeiling ?? (starts ? 1 : Number.POSITIVE_INFINITY)
   const board = new ClusterCapacity({...resources, rules: NO_HA_RULES}, {...PLACEMENT_POLICY, memoryCeiling})
   const newcomer: PlacementGuest = {
     ...NEW_GUEST,

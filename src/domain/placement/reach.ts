@@ -12,10 +12,7 @@ import type {NodeStorage} from '../storage/storage.js'
 
 /** How guests may be moved, and how full nodes may get. */
 export interface PlacementPolicy {
-  /**
-   * Maximum memory usage, 0..1: the configured memory of all running guests, plus what the node uses beyond that.
-   * Guests may use all their memory at any time.
-   */
+  /** Share of a node's memory that may be in use after a guest has arrived. Above 1, memory is overcommitted. */
   readonly memoryCeiling: number
   /** True if volumes on local storages may be copied with the guest. */
   readonly localDisks: boolean

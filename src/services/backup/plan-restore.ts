@@ -6,6 +6,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {checkNewNames, nameWarnings} from '../../domain/create/names.js'
 import {checkGuestName} from '../../domain/guest/name.js'
+import {startMemory} from '../../domain/placement/facts.js'
 import {missing} from '../../domain/placement/new-guest.js'
 import {guestLabel, guestNoun, findGuestsByName, type Guest, type GuestType} from '../../domain/guest.js'
 import {planRestore, type RestoreKind, type RestorePlan} from '../../domain/backup/restore-plan.js'
@@ -41,19 +42,19 @@ export class RestorePreparation extends Service {
   }
 
   private async settle(
-    request: RestoreRequest,
+    asked: RestoreRequest,
     backup: Backup,
   ): Promise<Result<{readonly placed: PlacedRestore; readonly saved: SavedConfig}, Failure>> {
     const {backups, cluster} = this
     const {type, vmid} = backup
     if (type === undefined || vmid === undefined) return err(unknownOwner(backup))
-    if (request.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true))
+    if (asked.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true))
       return err(notLive(backup))
-    const {all, from} = request.settings.storage
+    const {all, from} = asked.settings.storage
     const storages = [backup.storage, ...(all === undefined ? [] : [all]), ...from.values()]
     const place = async (base: Draft, saved: SavedConfig): Promise<Result<PlacedRestore, Failure>> => {
-      if (request.done !== undefined)
-        return ok({...base, node: request.done.guest.node, running: false, warnings: base.plan.warnings})
+      if (asked.done !== undefined)
+        return ok({...base, node: asked.done.guest.node, running: false, warnings: base.plan.warnings})
       const target = base.resources.guests.find((guest) => guest.vmid === vmid && guest.type === type)
       return base.kind === 'in-place' && target !== undefined
         ? this.prepareInPlace(base, target, saved)
@@ -62,6 +63,7 @@ export class RestorePreparation extends Service {
 
     return safeTry(async function* () {
       const resources = yield* cluster.current({storages})
+      const request = yield* withTarget(asked, vmid, resources)
       const kind = yield* kindOf(request, backup, vmid, type, resources)
       const unknown = storages.flatMap((storage) => unknownStorage(storage, resources.storages) ?? [])[0]
       if (unknown !== undefined) return err(unknown)
@@ -84,8 +86,8 @@ export class RestorePreparation extends Service {
     const free = allowDuplicate === true ? ok(undefined) : checkNewNames([plan.name], resources.guests)
     if (free.isErr()) return err(free.error)
     const settings = {
-      // A recovered guest stays stopped and needs no memory, so its data can be restored even on a smaller node.
-      memoryBytes: request.recovery === undefined ? plan.memoryBytes : 0,
+      memoryBytes: startMemory(base.type, plan.memoryBytes),
+      starts: request.start === true || request.live || request.isIsolatedLater === true,
       name: plan.name,
       ...defined({node: request.node, memoryCeiling}),
       ...(request.vmid === undefined && vmidsOn !== undefined && {vmidsOn}),
@@ -101,17 +103,18 @@ export class RestorePreparation extends Service {
         ...plan.reach,
         ...(request.recovery !== undefined && {snippets: []}),
         storages: plan.storages,
+        starts: settings.starts,
         overcommit,
         obstacle: (await this.overflow(node, base))?.message,
       }),
       new Map(),
     )
-    return placed.map(({node, placement}) => ({
+    return placed.map(({node, placement, warnings}) => ({
       ...base,
       node,
       placement,
       running: false,
-      warnings: [...plan.warnings, ...nameWarnings(plan.name, resources.guests)],
+      warnings: [...plan.warnings, ...warnings, ...nameWarnings(plan.name, resources.guests)],
     }))
   }
 
@@ -172,12 +175,6 @@ export class RestorePreparation extends Service {
 }
 
 function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failure> {
-  if (!inPlace && name === undefined && vmid === undefined) {
-    return fail('usage', 'missing restore target', {
-      hint: 'Use --as NAME or --vmid N for a copy, or --in-place to overwrite the original',
-    })
-  }
-
   if (inPlace && vmid !== undefined) {
     return fail('usage', '--vmid cannot be used with --in-place', {hint: 'Omit --vmid: the guest keeps its VMID'})
   }
@@ -186,6 +183,20 @@ function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failu
   if (named?.isErr() === true) return err(named.error)
   const numbered = vmid === undefined ? undefined : checkVmid(vmid)
   return numbered?.isErr() === true ? err(numbered.error) : ok(undefined)
+}
+
+/** Without a target, a deleted guest gets its VMID back. Fails with `usage` if that VMID is in use. */
+function withTarget(
+  request: RestoreRequest,
+  vmid: number,
+  {guests}: ClusterResources,
+): Result<RestoreRequest, Failure> {
+  if (request.inPlace || request.name !== undefined || request.vmid !== undefined) return ok(request)
+  const holder = guests.find((guest) => guest.vmid === vmid)
+  if (holder === undefined) return ok({...request, vmid})
+  return fail('usage', `missing restore target: ${guestLabel(holder)} exists`, {
+    hint: 'Use --as NAME or --vmid N for a copy, or --in-place to overwrite the original',
+  })
 }
 
 function kindOf(

@@ -37,7 +37,7 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   readonly live: boolean
   /** Root shell to use if the login cannot restore the guest. Without a shell, such a restore is refused. */
   readonly ssh?: NodeShell | undefined
-  /** Set if the caller removes raw LXC options from the copy before it starts. */
+  /** Set if the caller removes raw LXC options from the copy, and then starts it. */
   readonly isIsolatedLater?: true
   /**
    * Set when recovering to a rebuilt cluster. The guest is restored unchanged under `vmid`, except for the settings in

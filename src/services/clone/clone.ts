@@ -97,7 +97,7 @@ export class GuestCloneService extends Service {
             this.place(request, found, resources).andThen((placed) => {
               const wanted = defined({vmid, span: request.vmidsOn?.(placed.node)})
               const vmids = this.pve.service(VmidPicker).suggest([wanted], resources.guests)
-              const warnings = nameWarnings(name, resources.guests)
+              const warnings = [...nameWarnings(name, resources.guests), ...placed.warnings]
               return new ResultAsync(vmids).map(([free = 0]) =>
                 this.planOf(request, found.guest, placed, free, warnings),
               )

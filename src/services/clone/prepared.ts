@@ -32,7 +32,7 @@ import {
 } from '../create/request.js'
 import {NewGuestService, type Submission} from '../create/submit.js'
 import {chooseNode} from '../lookup/node.js'
-import {ReachCheck} from '../placement/reach.js'
+import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {optionSteps, type CloneRecipe} from './settings.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
@@ -84,7 +84,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
             node: candidate.node,
             placement: this.report(placed),
             source: templateSource(candidate),
-            memoryBytes: memoryFor(request, candidate.source.memoryBytes) ?? 0,
+            memoryBytes: memoryFor(request, recipe.type, candidate.source.memoryBytes),
             storages: await this.volumesOf(candidate),
             before: [],
             making: `${linked ? 'linked' : 'full'} clone of ${guestLabel(candidate.source)}`,
@@ -94,7 +94,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
               ...describeStartSteps(request),
             ],
             parameters: options,
-            warnings: [],
+            warnings: placed.warnings,
             native: (vmid) => this.native(guest.name, vmid, candidate, options, finish, recipe.disk(config)),
             removeOnFailure: request.removeOnFailure,
             make: (apply, firstVmid) => this.make({...guest, firstVmid}, placed, refused, resources, apply),
@@ -141,7 +141,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
     name: string,
     resources: ClusterResources,
     refused: Map<string, string>,
-  ): Promise<Result<Placed, Failure>> {
+  ): Promise<Result<WithWarnings<Placed>, Failure>> {
     const {linked, recipe, request} = this.order
     return this.pve.service(ReachCheck).placeWith(
       (out) => this.choose(name, resources, out),
@@ -156,6 +156,7 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
         const needs = guestNeeds(recipe.type, isHere ? options : {...config, ...options})
         return {
           ...needs,
+          starts: request.start,
           obstacle: isHere ? undefined : (cloneObstacle(question, resources)?.message ?? needs.pins[0]),
           storages: [...(await this.volumesOf(candidate)), ...reservedSpaceOn(node, resources)],
           overcommit: request.overcommit === true,
@@ -166,13 +167,13 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
   }
 
   private choose(name: string, resources: ClusterResources, refused: Refused): Result<Placed, Failure> {
-    const {copies, format, linked, request} = this.order
+    const {copies, format, linked, recipe, request} = this.order
     const placement = placeClone(
       {
         ...requirementsOf(request, name),
         ...defined({format}),
         copies,
-        memoryBytes: memoryFor(request, copies[0]?.memoryBytes),
+        memoryBytes: memoryFor(request, recipe.type, copies[0]?.memoryBytes),
         // A linked clone stays on the storage of its template, whatever the default is.
         storageOn: (node) => (linked ? undefined : creationOn(node, request.layers).storage),
         refused,

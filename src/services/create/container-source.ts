@@ -6,6 +6,7 @@ import {ociFileName, readOciReference, requireTag} from '../../domain/file/oci-r
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findGuestsByName, type Guest} from '../../domain/guest.js'
+import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {TemplateRepository} from '../../repositories/node/appliances.js'
@@ -45,6 +46,7 @@ interface FetchTarget {
   readonly storage: string
   readonly shared: boolean
   readonly volume: string
+  readonly choice: StorageChoice
 }
 
 /** A template file that was found, and its locations. */
@@ -173,7 +175,7 @@ export class ContainerSourceService extends Service {
     return ok({
       source,
       volumeOn: () => undefined,
-      fetchTo: (at) => templateStorage(at, resources.storages, options).map((storage) => volumeAt(storage, file)),
+      fetchTo: (at) => fetchTarget(file, at, resources.storages, options),
     })
   }
 
@@ -195,7 +197,7 @@ export class ContainerSourceService extends Service {
           return {
             source,
             volumeOn: (at) => listed.find((template) => template.file === file && template.on(at))?.volume,
-            fetchTo: (at) => templateStorage(at, resources.storages, options).map((storage) => volumeAt(storage, file)),
+            fetchTo: (at) => fetchTarget(file, at, resources.storages, options),
           }
         }),
       )
@@ -216,33 +218,26 @@ function holdsTemplates({available, content}: NodeStorage): boolean {
   return available && content.includes('vztmpl')
 }
 
-function volumeAt({shared, storage}: NodeStorage, file: string): FetchTarget {
-  return {storage, shared, volume: `${storage}:vztmpl/${file}`}
-}
-
-/**
- * The storage for downloaded templates: the requested one, the only one that supports templates, or `local`, which is Proxmox
- * VE's own default.
- */
-function templateStorage(
+/** Where to download a template on a node, or why that is not possible. */
+function fetchTarget(
+  file: string,
   node: string,
   storages: readonly NodeStorage[],
   {templateStorage: named}: FetchOptions,
-): Result<NodeStorage, string> {
-  const suitable = storages.filter((nodeStorage) => nodeStorage.node === node && holdsTemplates(nodeStorage))
-  if (named !== undefined) {
-    const chosen = suitable.find(({storage}) => storage === named)
-    return chosen === undefined ? err(`storage ${named} does not hold container templates on this node`) : ok(chosen)
+): Result<FetchTarget, string> {
+  const suitable = storages.filter(
+    (entry) => entry.node === node && holdsTemplates(entry) && (named === undefined || entry.storage === named),
+  )
+  const chosen = defaultFileStorage(suitable)
+  if (chosen === undefined) {
+    return named === undefined
+      ? err('no storage on this node holds container templates')
+      : err(`storage ${named} does not hold container templates on this node`)
   }
 
-  const [only] = suitable
-  if (only === undefined) return err('no storage on this node holds container templates')
-  if (suitable.length === 1) return ok(only)
-  const names = suitable.map(({storage}) => storage).join(', ')
-  const local = suitable.find(({storage}) => storage === 'local')
-  return local === undefined
-    ? err(`several storages on this node hold container templates (${names}): choose with --template-storage`)
-    : ok(local)
+  const {shared, storage} = chosen
+  const choice = choiceAmong(chosen, suitable, '--template-storage')
+  return ok({storage, shared, volume: `${storage}:vztmpl/${file}`, choice})
 }
 
 function ofVms({name, namedBy}: Extract<ContainerSource, {kind: 'appliance'}>, template: Guest): Failure {

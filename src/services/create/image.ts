@@ -3,6 +3,7 @@ import {defined} from '../../domain/defined.js'
 import type {ImageRef} from '../../domain/file/image.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {formatSize} from '../../domain/text/size.js'
+import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {DownloadRepository} from '../../repositories/storage/files.js'
@@ -21,7 +22,10 @@ export interface ImageFile {
   /** True if the file is already on the storage, so that it is not downloaded. */
   readonly present: boolean
   readonly warning?: string
+  readonly choice?: StorageChoice | undefined
 }
+
+type ImportStorage = NodeStorage & {readonly choice?: StorageChoice}
 
 /** Cloud images on storages, and their download. */
 export class ImageService extends Service {
@@ -32,13 +36,17 @@ export class ImageService extends Service {
    * Checks whether a node already has the file. If the name contains no checksum, the sizes are compared.
    * Fails with `already-exists` if a different file has the same name.
    */
-  async find(image: ImageUrl, node: string, {shared, storage}: NodeStorage): Promise<Result<ImageFile, Failure>> {
+  async find(
+    image: ImageUrl,
+    node: string,
+    {choice, shared, storage}: ImportStorage,
+  ): Promise<Result<ImageFile, Failure>> {
     const volume = `${storage}:import/${image.file}`
     const place = {node, storage, shared, nodes: [node]}
     const listed = await this.arrivals.findExisting({content: 'import', name: image.file, place})
     if (listed.isErr()) return err(listed.error)
     const existing = listed.value
-    const file = {node, storage, shared, volume, present: existing !== undefined}
+    const file = {node, storage, shared, volume, choice, present: existing !== undefined}
     if (existing === undefined || image.checksum !== undefined) return ok(file)
     const size = (await this.downloads.facts(node, image.url)).map(({sizeBytes}) => sizeBytes).unwrapOr(undefined)
     if (size === undefined || existing.sizeBytes === undefined)
@@ -71,39 +79,32 @@ export class ImageService extends Service {
 }
 
 /**
- * Chooses the storage on a node for downloaded images: the requested one, or the only suitable one.
- * Fails with `refused` if none is suitable, and `usage` if several are.
+ * Chooses the storage on a node for downloaded images: the requested one, or `defaultFileStorage`. Fails with `refused`
+ * if none is suitable.
  */
 export function importStorage(
   node: string,
   storages: readonly NodeStorage[],
   named: string | undefined,
-): Result<NodeStorage, Failure> {
+): Result<ImportStorage, Failure> {
   const suitable = storages.filter(
     (nodeStorage) => nodeStorage.node === node && nodeStorage.available && holdsFiles(nodeStorage, 'import'),
   )
-  const desired = named === undefined ? suitable : suitable.filter((nodeStorage) => nodeStorage.storage === named)
-  const [only, another] = desired
-  if (only !== undefined && another === undefined) return ok(only)
+  const allowed = named === undefined ? suitable : suitable.filter((nodeStorage) => nodeStorage.storage === named)
+  const chosen = defaultFileStorage(allowed)
+  if (chosen !== undefined) return ok({...chosen, choice: choiceAmong(chosen, allowed, '--image-storage')})
   const names = suitable.map((nodeStorage) => nodeStorage.storage)
-  if (only === undefined) {
-    return fail(
-      'refused',
-      named === undefined
-        ? `no storage on ${node} accepts images to import`
-        : `storage ${named} on ${node} does not accept images to import`,
-      {
-        hint:
-          names.length > 0
-            ? `Suitable storages: ${names.join(', ')}`
-            : 'Enable the content type "import" for a directory storage: Datacenter, Storage, Edit',
-        details: {node},
-      },
-    )
-  }
-
-  return fail('usage', `several storages on ${node} accept images to import: ${names.join(', ')}`, {
-    hint: 'Choose one with --image-storage',
-    details: {node, storages: names},
-  })
+  return fail(
+    'refused',
+    named === undefined
+      ? `no storage on ${node} accepts images to import`
+      : `storage ${named} on ${node} does not accept images to import`,
+    {
+      hint:
+        names.length > 0
+          ? `Suitable storages: ${names.join(', ')}`
+          : 'Enable the content type "import" for a directory storage: Datacenter, Storage, Edit',
+      details: {node},
+    },
+  )
 }

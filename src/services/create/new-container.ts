@@ -12,7 +12,7 @@ import {otherSource} from '../../domain/create/unfinished.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {guestCommand, pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
-import {defaultStorage} from '../../domain/storage/choose.js'
+import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
 import {checkNode} from '../lookup/node.js'
 import {checkRootOnly, nativeOptions} from './native.js'
 import {
@@ -29,10 +29,10 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import type {ApplyOptions} from '../operation/plan.js'
-import {ReachCheck} from '../placement/reach.js'
+import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
 import type {SetupSteps} from './finish.js'
-import type {GuestSource} from './report.js'
+import {withChoices, type GuestSource} from './report.js'
 import type {GuestMaker, MadeGuest, PlacedGuest, PreparedGuests, UnfinishedGuest} from './sources.js'
 import {NewGuestService, type GuestPlace} from './submit.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -77,7 +77,7 @@ class PreparedContainers implements PreparedGuests {
     const requirements = {
       ...requirementsOf(this.request, guest.name),
       ...(named !== undefined && {node: named}),
-      memoryBytes: memoryFor(this.request, DEFAULT_CONTAINER_MEMORY_BYTES) ?? DEFAULT_CONTAINER_MEMORY_BYTES,
+      memoryBytes: memoryFor(this.request, 'lxc', DEFAULT_CONTAINER_MEMORY_BYTES),
       storagesOn: (node: string) => this.needsOn(node, resources),
     }
     const placed = this.pve.service(ReachCheck).placeWith(
@@ -86,6 +86,7 @@ class PreparedContainers implements PreparedGuests {
       (node) => ({
         bridges: containerBridges({creation: creationOn(node, layers), setup}),
         devices: [],
+        starts: this.request.start,
         storages: [...this.volumesOn(node, resources), ...reservedSpaceOn(node, resources)],
         overcommit: this.request.overcommit === true,
       }),
@@ -100,8 +101,8 @@ class PreparedContainers implements PreparedGuests {
 
   private settle(
     guest: NamedGuest,
-    place: GuestPlace,
-    storage: string,
+    {warnings, ...place}: WithWarnings<GuestPlace>,
+    {choice, storage}: DiskStorage,
     memoryBytes: number,
     storages: readonly StorageNeed[],
   ): Result<PlacedGuest, Failure> {
@@ -116,8 +117,10 @@ class PreparedContainers implements PreparedGuests {
     const line = () => guestCommand('lxc', 'create', [vmid ?? 'VMID', volume], options)
     const rootOnly = rootOnlyContainerOptions(parameters, setup.privileged ?? false)
     return checkRootOnly(rootOnly, {node, rootLogin, line}).map(() => {
-      const placed = {...place, placement: withClassReason(this.request, place.placement)}
       const isMissing = this.found.volumeOn(node) === undefined
+      const download = isMissing ? this.found.fetchTo?.(node).unwrapOr(undefined) : undefined
+      const placement = withChoices(withClassReason(this.request, place.placement), [choice, download?.choice])
+      const placed = {node, placement}
       return {
         ...guest,
         ...placed,
@@ -128,7 +131,7 @@ class PreparedContainers implements PreparedGuests {
         making: `create from ${volume}`,
         after: describeStartSteps(this.request),
         parameters,
-        warnings: [],
+        warnings,
         native: (id) => [
           ...(isMissing ? [fetchLine(this.request.source, node, volume)] : []),
           ...nativeOptions('lxc', node, 'create', [id, volume], options),
@@ -163,17 +166,14 @@ class PreparedContainers implements PreparedGuests {
     }))
   }
 
-  /**
-   * The storages that the container would use on a node, or why it cannot run there. A storage that is not chosen yet
-   * does not exclude the node.
-   */
+  /** The storages that the container would use on a node, or why it cannot run there. */
   private needsOn(node: string, resources: ClusterResources): string | readonly StorageNeed[] {
     const volume = volumeOn(this.found, node)
     if (volume.isErr()) return volume.error
     const storage = this.storageOn(node, resources)
-    if (storage.isErr()) return storage.error.kind === 'refused' ? storage.error.message : []
+    if (storage.isErr()) return storage.error.message
     const {layers, setup} = this.request
-    return containerStorageNeeds({creation: creationOn(node, layers), setup, storage: storage.value})
+    return containerStorageNeeds({creation: creationOn(node, layers), setup, storage: storage.value.storage})
   }
 
   private volumesOn(node: string, resources: ClusterResources): readonly StorageNeed[] {
@@ -181,12 +181,11 @@ class PreparedContainers implements PreparedGuests {
     return typeof needs === 'string' ? [] : needs
   }
 
-  private storageOn(node: string, {storages}: ClusterResources): Result<string, Failure> {
+  private storageOn(node: string, {storages}: ClusterResources): Result<DiskStorage, Failure> {
     const creation = creationOn(node, this.request.layers)
-    if (creation.storage !== undefined) return ok(creation.storage)
     return needsDefaultStorage({creation, setup: this.request.setup})
-      ? defaultStorage(node, 'lxc', storages, '--storage')
-      : ok('')
+      ? storageOrDefault(creation.storage, node, 'lxc', storages)
+      : ok({storage: creation.storage ?? ''})
   }
 }
 

@@ -20,7 +20,7 @@ import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 import {guestCommand, pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
 import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
-import {defaultStorage} from '../../domain/storage/choose.js'
+import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
 import {formatSize} from '../../domain/text/size.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {uuidFrom} from '../../domain/text/uuid.js'
@@ -46,10 +46,10 @@ import {VolumeFinder} from '../file/find.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Service} from '../service.js'
 import {NewGuestService, type GuestPlace} from './submit.js'
-import {ReachCheck} from '../placement/reach.js'
+import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import {hasSteps, type Finish, type FinishStep, type SetupSteps} from './finish.js'
-import type {GuestSource} from './report.js'
+import {withChoices, type GuestSource} from './report.js'
 import type {GuestMaker, MadeGuest, PlacedGuest, PreparedGuests, UnfinishedGuest} from './sources.js'
 
 /** First release that supports volumes with the content `import`, and uploading and downloading disk images. */
@@ -146,7 +146,7 @@ class PreparedNewVms implements PreparedGuests {
     const requirements = {
       ...requirementsOf(this.request, vm.name),
       ...(named !== undefined && {node: named}),
-      memoryBytes: this.request.becomesTemplate === true ? 0 : (memoryFor(this.request, usualMemory) ?? usualMemory),
+      memoryBytes: this.request.becomesTemplate === true ? 0 : memoryFor(this.request, 'qemu', usualMemory),
       storagesOn: (node: string) => this.needsOn(node, resources),
     }
     const placed = this.pve.service(ReachCheck).placeWith(
@@ -156,6 +156,7 @@ class PreparedNewVms implements PreparedGuests {
         bridges: newVmBridges({creation: creationOn(node, layers), hardware}),
         devices,
         snippets,
+        starts: this.request.start,
         storages: [...this.volumesOn(node, resources), ...reservedSpaceOn(node, resources)],
         overcommit: this.request.overcommit === true,
       }),
@@ -174,8 +175,8 @@ class PreparedNewVms implements PreparedGuests {
 
   private settle(
     vm: NamedGuest,
-    place: GuestPlace,
-    storage: string,
+    {warnings, ...place}: WithWarnings<GuestPlace>,
+    {choice, storage}: DiskStorage,
     file: ImageFile | undefined,
     hardware: VmHardware,
     memoryBytes: number,
@@ -203,9 +204,10 @@ class PreparedNewVms implements PreparedGuests {
       )
       .map((parameters): PlacedGuest => {
         const finish = this.finishOf(parameters, creation)
-        const placed = {...place, placement: withClassReason(this.request, place.placement)}
         const url = source.kind === 'image' && source.image.kind === 'url' ? source.image : undefined
         const isNew = url !== undefined && file?.present === false
+        const placement = withChoices(withClassReason(this.request, place.placement), [choice, file?.choice])
+        const placed = {node, placement}
         return {
           ...vm,
           ...placed,
@@ -219,7 +221,7 @@ class PreparedNewVms implements PreparedGuests {
             ...describeStartSteps(this.request),
           ],
           parameters: withoutIdentity(parameters, hardware),
-          warnings: file?.warning === undefined ? [] : [file.warning],
+          warnings: file?.warning === undefined ? warnings : [...warnings, file.warning],
           notes: source.kind === 'iso' ? windowsNotes(parameters) : [],
           native: (vmid) => [
             ...(isNew ? [downloadLine(url, file)] : []),
@@ -273,25 +275,22 @@ class PreparedNewVms implements PreparedGuests {
     return {...hardware, ...defined({drivers})}
   }
 
-  /**
-   * The storages that the VM would use on a node, or why it cannot run there. A storage that is not chosen yet does not
-   * exclude the node.
-   */
+  /** The storages that the VM would use on a node, or why it cannot run there. */
   private needsOn(node: string, resources: ClusterResources): string | readonly StorageNeed[] {
     const {hardware, layers, source} = this.request
     const storage = this.storageOn(node, resources)
-    if (storage.isErr()) return storage.error.kind === 'refused' ? storage.error.message : []
+    if (storage.isErr()) return storage.error.message
     const question = {
       cloudInit: this.cloudInit,
       creation: creationOn(node, layers),
       hardware,
-      storage: storage.value,
+      storage: storage.value.storage,
       sizes: this.volumes.sizes,
     }
     if (source.kind !== 'image' || source.image.kind !== 'url')
       return storageNeeds({...question, source: sourceOn(source, undefined)})
     const target = importStorage(node, resources.storages, source.imageStorage)
-    if (target.isErr()) return target.error.kind === 'refused' ? target.error.message : []
+    if (target.isErr()) return target.error.message
     const from = `${target.value.storage}:import/${source.image.file}`
     return storageNeeds({...question, source: {kind: 'image', from}})
   }
@@ -301,12 +300,13 @@ class PreparedNewVms implements PreparedGuests {
     return typeof needs === 'string' ? [] : needs
   }
 
-  private storageOn(node: string, {storages}: ClusterResources): Result<string, Failure> {
+  private storageOn(node: string, {storages}: ClusterResources): Result<DiskStorage, Failure> {
     const {hardware, layers, source} = this.request
     const creation = creationOn(node, layers)
-    if (creation.storage !== undefined) return ok(creation.storage)
     const question = {cloudInit: this.cloudInit, creation, hardware, source: sourceOn(source, undefined)}
-    return needsStorage(question) ? defaultStorage(node, 'qemu', storages, '--storage') : ok('')
+    return needsStorage(question)
+      ? storageOrDefault(creation.storage, node, 'qemu', storages)
+      : ok({storage: creation.storage ?? ''})
   }
 
   /** Finds the image file on a node. The result is cached for all VMs of the command. */

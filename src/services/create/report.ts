@@ -8,6 +8,7 @@ import {
   type Rejection,
 } from '../../domain/placement/placement.js'
 import {readable, readableParts} from '../../domain/placement/score.js'
+import type {StorageChoice} from '../../domain/storage/choose.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {FinishStep} from './finish.js'
 
@@ -17,6 +18,8 @@ export interface PlacementReport {
   readonly rejected: readonly Rejection[]
   /** Eligible nodes, the best first, including the chosen one; absent if the user has chosen the node. */
   readonly ranked?: readonly NodeCandidate[]
+  /** The storages that were chosen because the user named none and several were suitable. */
+  readonly storages?: readonly StorageChoice[]
 }
 
 /** The source of a new guest. */
@@ -87,6 +90,12 @@ export function placementReport(
       ...(parts !== undefined && {parts: readableParts(parts)}),
     })),
   }
+}
+
+/** Adds the storage choices that had alternatives to a report. */
+export function withChoices(report: PlacementReport, choices: readonly (StorageChoice | undefined)[]): PlacementReport {
+  const storages = choices.filter((choice) => choice !== undefined).filter(({alternatives}) => alternatives.length > 0)
+  return storages.length === 0 ? report : {...report, storages}
 }
 
 export function templateSource({source}: Candidate): GuestSource {

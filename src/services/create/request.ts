@@ -1,5 +1,7 @@
 import {creationOn, type CreationLayers} from '../../domain/create/defaults.js'
+import {startMemory} from '../../domain/placement/facts.js'
 
+import type {GuestType} from '../../domain/guest.js'
 import type {ContainerSetup} from '../../domain/create/container-setup.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {ImageRef} from '../../domain/file/image.js'
@@ -21,7 +23,7 @@ export interface GuestCreateRequest {
   /** VMID of the first guest; further guests get the next ones. */
   readonly vmid?: number
   readonly layers: CreationLayers
-  /** Maximum memory usage, see `PlacementPolicy`; undefined: the default. */
+  /** See `NodeRequirements`. */
   readonly memoryCeiling?: number
   /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
@@ -63,9 +65,10 @@ export function vmidsFor({layers, vmid}: GuestCreateRequest): Pick<NodeRequireme
 
 /** Requirements on the node of a guest, except memory and storages. */
 export function requirementsOf(request: GuestCreateRequest, name: string) {
-  const {layers, memoryCeiling} = request
+  const {layers, memoryCeiling, start} = request
   return {
     name,
+    starts: start,
     tags: creationOn(undefined, layers).tags ?? [],
     spread: layers.machineClass?.spread ?? false,
     ...(memoryCeiling !== undefined && {memoryCeiling}),
@@ -73,15 +76,15 @@ export function requirementsOf(request: GuestCreateRequest, name: string) {
   } satisfies Partial<NodeRequirements>
 }
 
-/** Memory that the placement has to reserve. Defaults can differ between nodes, so the largest value is used. */
-export function memoryFor({layers}: GuestCreateRequest, fallback: number | undefined): number | undefined {
+/**
+ * Memory in bytes that the guest needs to start. Defaults can differ between nodes, so the largest value is used.
+ * @param fallback the guest's limit if neither the request nor a default sets one
+ */
+export function memoryFor({layers}: GuestCreateRequest, type: GuestType, fallback = 0): number {
   const {requested, defaults, machineClass, nodeDefaults} = layers
-  const named = requested.memoryBytes ?? machineClass?.memoryBytes
-  if (named !== undefined) return named
-  const usual = [defaults, ...Object.values(nodeDefaults)].flatMap((nodeDefault) => nodeDefault.memoryBytes ?? [])
-  return usual.length === 0
-    ? fallback
-    : Math.max(...usual, ...(defaults.memoryBytes === undefined ? [fallback ?? 0] : []))
+  const ofNodes = Object.values(nodeDefaults).map(({memoryBytes = 0}) => memoryBytes)
+  const usual = Math.max(defaults.memoryBytes ?? fallback, ...ofNodes)
+  return startMemory(type, requested.memoryBytes ?? machineClass?.memoryBytes ?? usual)
 }
 
 /** If a machine class sets the node, the report names the class as the reason. */

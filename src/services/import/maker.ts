@@ -26,7 +26,8 @@ import {
 } from '../create/request.js'
 import type {GuestMaker, PlacedGuest, PreparedGuests, UnfinishedGuest} from '../create/sources.js'
 import {NewGuestService, type GuestPlace} from '../create/submit.js'
-import {ReachCheck} from '../placement/reach.js'
+import {withChoices} from '../create/report.js'
+import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {Service} from '../service.js'
 import {ImportSourceService} from './sources.js'
 
@@ -60,11 +61,10 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
       ...requirementsOf(request, guest.name),
       ...defined({node: request.node}),
       memoryBytes: memoryOf(request),
-      // A storage that the user has not chosen yet does not exclude a node.
       storagesOn: (node: string) =>
         storagesOn(node).match(
           ({needs}) => needs,
-          (failed) => (failed.kind === 'refused' ? [failed.message, failed.hint].join('. ') : []),
+          (failed) => [failed.message, failed.hint].join('. '),
         ),
     }
     const withoutSource = resources.nodes.filter(({node}) => !source.nodes.includes(node))
@@ -74,6 +74,7 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
       (node) => ({
         bridges: devices.nics.flatMap(({spec}) => spec.get('bridge') ?? []),
         devices: [],
+        starts: request.start,
         storages: storagesOn(node).unwrapOr(undefined)?.needs ?? [],
         overcommit,
       }),
@@ -86,10 +87,11 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
 
   private placed(
     request: CheckedImport,
-    guest: GuestPlace & NamedGuest,
+    {warnings, ...placed}: WithWarnings<GuestPlace & NamedGuest>,
     storages: ImportStorages,
     resources: ClusterResources,
   ): PlacedGuest {
+    const guest = {...placed, placement: withChoices(placed.placement, [storages.choice])}
     const {devices, source, start, vm} = request
     const {name, node} = guest
     const parameters = withDiskFormats(parametersOf(request, guest, storages), resources.storages)
@@ -104,7 +106,7 @@ export class VmImportMaker extends Service implements GuestMaker<CheckedImport> 
       making: `import ${source.volume}`,
       after: ['verify the disks', ...describeStartSteps(request)],
       parameters,
-      warnings: [...importWarnings(vm, devices), ...uncheckedAddresses(request, resources)],
+      warnings: [...warnings, ...importWarnings(vm, devices), ...uncheckedAddresses(request, resources)],
       notes: silentDrops(source),
       native: (vmid) => [
         {node, command: guestCommand('qemu', 'create', [vmid], parameters)},

@@ -92,7 +92,7 @@ export class OvaTransferService extends Service {
     const {imageStorage, node, storage} = target
     const storagesOn = (candidate: string): StorageNeed[] | string => {
       const forFile = importStorage(candidate, resources.storages, imageStorage)
-      if (forFile.isErr() && forFile.error.kind === 'refused') return forFile.error.message
+      if (forFile.isErr()) return forFile.error.message
       return storage === undefined ? [] : [{storage, content: 'images'}]
     }
     const request = {name, memoryBytes: 0, storagesOn, ...(node !== undefined && {node})}

@@ -27,7 +27,8 @@ export function chooseNode<C extends NodeCandidate>(
   const suitable = placement.candidates.find((candidate) => candidate.node === named)
   if (suitable !== undefined) return ok({placement, candidate: suitable})
   const {lacks, reason} = placement.rejected.find(({node}) => node === named) ?? {reason: 'not eligible'}
-  return err(cannotTake(lacks === undefined ? 'refused' : 'no-capacity', named, guest, reason))
+  if (lacks === undefined) return err(cannotTake('refused', named, guest, reason))
+  return err({...cannotTake('no-capacity', named, guest, reason), hint: HINTS[lacks]})
 }
 
 /**
@@ -64,7 +65,7 @@ function cannotTake(kind: FailureKind, node: string, guest: string, reason: stri
 }
 
 const HINTS = {
-  memory: 'Choose less memory, stop other guests, or raise the limit: --memory-ceiling PERCENT',
+  memory: 'Choose less memory, or stop other guests. To overcommit memory, pass a percentage: --memory-ceiling 150',
   vmids: 'Use --vmid, or enlarge the range in the configuration (vmids)',
 } as const
 

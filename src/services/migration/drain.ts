@@ -23,7 +23,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestRef, type GuestRef} from '../../domain/guest.js'
 import {blockedText, type BlockedPolicy} from '../../domain/migration/plan.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
-import {memoryLoad, takesMemory, type PlacementFacts} from '../../domain/placement/facts.js'
+import {takesMemory, type PlacementFacts} from '../../domain/placement/facts.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {inOrder} from '../operation/in-order.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -76,7 +76,6 @@ export interface DrainSettings {
 /** A plan with the values that the journal needs. */
 interface JournalledPlan extends PlannedDrain {
   readonly begunAt?: string
-  readonly memoryBytes: number
   /** True if the drain enables the maintenance mode, or has already done so. */
   readonly enables: boolean
   /** Guests that can only leave in maintenance mode. Set if that mode cannot be enabled. */
@@ -149,7 +148,6 @@ export class DrainService extends Service {
         steps,
         enables: journal?.maintenance === true || (mode.maintenance && !isOn),
         held: obstacle === undefined || plan.possible ? undefined : heldBy(obstacle, preview, facts, policy),
-        memoryBytes: Math.max(journal?.memoryBytes ?? 0, memoryLoad(drainedNode ?? {node}, facts.guests)),
         ...(journal !== undefined && {begunAt: journal.begunAt}),
       }
       return makePlan({
@@ -162,7 +160,7 @@ export class DrainService extends Service {
 
   /** Carries out the plan. After the first failure, no further steps are started, but running ones are finished. The journal keeps the rest. */
   private async execute(
-    {begunAt = new Date(this.clock.now()).toISOString(), enables, held, memoryBytes, plan, steps}: JournalledPlan,
+    {begunAt = new Date(this.clock.now()).toISOString(), enables, held, plan, steps}: JournalledPlan,
     parallel: number,
     waitOptions: WaitOptions,
   ): Promise<Result<Drained, Failure>> {
@@ -179,7 +177,6 @@ export class DrainService extends Service {
       ...(plan.withStopped && {withStopped: true}),
       ...(enables && {maintenance: true}),
       steps,
-      memoryBytes,
     })
     if (taken.isErr()) return err(taken.error)
     const keeper = taken.value

@@ -8,7 +8,6 @@ import {moveModeOf} from '../../domain/migration/preconditions.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {blockedText, type BlockedGuest, type PlannedMove} from '../../domain/migration/plan.js'
-import {returnMemoryCeiling, type PlacementFacts} from '../../domain/placement/facts.js'
 import {haReturns, planReturn, type PlannedStart, type ReturnPlan} from '../../domain/migration/return.js'
 import {inOrder} from '../operation/in-order.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -90,7 +89,7 @@ export class ReturnService extends Service {
       const maintenance = journal.maintenance === true
       if (!maintenance && known.nodes.some((nodeEntry) => nodeEntry.node === node && inMaintenance(nodeEntry)))
         return err(maintained(node))
-      const policy = this.policyFor(journal, known)
+      const policy = this.returnPolicy()
       const ready = maintenance ? withMaintenance(known, node, false) : known
       const wanted = haReturns(ready, node)
       const left = new Set(journal.steps.filter(({action}) => action === 'ha').map(({vmid}) => vmid))
@@ -123,11 +122,10 @@ export class ReturnService extends Service {
     })
   }
 
-  /** Returns the placement policy. The node may use as much memory as before the drain, unless the user set a limit. */
-  private policyFor({memoryBytes = 0, node}: DrainJournal, facts: PlacementFacts): PlacementPolicy {
+  /** Guests may fill the node that they came from, unless the user set a limit for this command. */
+  private returnPolicy(): PlacementPolicy {
     const {ceilingGiven, policy} = this.settings
-    if (ceilingGiven === true) return policy
-    return {...policy, memoryCeiling: Math.max(policy.memoryCeiling, returnMemoryCeiling(node, memoryBytes, facts))}
+    return ceilingGiven === true ? policy : {...policy, memoryCeiling: Math.max(policy.memoryCeiling, 1)}
   }
 
   /**

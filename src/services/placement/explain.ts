@@ -26,10 +26,7 @@ export interface GuestPlacement {
     readonly guestCount: number
   }[]
   readonly rejected: readonly Rejection[]
-  /**
-   * Maximum memory usage of a node, from 0 to 1. Usage is the configured memory of all running guests, which may use
-   * all of it at any time, plus the node's own overhead.
-   */
+  /** Share of a node's memory that may be in use, from 0 to 1. */
   readonly memoryCeiling: number
 }
 

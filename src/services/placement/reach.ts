@@ -1,4 +1,4 @@
-import {err, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {mappingId, type DeviceNeed, type GuestNeeds} from '../../domain/placement/facts.js'
@@ -16,9 +16,13 @@ export interface ReachNeeds extends Pick<GuestNeeds, 'bridges' | 'devices' | 'sn
   readonly obstacle?: string | undefined
   /** Space for its new volumes, and for those of guests that will be created before it. */
   readonly storages?: readonly VolumeSpaceNeed[]
+  /** True if the guest will be started. Proxmox VE checks bridges, devices and snippets only then. */
+  readonly starts?: boolean
   /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
 }
+
+export type WithWarnings<P> = P & {readonly warnings: readonly string[]}
 
 /** Checks bridges, mapped devices and free space for new guests, starting with the best node. */
 export class ReachCheck extends Service {
@@ -31,27 +35,36 @@ export class ReachCheck extends Service {
   private readonly access = this.pve.repository(AccessRepository)
 
   /**
-   * The best node that meets all requirements.
+   * Returns the best node that meets all requirements. If there is none, a guest that stays stopped gets the best node
+   * that only lacks a bridge, device or snippet, with a warning.
    * @param place chooses among the remaining nodes
-   * @param refused called with the reason for each other node
+   * @param refused receives the reason for each other node
    */
-  async placeWith<P>(
+  async placeWith<P extends object>(
     place: (refused: ReadonlyMap<string, string>) => Result<P, Failure>,
     nodeOf: (placed: P) => string,
     needsOn: (node: string, placed: P) => Promise<ReachNeeds> | ReachNeeds,
     refused: Map<string, string>,
-  ): Promise<Result<P, Failure>> {
+  ): Promise<Result<WithWarnings<P>, Failure>> {
     let full: Failure | undefined
+    let fallback: WithWarnings<P> | undefined
     for (;;) {
       const placed = place(refused)
-      if (placed.isErr()) return err(full === undefined ? placed.error : {...full, message: placed.error.message})
+      if (placed.isErr()) {
+        if (fallback !== undefined) return ok(fallback)
+        return err(full === undefined ? placed.error : {...full, message: placed.error.message})
+      }
+
       const node = nodeOf(placed.value)
-      if (refused.has(node)) return placed
+      if (refused.has(node)) return ok({...placed.value, warnings: []})
       const needs = await needsOn(node, placed.value)
       const lack = await this.unmetRequirement(node, needs)
-      const shortage = lack === undefined ? await this.shortage(node, needs) : undefined
-      if (lack === undefined && shortage === undefined) return placed
-      refused.set(node, lack ?? shortage?.message ?? '')
+      const isExcluded = needs.obstacle !== undefined || (lack !== undefined && needs.starts === true)
+      const shortage = isExcluded ? undefined : await this.shortage(node, needs)
+      if (lack === undefined && shortage === undefined) return ok({...placed.value, warnings: []})
+      if (!isExcluded && shortage === undefined)
+        fallback ??= {...placed.value, warnings: [`the guest cannot start on ${node} yet: ${lack}`]}
+      refused.set(node, shortage?.message ?? lack ?? '')
       full ??= shortage
     }
   }

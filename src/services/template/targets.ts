@@ -3,7 +3,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {creationOn, type CreationLayers} from '../../domain/create/defaults.js'
 import {checkNewNames} from '../../domain/create/names.js'
-import {defaultStorage} from '../../domain/storage/choose.js'
+import {storageOrDefault} from '../../domain/storage/choose.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -26,7 +26,7 @@ interface Wish {
 /**
  * Plans one template per node, on the node's default storage. Nodes that use the same shared storage share one
  * template.
- * Fails with `not-found` or `node-offline` for a requested node, and with `usage` or `refused` if a node has no
+ * Fails with `not-found` or `node-offline` for a requested node, and with `refused` if a node has no
  * suitable storage.
  */
 export function buildTargets(request: Wish, resources: ClusterResources): Result<BuildTarget[], Failure> {
@@ -116,8 +116,7 @@ function onlineNodes({nodes}: ClusterResources): string[] {
 }
 
 function storageFor(node: string, layers: CreationLayers, {storages}: ClusterResources): Result<string, Failure> {
-  const {storage} = creationOn(node, layers)
-  return storage === undefined ? defaultStorage(node, 'qemu', storages, '--storage') : ok(storage)
+  return storageOrDefault(creationOn(node, layers).storage, node, 'qemu', storages).map(({storage}) => storage)
 }
 
 function isShared(node: string, storage: string, {storages}: ClusterResources): boolean {

@@ -28,17 +28,33 @@ describe('the default storage', () => {
   for (const [node, type, expected] of [
     ['a', 'qemu', 'fast'],
     ['a', 'lxc', 'ct'],
-    ['b', 'qemu', 'b has more than one storage for disks of a VM: nas, slow'],
+    ['b', 'qemu', 'nas'],
     ['b', 'lxc', 'no storage on b can hold disks of a container'],
     ['c', 'qemu', 'no storage on c can hold disks of a VM'],
   ] as const)
     it(`for a ${type} on ${node}: ${expected}`, () => {
-      const found = defaultStorage(node, type, all, '--storage').match(
-        (name) => name,
+      const found = defaultStorage(node, type, all).match(
+        (choice) => choice.storage,
         ({message}) => message,
       )
       expect(found).to.equal(expected)
     })
+
+  it('new disks go to a pool before a directory or a share, unless the pool is nearly full', () => {
+    const huge = {totalBytes: 1000 * GIB}
+    const storages = [
+      storage('nas', 'a', {type: 'nfs', ...huge}),
+      storage('local', 'a', {type: 'dir', ...huge}),
+      storage('full', 'a', {type: 'zfspool', ...huge, usedBytes: 950 * GIB}),
+      storage('small', 'a', {type: 'lvmthin'}),
+      storage('large', 'a', {type: 'a-future-type', totalBytes: 20 * GIB}),
+    ]
+    expect(defaultStorage('a', 'qemu', storages)._unsafeUnwrap()).to.deep.equal({
+      storage: 'large',
+      flag: '--storage',
+      alternatives: ['small', 'local', 'nas', 'full'],
+    })
+  })
 
   it('the default storage always exists', () => {
     expect(unknownStorage('nas', all)).to.equal(undefined)

@@ -11,6 +11,7 @@ import type {PlacementFacts, PlacementGuest, PlacementNode} from '../../../src/d
 import {planRebalance} from '../../../src/domain/migration/rebalance.js'
 import {planDrain} from '../../../src/domain/migration/drain.js'
 import type {DrainStep} from '../../../src/domain/migration/journal.js'
+import {runningMemory} from '../../../src/domain/placement/facts.js'
 import {haReturns, planReturn} from '../../../src/domain/migration/return.js'
 
 const GIB = 2 ** 30
@@ -38,7 +39,12 @@ function cluster(nodes: PlacementNode[], guests: PlacementGuest[], rules: Partia
     {storage: 'nas', node: on, available: true, shared: true, content: ['images', 'rootdir']},
     {storage: 'ssd', node: on, available: true, shared: false, content: ['images'], totalBytes: 10 * GIB, usedBytes: 0},
   ])
-  return {nodes, guests, storages, rules: {...NO_HA_RULES, ...rules}}
+  const usedOn = (on: string) =>
+    guests.filter((guest) => guest.node === on).reduce((sum, guest) => sum + runningMemory(guest), 0)
+  const measured = nodes.map((entry) =>
+    entry.memoryUsedBytes === 0 ? {...entry, memoryUsedBytes: usedOn(entry.node)} : entry,
+  )
+  return {nodes: measured, guests, storages, rules: {...NO_HA_RULES, ...rules}}
 }
 
 const options = (more: Partial<MoveOptions> = {}): MoveOptions => ({
@@ -62,7 +68,7 @@ const onSsd = {
 }
 
 describe('drain plans', () => {
-  it('a plan counts the configured memory of guests, up to 90% of a node', () => {
+  it('a plan counts the memory in use, up to 90% of a node', () => {
     const nodes = [node('a', 32), node('b', 20)]
     expect(targets(cluster(nodes, [vm(1, 'a', 10), vm(2, 'b', 8)]))).to.deep.equal({1: 'b'})
     const plan = planMoves(cluster(nodes, [vm(1, 'a', 11), vm(2, 'b', 8)]), options())
@@ -70,6 +76,11 @@ describe('drain plans', () => {
     expect(plan.blocked[0]?.reason).to.equal(
       'no node has enough memory for it and the others (b: 10 GiB of memory left below 90%, 11 GiB needed)',
     )
+  })
+
+  it('a plan moves guests whose limits add up to more than the target has', () => {
+    const guests = [1, 2, 3].map((vmid) => vm(vmid, 'a', 8, {memoryUsedBytes: GIB}))
+    expect(targets(cluster([node('a', 32), node('b', 8)], guests))).to.deep.equal({1: 'b', 2: 'b', 3: 'b'})
   })
 
   it('a plan packs tightly if scoring would leave a guest over', () => {
@@ -304,7 +315,7 @@ describe('return plans', () => {
     ['it is a template now', {}, {template: true}, false],
     ['its node is off', {status: 'offline'}, {}, /^a: /],
     ['it is locked', {}, {lock: 'backup'}, /^it is locked \(backup\)$/],
-    ['there is no room', {memoryUsedBytes: 14 * GIB}, {}, /^a: .* of memory left, 4 GiB needed$/],
+    ['its memory is in use', {memoryUsedBytes: 14 * GIB}, {}, true],
   ] as const) {
     it(`${started === true ? 'starts' : 'does not start'} a guest that was shut down when ${why}`, () => {
       const stopped = vm(1, 'a', 4, {status: 'stopped', ...guest})
@@ -377,8 +388,8 @@ describe('return plans', () => {
       policy,
     )
     expect(plan.moves).to.deep.equal([])
-    expect(plan.starts.map(({vmid}) => vmid)).to.deep.equal([3])
-    expect(plan.blocked.map(({vmid}) => vmid)).to.deep.equal([1, 2, 4])
+    expect(plan.starts.map(({vmid}) => vmid)).to.deep.equal([3, 4])
+    expect(plan.blocked.map(({vmid}) => vmid)).to.deep.equal([1, 2])
   })
 })
 

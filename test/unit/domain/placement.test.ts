@@ -97,6 +97,23 @@ describe('placement of a clone', () => {
     })
   })
 
+  it('the limits of other guests never exclude a node', () => {
+    const others = [100, 101].map((vmid) => ({...vm('a', vmid), memoryBytes: 60 * GIB}))
+    const placed = placeClone(requirements([template('a')], {starts: true}), cluster([node('a', 2)], others, SHARED))
+    expect(placed.candidates).to.have.length(1)
+  })
+
+  it('memory in use excludes a node only for a start, or under a ceiling of the user', () => {
+    const reasons = (more: Partial<CloneRequirements>) =>
+      placeClone(requirements([template('a')], more), cluster([node('a', 1)], [], SHARED)).rejected.map(
+        ({reason}) => reason,
+      )
+    expect(reasons({})).to.deep.equal([])
+    expect(reasons({starts: true})).to.deep.equal(['1 GiB of memory free, 2 GiB needed'])
+    expect(reasons({starts: true, memoryCeiling: 1.5})).to.deep.equal([])
+    expect(reasons({memoryCeiling: 0.5})).to.deep.equal(['0 B of memory left below 50%, 2 GiB needed'])
+  })
+
   it('ranks nodes that hide their memory last, and says so when all do', () => {
     const hidden: ClusterNode = {node: 'b', status: 'online'}
     const placed = placeClone(requirements([template('a')]), cluster([hidden, node('a', 12)], [], SHARED))
@@ -130,23 +147,6 @@ describe('placement of a clone', () => {
     ])
   })
 
-  it('placement counts configured memory up to the limit, as migrations do', () => {
-    const idle = [node('a', 60), node('b', 30)]
-    const promised: Guest = {...vm('a', 100), memoryBytes: 62 * GIB}
-    const place = (guests: Guest[], more?: Partial<CloneRequirements>) =>
-      placeClone(requirements([template('a')], more), cluster(idle, guests, SHARED))
-    expect(place([promised]).candidates.map((c) => c.node)).to.deep.equal(['b'])
-    expect(place([promised]).rejected).to.deep.equal([
-      {node: 'a', reason: '1 GiB of memory left below 90%, 2 GiB needed', lacks: 'memory'},
-    ])
-    expect(place([{...promised, status: 'stopped'}]).candidates[0]?.node).to.equal('a')
-    expect(place([promised], {memoryCeiling: 1.5}).rejected).to.deep.equal([])
-    expect(place([], {memoryCeiling: 0.1}).rejected.map((rejection) => rejection.lacks)).to.deep.equal([
-      'memory',
-      'memory',
-    ])
-  })
-
   it('needs a free VMID of the range that is set for a node', () => {
     const nodes = [node('a', 60), node('b', 30)]
     const guests = [vm('b', 200), vm('a', 201)]
@@ -173,12 +173,15 @@ describe('placement of a clone', () => {
         const copies = specs.flatMap((spec, i) => (spec.copy ? [template(`n${i}`, 9000 + i)] : []))
         fc.pre(copies.length > 0)
         const storages = specs.map((spec, i) => storage(`n${i}`, spec.shared ? 'nfs' : 'local', spec.shared))
-        const placed = placeClone(requirements(copies, {memoryBytes: need * GIB}), cluster(nodes, [], storages))
+        const placed = placeClone(
+          requirements(copies, {memoryBytes: need * GIB, starts: true}),
+          cluster(nodes, [], storages),
+        )
         expect(placed.candidates.length + placed.rejected.length).to.equal(nodes.length)
         for (const {node: name, source} of placed.candidates) {
           const spec = specs[Number(name.slice(1))]!
           expect(spec.status).to.equal('online')
-          expect(spec.free - 7).to.be.at.least(need)
+          expect(spec.free).to.be.at.least(need)
           if (source.node !== name) {
             const home = specs[Number(source.node.slice(1))]!
             expect([spec.shared, home.shared, home.status]).to.deep.equal([true, true, 'online'])

@@ -1,6 +1,5 @@
 import {expect} from 'chai'
 
-import {defaultStorage} from '../../../src/domain/storage/choose.js'
 import {describeStorage} from '../../../src/domain/storage/affinity.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 
@@ -26,12 +25,5 @@ describe('storage descriptions in prompts', () => {
 
   it('a storage description omits unknown values', () => {
     expect(describeStorage(all[3]!, all)).to.equal('thin (local to pve10)')
-  })
-
-  it('the hint for an ambiguous storage includes the descriptions', () => {
-    const chosen = defaultStorage('pve2', 'qemu', all, '--storage')
-    expect(chosen._unsafeUnwrapErr().hint).to.contain(
-      'nas (3 TiB free, shared by pve2, pve10), thin (80 GiB free, local to pve2)',
-    )
   })
 })

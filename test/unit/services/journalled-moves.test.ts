@@ -63,7 +63,14 @@ describe('journalled moves', () => {
         quorum: async () => ok(undefined),
         settled: async () =>
           ok({
-            nodes: [{node: 'n2', status: 'online', memoryBytes: 10 * GIB, memoryUsedBytes: 0}],
+            nodes: [
+              {
+                node: 'n2',
+                status: 'online',
+                memoryBytes: 10 * GIB,
+                memoryUsedBytes: seen.node === 'n2' && seen.status === 'running' ? 4 * GIB : 0,
+              },
+            ],
             guests: [guest(100, seen), guest(101, {node: 'n1', status: 'running'})],
             storages: [],
           }),

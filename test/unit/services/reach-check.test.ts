@@ -29,14 +29,15 @@ function setUp(bridges: Readonly<Record<string, readonly string[]>>, pci?: reado
     desired: ReachNeeds['bridges'],
     refused = new Map<string, string>(),
     devices: ReachNeeds['devices'] = [],
+    starts = true,
   ) =>
     check.placeWith(
       (out) => {
         const node = NODES.find((candidate) => !out.has(candidate))
-        return node === undefined ? err(failure('refused', [...out.values()].join('; '))) : ok(node)
+        return node === undefined ? err(failure('refused', [...out.values()].join('; '))) : ok({node})
       },
-      (node) => node,
-      () => ({bridges: desired, devices}),
+      ({node}) => node,
+      () => ({bridges: desired, devices, starts}),
       refused,
     )
   return {access, check, mappings, nodes, place, storages}
@@ -46,7 +47,7 @@ describe('node requirements of new guests', () => {
   it('chooses the best node that meets all requirements', async () => {
     const {nodes, place} = setUp({a: ['vmbr0'], b: ['vmbr1', 'vmbr0'], c: ['vmbr0', 'vmbr1']})
     const refused = new Map<string, string>()
-    expect((await place(['vmbr0', 'vmbr1'], refused))._unsafeUnwrap()).to.equal('b')
+    expect((await place(['vmbr0', 'vmbr1'], refused))._unsafeUnwrap().node).to.equal('b')
     expect([...refused]).to.deep.equal([['a', 'no bridge vmbr1, only vmbr0']])
     await place(['vmbr1'])
     expect(nodes.bridges.args.flat()).to.deep.equal(['a', 'b'])
@@ -58,35 +59,44 @@ describe('node requirements of new guests', () => {
     expect(message).to.equal('no bridge vmbr9, only w, x; no bridge vmbr9, only x; no bridge vmbr9, only x')
   })
 
+  it('a guest that stays stopped prefers a node with its bridge, and otherwise gets a warning', async () => {
+    const {place} = setUp({a: ['x'], b: ['x'], c: ['x', 'y']})
+    expect((await place(['y'], new Map(), [], false))._unsafeUnwrap()).to.deep.equal({node: 'c', warnings: []})
+    expect((await place(['z'], new Map(), [], false))._unsafeUnwrap()).to.deep.equal({
+      node: 'a',
+      warnings: ['the guest cannot start on a yet: no bridge z, only x'],
+    })
+  })
+
   it('skips the bridge check if the login cannot see bridges', async () => {
     const {nodes, place} = setUp({b: []})
-    expect((await place(['vmbr9']))._unsafeUnwrap()).to.equal('a')
-    expect((await place(['vmbr9'], new Map([['a', 'offline']])))._unsafeUnwrap()).to.equal('b')
+    expect((await place(['vmbr9']))._unsafeUnwrap().node).to.equal('a')
+    expect((await place(['vmbr9'], new Map([['a', 'offline']])))._unsafeUnwrap().node).to.equal('b')
     nodes.bridges.resetHistory()
-    expect((await place([]))._unsafeUnwrap()).to.equal('a')
+    expect((await place([]))._unsafeUnwrap().node).to.equal('a')
     sinon.assert.notCalled(nodes.bridges)
   })
 
   it('fails if the requested node lacks a requirement', async () => {
     const {check} = setUp({a: ['x']})
     const placed = await check.placeWith(
-      () => ok('a'),
-      (node) => node,
+      () => ok({node: 'a'}),
+      ({node}) => node,
       () => ({bridges: ['vmbr9'], devices: []}),
       new Map(),
     )
-    expect(placed._unsafeUnwrap()).to.equal('a')
+    expect(placed._unsafeUnwrap().node).to.equal('a')
   })
 
   it('looks for a node with the devices of a mapping, and asks for the mappings once', async () => {
     const {mappings, place} = setUp({}, [{id: 'gpu', nodes: ['c'], paths: [], live: false}])
     const refused = new Map<string, string>()
     const gpu = {key: 'hostpci0', kind: 'pci', mapping: 'gpu', live: false} as const
-    expect((await place([], refused, [gpu]))._unsafeUnwrap()).to.equal('c')
+    expect((await place([], refused, [gpu]))._unsafeUnwrap().node).to.equal('c')
     expect(refused.get('a')).to.equal('no mapped device for hostpci0 (pci:gpu)')
     sinon.assert.calledOnceWithExactly(mappings.list, 'pci')
     // One that is not listed may be hidden from this login.
-    expect((await place([], new Map(), [{...gpu, mapping: 'other'}]))._unsafeUnwrap()).to.equal('a')
+    expect((await place([], new Map(), [{...gpu, mapping: 'other'}]))._unsafeUnwrap().node).to.equal('a')
   })
 
   it('chooses a node that reports enough free space for the new volumes', async () => {
@@ -99,9 +109,9 @@ describe('node requirements of new guests', () => {
       check.placeWith(
         (out) => {
           const node = NODES.find((candidate) => !out.has(candidate))
-          return node === undefined ? err(failure('refused', [...out.values()].join('; '))) : ok(node)
+          return node === undefined ? err(failure('refused', [...out.values()].join('; '))) : ok({node})
         },
-        (node) => node,
+        ({node}) => node,
         () => ({
           bridges: [],
           devices: [],
@@ -113,9 +123,9 @@ describe('node requirements of new guests', () => {
         }),
         new Map(),
       )
-    expect((await place(1))._unsafeUnwrap()).to.equal('a')
-    expect((await place(2))._unsafeUnwrap()).to.equal('b')
-    expect((await place(6, true))._unsafeUnwrap()).to.equal('a')
+    expect((await place(1))._unsafeUnwrap().node).to.equal('a')
+    expect((await place(2))._unsafeUnwrap().node).to.equal('b')
+    expect((await place(6, true))._unsafeUnwrap().node).to.equal('a')
     const full = (await place(6))._unsafeUnwrapErr()
     expect(full.kind).to.equal('no-capacity')
     expect(full.message).to.match(/5 B free on node a, but 10 B .*9 B free on node b.*0 B free on node c/)
@@ -137,6 +147,6 @@ describe('node requirements of new guests', () => {
   it('skips the mapping check if the login cannot see mappings', async () => {
     const {place} = setUp({})
     const usb = {key: 'usb0', kind: 'usb', mapping: 'stick', live: false} as const
-    expect((await place([], new Map(), [usb]))._unsafeUnwrap()).to.equal('a')
+    expect((await place([], new Map(), [usb]))._unsafeUnwrap().node).to.equal('a')
   })
 })

@@ -48,10 +48,9 @@ describe('where templates are built', () => {
     expect(servedBy('pve2', 'nas', resources)).to.deep.equal(['pve2', 'pve10'])
   })
 
-  it('no template is built on an offline or unknown node, or without a chosen storage', () => {
+  it('no template is built on an offline or unknown node', () => {
     expect(spots(['pve3'])).to.contain('node-offline: ')
     expect(spots(['pve9'])).to.contain('not-found: node "pve9" not found')
-    expect(spots(['pve2'], layers())).to.contain('usage: pve2 has more than one storage')
   })
 })
 

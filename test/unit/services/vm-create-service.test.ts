@@ -165,7 +165,10 @@ describe('creating VMs', () => {
 
   it('places each VM after the previous ones, and none if one does not fit', async () => {
     const {service, creations} = setUp()
-    const requested = request({layers: {requested: {memoryBytes: 6 * GIB}, nodeDefaults: {}, defaults: {}}})
+    const requested = request({
+      start: true,
+      layers: {requested: {memoryBytes: 6 * GIB}, nodeDefaults: {}, defaults: {}},
+    })
     const plans = (await service.plan([{request: requested, count: 4}]))._unsafeUnwrap()
     expect(plans.map(({preview: {name, node, vmid}}) => `${name} ${node} ${vmid}`)).to.deep.equal([
       'web-1 a 101',

@@ -18,7 +18,7 @@ export default class BackupRestore extends BaseCommand {
   static override description = `You can restore a backup in three ways:
 - As a new guest: use --as NAME, or --vmid with a new VMID.
 - Over the original guest: use --in-place.
-- To bring back a deleted guest unchanged: use --vmid with its old VMID.
+- To bring back a deleted guest unchanged: use none of these flags, or --vmid with its old VMID.
 
 Restoring as a new guest never affects the original. A backup restored as a new guest gets new MAC addresses. By default, a backup restored as a new guest has its network disconnected, has no bind mounts, and does not start at boot.
 

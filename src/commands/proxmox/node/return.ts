@@ -11,7 +11,7 @@ export default class NodeReturn extends NodeMoveCommand {
   static override description = [
     'Undoes `homelab proxmox node drain`. The command migrates guests and their local disks back to the drained node, and starts the guests that `node drain` shut down. If `node drain` put the node into HA maintenance mode, `node return` ends that mode. Run `node return` on the same machine where you ran `node drain`.',
     'If some guests cannot move back to the drained node, the command moves the others and exits with code 9. Run `node return` again to retry the guests that did not move back.',
-    "Guests that return to a drained node may use as much of its memory as they did before `node drain` moved them. To set a different limit on the node's memory usage, use --memory-ceiling.",
+    "Guests that return to a drained node may use all of its memory. To set a limit on the node's memory usage, use --memory-ceiling.",
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1 --dry-run',

@@ -21,7 +21,7 @@ A node cannot run the guest if:
 - an HA rule keeps the guest off the node
 - the guest would push the node's memory usage over the memory limit
 
-A node's memory usage is the memory allocated to its running guests, plus any additional memory that the node uses. The limit on a node's memory usage is 90% unless you set --memory-ceiling, or placement.memoryCeiling in your context.
+Only memory in use counts, not the limits of other guests. The limit on a node's memory usage is 90% for an existing guest, and 100% for a new guest that starts, unless you set --memory-ceiling, or placement.memoryCeiling in your context.
 
 A node's placement score combines five weighted factors:
 - memory (100): free memory after placing the guest

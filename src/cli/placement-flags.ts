@@ -53,6 +53,13 @@ export function ceilingOf({'memory-ceiling': percent}: PlacementFlags): number |
   return percent === undefined ? undefined : percent / 100
 }
 
+/** For new and growing disks, which are never refused for their size on a thin storage that has free space. */
+export const overcommitWarningFlag = {
+  overcommit: Flags.boolean({
+    description: 'Do not warn if the disk can outgrow the free space of a thin-provisioned storage.',
+  }),
+}
+
 export const overcommitFlag = {
   overcommit: Flags.boolean({
     description:

@@ -144,8 +144,6 @@ describe('disks', () => {
       [5, 'storage-unknown', ['vm', 'disk', 'add', 'web', 'thim:1GiB']],
       [8, 'storage-not-on-node', ['vm', 'disk', 'add', 'web', 'second:1GiB']],
       [8, 'storage-content', ['vm', 'disk', 'add', 'web', 'isos:1GiB']],
-      [8, 'storage-full', ['vm', 'disk', 'add', 'web', 'thin:900GiB']],
-      [8, 'storage-full', ['vm', 'disk', 'resize', 'web', 'scsi0', '+900GiB']],
       [8, 'storage-content', ['vm', 'disk', 'move', 'web', 'scsi0', 'isos']],
       [8, 'volume-of-other', ['vm', 'disk', 'attach', 'web', 'thin:vm-101-disk-0']],
       [8, 'is-running', ['lxc', 'disk', 'move', 'proxy', 'rootfs', 'tank']],
@@ -163,10 +161,29 @@ describe('disks', () => {
     await refused(2, 'vm', 'disk', 'remove', 'web', 'scsi0')
   })
 
-  it('overprovisions a thin storage on request', async () => {
+  it('adds and grows disks beyond the free space of a thin storage, with a warning', async () => {
     await open('thin')
-    const added = await done('vm', 'disk', 'add', 'web', 'thin:900GiB', '--overcommit')
-    expect(added.disk.sizeBytes).to.equal(900 * GIB)
+    for (const argv of [
+      ['add', 'web', 'thin:900GiB'],
+      ['resize', 'web', 'scsi0', '+900GiB'],
+    ]) {
+      const silenced = await cluster.run(['proxmox', 'vm', 'disk', ...argv, '--overcommit', '--dry-run'])
+      expect([silenced.exitCode, silenced.stderr]).to.deep.equal([0, ''])
+      const {exitCode, stderr} = await cluster.run(['proxmox', 'vm', 'disk', ...argv])
+      expect(exitCode, stderr).to.equal(0)
+      expect(stderr).to.match(/warning: storage "thin" has .* free on node pve1, but the disk can grow by 900 GiB/)
+    }
+  })
+
+  it("uses the node's default storage for the first disk of a VM", async () => {
+    await open('thin')
+    const guests = cluster.simulator.world.store.of('guests')
+    guests.update(100, {config: {name: 'web'}})
+    const storages = cluster.simulator.world.store.of('storages')
+    for (const name of ['files', 'tank', 'nas']) storages.delete(name)
+    const planned = await done('vm', 'disk', 'add', 'web', '4GiB', '--dry-run')
+    expect(planned.disk.storage).to.equal('thin')
+    expect(planned.warnings.join()).to.contain('--storage')
   })
 
   it('refuses what a lock, the protection or a snapshot forbids', async () => {

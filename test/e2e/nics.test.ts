@@ -92,6 +92,12 @@ describe('NICs', () => {
     await refused(6, 'vm', 'nic', 'remove', 'web', 'net0')
   })
 
+  it('connects the first NIC of a guest to vmbr0', async () => {
+    await open()
+    await done('vm', 'nic', 'remove', 'web', 'net0')
+    expect((await done('vm', 'nic', 'add', 'web', 'vlan=20')).nic).to.include({bridge: 'vmbr0'})
+  })
+
   it('skips the bridge check if the login cannot see the bridges', async () => {
     await open()
     cluster.meddle = ({path}) =>

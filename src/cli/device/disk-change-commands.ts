@@ -1,4 +1,4 @@
-import {overcommitFlag} from '../placement-flags.js'
+import {overcommitFlag, overcommitWarningFlag} from '../placement-flags.js'
 import {Args, Flags} from '@oclif/core'
 import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
 import {defined} from '../../domain/defined.js'
@@ -34,7 +34,7 @@ export abstract class GuestDiskMoveCommand extends DeviceChangeCommand<DiskArgs<
   }
 }
 
-const resizeFlags = {...deviceFlags, ...overcommitFlag}
+const resizeFlags = {...deviceFlags, ...overcommitWarningFlag}
 
 /** Grows a disk; it cannot shrink. */
 export abstract class GuestDiskResizeCommand extends DeviceChangeCommand<

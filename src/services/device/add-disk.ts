@@ -12,6 +12,7 @@ import {
   readDisk,
   type GuestDisk,
 } from '../../domain/device/disks.js'
+import {defaultStorage} from '../../domain/storage/choose.js'
 import {topicOf, guestLabel, guestNoun, type GuestType} from '../../domain/guest.js'
 import {readRequestedDisk, type RequestedDisk} from '../../domain/device/requested-disk.js'
 import type {StorageState, Volume} from '../../repositories/storage/node-storages.js'
@@ -27,6 +28,7 @@ interface Placed {
   /** State of the storage for a new volume, as the node reports it. */
   readonly state?: StorageState
   readonly sizeBytes?: number
+  readonly warnings?: readonly string[]
 }
 
 /** Adds disks to guests: new ones, existing volumes, and copies of others. */
@@ -82,19 +84,20 @@ export class DiskPlaceService extends Service {
         )
     }
 
-    const storage = spec.storage ?? desired.storage ?? usualStorage(target)
-    if (storage === undefined) {
-      return failAsync('usage', `no storage given for the new disk of ${guestLabel(guest)}`, {
-        hint: 'Use STORAGE:SIZE, e.g. local-lvm:32GiB, or add --storage',
-      })
-    }
-
-    return slotFor(target, spec, desired).asyncAndThen((placed) => {
-      const location = {...placed, storage}
+    const location = slotFor(target, spec, desired).asyncAndThen((placed) =>
+      this.storageFor(target, spec.storage ?? desired.storage).map((chosen) => ({...placed, ...chosen})),
+    )
+    return location.andThen((placed): ResultAsync<Placed, Failure> => {
+      const {storage} = placed
       if (source.kind === 'new') {
         return this.storages
-          .require({...requirements, storage, bytes: source.sizeBytes})
-          .map((state) => ({...location, state, sizeBytes: source.sizeBytes}))
+          .requireForEmptyDisk({...requirements, storage, bytes: source.sizeBytes})
+          .map(({state, warnings}) => ({
+            ...placed,
+            state,
+            sizeBytes: source.sizeBytes,
+            warnings: [...placed.warnings, ...warnings],
+          }))
       }
 
       return this.importable(source.from, desired.workingStorage)
@@ -102,12 +105,29 @@ export class DiskPlaceService extends Service {
         .andThen((volume) => checkImportable(guestNoun(type), volume))
         .andThen((volume) =>
           this.storages.require({...requirements, storage, bytes: volume.sizeBytes ?? 0}).map((state) => ({
-            ...location,
+            ...placed,
             state,
             ...(volume.sizeBytes !== undefined && {sizeBytes: volume.sizeBytes}),
           })),
         )
     })
+  }
+
+  /** The requested storage, that of the guest's first disk, or the node's default. */
+  private storageFor(
+    target: DeviceTarget,
+    requested: string | undefined,
+  ): ResultAsync<{storage: string; warnings: string[]}, Failure> {
+    const known = requested ?? usualStorage(target)
+    if (known !== undefined) return okAsync({storage: known, warnings: []})
+    const {guest} = target
+    return this.cluster
+      .resources('storage')
+      .andThen(({storages}) => defaultStorage(guest.node, guest.type, storages, '--storage'))
+      .map((storage) => ({
+        storage,
+        warnings: [`${guestLabel(guest)} has no disk yet, so storage ${storage} is used. To choose another: --storage`],
+      }))
   }
 
   /**
@@ -128,7 +148,7 @@ export class DiskPlaceService extends Service {
   }
 
   private planned(target: DeviceTarget, placed: Placed, desired: RequestedDisk): PlannedChange {
-    const {key, sizeBytes, spec, state, storage} = placed
+    const {key, sizeBytes, spec, state, storage, warnings = []} = placed
     const {guest} = target
     const {type} = guest
     const value = diskValue(spec, storage)
@@ -148,7 +168,7 @@ export class DiskPlaceService extends Service {
       action: desired.action,
       key,
       facts: {disk},
-      warnings: ineffective(target, key, spec),
+      warnings: [...warnings, ...ineffective(target, key, spec)],
       set: values,
     }
   }

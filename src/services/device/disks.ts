@@ -89,9 +89,10 @@ export class DiskService extends Service {
             if (bytes === disk.sizeBytes) return okAsync(planned)
             const size = proxmoxSize(bytes)
             return this.storages
-              .require({node: guest.node, storage, bytes: bytes - previousSizeBytes, overcommit})
-              .map(() => ({
+              .requireForEmptyDisk({node: guest.node, storage, bytes: bytes - previousSizeBytes, overcommit})
+              .map(({warnings}) => ({
                 ...planned,
+                warnings,
                 facts: {disk: {...disk, sizeBytes: bytes}, previousSizeBytes},
                 commands: [guestCommand(type, 'resize', [guest.vmid, key, size])],
                 send: () => this.changes.devices.resize(guest, key, size, settings.digest),

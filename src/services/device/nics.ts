@@ -23,6 +23,9 @@ import {Service} from '../service.js'
 /** Options of a NIC to change, by their names in Proxmox VE; undefined removes an option. */
 export type NicChanges = Readonly<Record<string, string | undefined>>
 
+/** The bridge that the installer of Proxmox VE creates. */
+const DEFAULT_BRIDGE = 'vmbr0'
+
 /** Manages the NICs of VMs and containers. */
 export class NicService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
@@ -34,7 +37,7 @@ export class NicService extends Service {
 
   /**
    * Adds a NIC with the next free key.
-   * @param text `bridge=vmbr0,vlan=20,model=virtio,firewall`; default: the bridge of the guest's first NIC
+   * @param text `bridge=vmbr0,vlan=20,model=virtio,firewall`; default: the bridge of the guest's first NIC, or vmbr0
    */
   add(type: GuestType, nameOrId: string, text: string): ResultAsync<DevicePlan, Failure> {
     return parseNetSpec(text, type).asyncAndThen((spec) =>
@@ -115,17 +118,11 @@ export class NicService extends Service {
   }
 }
 
-/** Adds the bridge of the guest's first NIC and, for a container, a free interface name. */
+/** Adds the default bridge and, for a container, a free interface name. */
 function completed({guest, settings}: DeviceTarget, spec: NetSpec): Result<NetSpec, Failure> {
   const {type} = guest
   const nics = nicsOf(type, settings)
-  const bridge = spec.get('bridge') ?? nics.find((nic) => nic.bridge !== undefined)?.bridge
-  if (bridge === undefined) {
-    return fail('usage', `no bridge given for the new NIC of ${guestLabel(guest)}`, {
-      hint: 'Add one: bridge=vmbr0',
-    })
-  }
-
+  const bridge = spec.get('bridge') ?? nics.find((nic) => nic.bridge !== undefined)?.bridge ?? DEFAULT_BRIDGE
   if (type === 'qemu') return ok(new Map([...spec, ['bridge', bridge]]))
   const name = spec.get('name') ?? freeInterface(settings)
   const rival = nics.find((nic) => nic.interface === name || nic.next?.interface === name)

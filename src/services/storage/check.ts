@@ -44,6 +44,20 @@ export class StorageCheck extends Service {
     })
   }
 
+  /**
+   * Like `require`, for a new or growing disk that nothing is written to yet. It takes no space on a thin storage, so a
+   * size above the free space is only a warning there, and `overcommit` omits the warning.
+   */
+  requireForEmptyDisk(requirements: SpaceNeed): ResultAsync<{state: StorageState; warnings: string[]}, Failure> {
+    const {bytes = 0, node, overcommit, storage} = requirements
+    return this.require({...requirements, overcommit: true}).map((state) => {
+      const {freeBytes = Infinity} = state
+      if (overcommit === true || bytes <= freeBytes) return {state, warnings: []}
+      const shortage = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}, but the disk can grow by ${formatSize(bytes)}`
+      return {state, warnings: [`${shortage}. If the storage fills up, all guests on it stop working`]}
+    })
+  }
+
   volume(node: string, volume: string): ResultAsync<Volume, Failure> {
     const storage = storageOf(volume)
     if (storage === undefined) {

@@ -64,14 +64,12 @@ describe('placing a disk', () => {
 
   it('a new disk must fit in the free space, except on thin storages', async () => {
     expect(await outcomeOf('files:100GiB')).to.equal('qm set 100 --scsi0 files:100,format=qcow2')
-    expect(await outcomeOf('files:101GiB')).to.equal('no-capacity storage-full')
-    expect(await outcomeOf('files:101GiB,format=raw', true)).to.equal('qm set 100 --scsi0 files:101,format=raw')
+    expect(await outcomeOf('files:101GiB')).to.equal('qm set 100 --scsi0 files:101,format=qcow2')
     expect(await outcomeOf('thick:101GiB', true)).to.equal('no-capacity storage-full')
     expect(await outcomeOf('off:1GiB')).to.equal('refused storage-inactive')
   })
 
   it('takes the storage of the first disk when none is named', async () => {
-    expect(await outcomeOf('4GiB')).to.equal('usage')
     expect(await outcomeOf('4GiB', false, {virtio0: 'thick:vm-100-disk-0,size=1G'})).to.equal(
       'qm set 100 --virtio1 thick:4',
     )

@@ -1,4 +1,4 @@
-import {overcommitFlag} from '../../../../cli/placement-flags.js'
+import {overcommitWarningFlag} from '../../../../cli/placement-flags.js'
 import {containerPlaceFlags, newDiskArgs, GuestDiskPlaceCommand} from '../../../../cli/device/disk-add-commands.js'
 
 export default class LxcDiskAdd extends GuestDiskPlaceCommand {
@@ -12,5 +12,5 @@ The DISK argument accepts these options: backup, ro, quota, acl, replicate=no an
     '<%= config.bin %> <%= command.id %> dns local-lvm:8GiB,backup,ro --mount /srv/www --slot mp3',
   ]
   static override args = newDiskArgs
-  static override flags = {...containerPlaceFlags, ...overcommitFlag}
+  static override flags = {...containerPlaceFlags, ...overcommitWarningFlag}
 }

@@ -1,4 +1,4 @@
-import {overcommitFlag} from '../../../../cli/placement-flags.js'
+import {overcommitWarningFlag} from '../../../../cli/placement-flags.js'
 import {newDiskArgs, GuestDiskPlaceCommand, vmPlaceFlags} from '../../../../cli/device/disk-add-commands.js'
 
 export default class VmDiskAdd extends GuestDiskPlaceCommand {
@@ -12,5 +12,5 @@ The DISK argument accepts these options: ssd, discard, iothread, cache=MODE, bac
     '<%= config.bin %> <%= command.id %> web nas:8GiB,format=qcow2,backup=no --bus virtio --dry-run',
   ]
   static override args = newDiskArgs
-  static override flags = {...vmPlaceFlags, ...overcommitFlag}
+  static override flags = {...vmPlaceFlags, ...overcommitWarningFlag}
 }

@@ -189,8 +189,6 @@ describe('files on storages', () => {
       ],
       ['an unknown storage', 5, 'not-found', ['--storage', 'file'], /storage "file" not found/],
       ['an unknown node', 5, 'not-found', ['--node', 'pve9'], /node "pve9" not found/],
-      ['no choice among several', 2, 'usage', [], /more than one storage for ISO images/],
-      ['no node of several', 2, 'usage', ['--storage', 'files'], /several nodes have their own storage "files"/],
       [
         'a wrong extension',
         2,
@@ -207,6 +205,15 @@ describe('files on storages', () => {
         expect(error.message).to.match(message)
       })
     }
+
+    it('chooses among several storages, says so, and prefers the one that has the file', async () => {
+      cluster = await startCluster()
+      const {exitCode, stderr} = await cluster.run(['proxmox', 'iso', 'upload', file('a.iso')])
+      expect(exitCode, stderr).to.equal(0)
+      expect(stderr).to.contain('using storage nas on pve1. To choose another: --storage, --node')
+      await done('iso', 'upload', file('b.iso'), '--storage', 'local', '--node', 'pve2')
+      expect((await refused(6, 'iso', 'upload', file('b.iso'))).message).to.match(/local:iso\/b\.iso.*pve2/)
+    })
 
     it('a file that is there already is refused, and replaced with --force', async () => {
       cluster = await startCluster()
@@ -273,10 +280,11 @@ describe('files on storages', () => {
       expect((await cluster.run(['proxmox', 'storage', 'content', 'nas'])).stderr).to.equal('')
     })
 
-    it('a download that the web server does not have is refused', async () => {
+    it('a download that the web server does not describe is still tried', async () => {
       cluster = await startCluster()
-      const error = await refused(8, 'iso', 'download', `${url}/missing.iso`, '--storage', 'nas')
-      expect(error.hint).to.contain('--no-preview')
+      const missing = await cluster.run(['proxmox', 'iso', 'download', `${url}/missing.iso`, '--storage', 'nas'])
+      expect(missing.exitCode).to.equal(7)
+      expect(missing.stderr).to.contain('warning: the name and size of the file are unknown')
       expect((await refused(2, 'iso', 'download', 'ftp://x/y.iso', '--storage', 'nas')).code).to.equal('usage')
       const image = await refused(8, 'image', 'download', `${url}/noble.img`, '--storage', 'nas')
       expect(image.message).to.contain('cannot hold disk images')

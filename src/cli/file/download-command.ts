@@ -6,11 +6,11 @@ import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
 import {dryRunFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {contentOf, checksumFlags, checksumFrom, placeFlags} from './flags.js'
-import {transferredText} from './table.js'
+import {contentOf, checksumFlags, checksumFrom, destinationFlags} from './flags.js'
+import {chosenStorageText, transferredText} from './table.js'
 
 export const downloadFlags = {
-  ...placeFlags,
+  ...destinationFlags,
   name: textFlag('File name to save as. Default: the name from the web server or the URL.', 'NAME'),
   ...checksumFlags,
   preview: Flags.boolean({
@@ -51,6 +51,7 @@ If you pass a checksum, a download that does not match is discarded. Without a c
     const {source} = parsed.args as unknown as {source: string}
     const flags = parsed.flags as unknown as DownloadFlags
     const plan = await this.unwrap(this.plan(await this.use(FileDownloadService), source, flags))
+    if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {
       planned: plannedText,
       done: (downloaded) => transferredText('downloaded', downloaded),

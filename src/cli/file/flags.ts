@@ -16,9 +16,19 @@ export function contentOf([, topic]: readonly string[]): FileContent {
   return contents.find((content) => FILE_KINDS[content].topic === topic) ?? 'iso'
 }
 
+/** Flags that say where a new file goes. */
+export const destinationFlags = {
+  storage: textFlag(
+    'Storage for the file. Default: a storage that already has the file, else a shared storage, else a local one.',
+    'NAME',
+  ),
+  node: textFlag('Node whose storage gets the file. Default: chosen with the storage.', 'NAME'),
+}
+
+/** Flags that say where an existing file is. */
 export const placeFlags = {
-  storage: textFlag('Storage to use. --storage is required if more than one storage could hold the file.', 'NAME'),
-  node: textFlag('Node to use. --node is required if several nodes have a local storage with the same name.', 'NAME'),
+  storage: textFlag('Storage to use. --storage is required if more than one storage has the file.', 'NAME'),
+  node: textFlag('Node to use. --node is required if several nodes have the file on a local storage.', 'NAME'),
 }
 
 const checksumFlag = Flags.custom<Checksum>({

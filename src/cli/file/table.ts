@@ -15,6 +15,11 @@ export const fileColumns: readonly Column<VolumeFile>[] = [
   {key: 'shared', default: false},
 ]
 
+/** Names a storage that was chosen from several, and the flags that change it. */
+export function chosenStorageText({node, storage}: {readonly node: string; readonly storage: string}): string {
+  return `using storage ${storage} on ${node}. To choose another: --storage, --node`
+}
+
 /** Describes a transferred file, e.g. `uploaded nas:iso/debian.iso, 3 GiB, sha256 9f86…`. */
 export function transferredText(
   verb: string,

@@ -6,8 +6,8 @@ import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
 import {dryRunFlag, fileSizeFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import {uploadSource} from '../process/upload-source.js'
-import {contentOf, checksumFlags, checksumFrom, placeFlags} from './flags.js'
-import {transferredText} from './table.js'
+import {contentOf, checksumFlags, checksumFrom, destinationFlags} from './flags.js'
+import {chosenStorageText, transferredText} from './table.js'
 
 /** Uploads a local file, or the data on stdin, to a storage. */
 export abstract class FileUploadCommand extends BaseCommand {
@@ -18,7 +18,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     file: Args.string({description: 'Path of the local file, or - to read from stdin.', required: true}),
   }
   static override flags = {
-    ...placeFlags,
+    ...destinationFlags,
     name: textFlag('File name to save as. Default: the local file name.', 'NAME'),
     ...checksumFlags,
     verify: Flags.boolean({
@@ -62,6 +62,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
       uploads.plan({content, name, source, node, storage, checksum, verify, overwrite, ignoreSpace}),
     )
     if (!plan.preview.volume.endsWith(`/${name}`)) this.note(`the file will be stored as ${plan.preview.volume}`)
+    if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {
       planned: plannedText,
       done: (uploaded) => transferredText(uploaded.replaced ? 'replaced' : 'uploaded', uploaded),

@@ -12,7 +12,7 @@ import {Service} from '../service.js'
 import {insufficientSpace} from '../storage/check.js'
 import {TaskService} from '../task/tasks.js'
 import {fileFrom} from './files.js'
-import type {FilePlace} from './place.js'
+import type {FilePlace, FilePlaces} from './place.js'
 
 /** A file that is being copied to a storage. */
 export interface FileTransfer {
@@ -47,6 +47,16 @@ export class FileTransfers extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
   private readonly tasks = this.pve.service(TaskService)
   readonly #downloads = new Map<string, Promise<Result<TransferredFile, Failure>>>()
+
+  /** The best storage that already has the file, so that a repeated command makes no second copy; or else the best one. */
+  async choosePlace(content: FileContent, name: string, places: FilePlaces): Promise<FilePlace> {
+    if (places.length === 1) return places[0]
+    // A storage that cannot be listed must not prevent the use of another.
+    const existing = await Promise.all(
+      places.map((place) => this.findExisting({content, name, place}).unwrapOr(undefined)),
+    )
+    return places.find((_, index) => existing[index] !== undefined) ?? places[0]
+  }
 
   /** The file with that name on the storage. */
   findExisting({content, name, place}: FileTransfer): ResultAsync<Volume | undefined, Failure> {

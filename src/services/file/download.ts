@@ -1,4 +1,4 @@
-import {err, ok, okAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findAppliances} from '../../domain/file/appliance.js'
@@ -14,11 +14,12 @@ import {Service} from '../service.js'
 import {deleteCommand, FileTransfers, volumeId, type TransferredFile, type Download} from './arrival.js'
 import {fileFrom} from './files.js'
 import {
-  chooseFileStorage,
   namedStorage,
+  rankFileStorages,
   requireContent,
   requireOci,
   type FilePlace,
+  type FilePlaces,
   type PlacementRequest,
 } from './place.js'
 
@@ -46,6 +47,8 @@ export interface DownloadPreview {
   readonly sizeBytes?: number
   /** False if the file already exists. */
   readonly changes: boolean
+  /** Set if the storage was chosen from several. */
+  readonly chosen?: boolean
 }
 
 export interface DownloadedFile extends TransferredFile {
@@ -59,6 +62,16 @@ export type DownloadPlan = Plan<DownloadPreview, DownloadedFile>
 interface PlannedDownload extends Download {
   readonly from: string
   readonly checksum?: Checksum | undefined
+}
+
+/** A download whose storage has not been chosen yet. */
+interface RequestedDownload extends Omit<PlannedDownload, 'place' | 'task'> {
+  readonly places: FilePlaces
+  readonly task: {
+    readonly type: Download['task']['type']
+    readonly start: (place: FilePlace) => ResultAsync<string, Failure>
+  }
+  readonly warnings?: readonly string[]
 }
 
 /** Downloads files to storages. The nodes fetch the files themselves. */
@@ -79,14 +92,17 @@ export class FileDownloadService extends Service {
       ? requireContent(this.releases, content)
       : this.requireUnpacking(content))
     if (supported.isErr()) return err(supported.error)
-    const place = await this.place(content, request)
-    if (place.isErr()) return err(place.error)
-    const {node, storage} = place.value
+    const places = await this.places(content, request)
+    if (places.isErr()) return err(places.error)
+    const [{node}] = places.value
     const facts: Result<UrlFacts, Failure> = request.preview
       ? await this.downloads.facts(node, request.url, anyCertificate)
       : ok({})
-    // If the login may not query the URL's metadata, use the file name from the URL.
-    if (facts.isErr() && facts.error.kind !== 'permission') return err(notPreviewed(facts.error))
+    // The login may lack the privilege for this query, and some web servers reject its HEAD request but serve the file.
+    const unanswered = facts.isErr() ? facts.error : undefined
+    if (unanswered !== undefined && !['permission', 'unexpected'].includes(unanswered.kind)) return err(unanswered)
+    const warnings =
+      unanswered?.kind === 'unexpected' ? [`the name and size of the file are unknown: ${unanswered.message}`] : []
     const {filename, sizeBytes} = facts.unwrapOr<UrlFacts>({})
     const found = downloadedName(content, filename ?? nameInUrl(url.value) ?? '')
     const name = storedName(content, request.name ?? found.name)
@@ -103,46 +119,49 @@ export class FileDownloadService extends Service {
     }
     return this.plan({
       content,
-      place: place.value,
+      places: places.value,
       name: name.value,
       from: request.url,
       sizeBytes: compression === undefined ? sizeBytes : undefined,
       checksum,
-      task: {type: 'download', start: () => this.downloads.start(node, storage, options)},
+      task: {type: 'download', start: (place) => this.downloads.start(place.node, place.storage, options)},
+      warnings,
     })
   }
 
   /** Plans the download of a container template of the catalogue: `debian-12`. */
   async planAppliance(word: string, request: PlacementRequest): Promise<Result<DownloadPlan, Failure>> {
-    const place = await this.place('vztmpl', request)
-    if (place.isErr()) return err(place.error)
-    const {node, storage} = place.value
+    const places = await this.places('vztmpl', request)
+    if (places.isErr()) return err(places.error)
+    const [{node}] = places.value
     const found = (await this.templates.offered(node)).andThen((offered) => findAppliances(offered, word))
     if (found.isErr()) return err(found.error.kind === 'not-found' ? notOffered(word, found.error) : found.error)
     const name = found.value[0]?.file ?? word
-    const start = () => this.templates.download(node, storage, name)
-    return this.plan({content: 'vztmpl', place: place.value, name, from: name, task: {type: 'download', start}})
+    const start = (place: FilePlace) => this.templates.download(place.node, place.storage, name)
+    return this.plan({content: 'vztmpl', places: places.value, name, from: name, task: {type: 'download', start}})
   }
 
   /** Plans the download of an image of a registry as a container template. */
   async planOci(reference: OciReference, request: PlacementRequest): Promise<Result<DownloadPlan, Failure>> {
     const supported = await requireOci(this.releases)
     if (supported.isErr()) return err(supported.error)
-    const place = await this.place('vztmpl', request)
-    if (place.isErr()) return err(place.error)
-    const {node, storage} = place.value
+    const places = await this.places('vztmpl', request)
+    if (places.isErr()) return err(places.error)
+    const [{node}] = places.value
     const {repository} = reference
     const tag = (await this.templates.ociTags(node, repository)).andThen((tags) => requireTag(reference, tags))
     if (tag.isErr()) return err(tag.error)
     const image = `${repository}:${tag.value}`
     const name = ociFileName({repository, tag: tag.value})
-    const start = () => this.templates.ociPull(node, storage, image, name)
+    const start = (place: FilePlace) => this.templates.ociPull(place.node, place.storage, image, name)
     const task = {type: 'ociregistrypull' as const, start}
-    return this.plan({content: 'vztmpl', place: place.value, name, from: `oci:${image}`, task})
+    return this.plan({content: 'vztmpl', places: places.value, name, from: `oci:${image}`, task})
   }
 
-  private async plan(download: PlannedDownload): Promise<Result<DownloadPlan, Failure>> {
-    const {checksum, content, from, name, place, sizeBytes} = download
+  private async plan(requested: RequestedDownload): Promise<Result<DownloadPlan, Failure>> {
+    const {checksum, content, from, name, places, sizeBytes, task, warnings = []} = requested
+    const place = await this.arrivals.choosePlace(content, name, places)
+    const download = {...requested, place, task: {type: task.type, start: () => task.start(place)}}
     const existing = await this.arrivals.findExisting(download)
     if (existing.isErr()) return err(existing.error)
     const present = existing.value
@@ -159,8 +178,10 @@ export class FileDownloadService extends Service {
           from,
           ...defined({sizeBytes}),
           changes,
+          ...(places.length > 1 && {chosen: true}),
         },
         changes,
+        warnings,
         apply: (options) =>
           (present === undefined
             ? this.arrivals.download(download, options)
@@ -174,9 +195,9 @@ export class FileDownloadService extends Service {
     )
   }
 
-  private async place(content: FileContent, request: PlacementRequest): Promise<Result<FilePlace, Failure>> {
+  private async places(content: FileContent, request: PlacementRequest): Promise<Result<FilePlaces, Failure>> {
     return (await this.cluster.resources(undefined, namedStorage(request))).andThen((resources) =>
-      chooseFileStorage(content, resources, request),
+      rankFileStorages(content, resources, request),
     )
   }
 
@@ -210,15 +231,6 @@ function alreadyThere(download: PlannedDownload, there: Volume): Failure {
     hint: `Choose another name with --name, or delete the file first: ${deleteCommand(download)}`,
     details: {volume, ...defined({sizeBytes: there.sizeBytes, urlSizeBytes: sizeBytes})},
   })
-}
-
-function notPreviewed(failed: Failure): Failure {
-  return {
-    ...failed,
-    kind: failed.kind === 'unexpected' ? 'refused' : failed.kind,
-    hint: 'The node could not read the name and size of the file from the web server. Check the address, or skip this step with --no-preview',
-    details: {...failed.details, reason: 'preview'},
-  }
 }
 
 function notOffered(word: string, failed: Failure): Failure {

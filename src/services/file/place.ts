@@ -18,32 +18,38 @@ export interface PlacementRequest {
 /** A storage on one of its nodes. */
 export type FilePlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'> & {readonly node: string}
 
+/** The storages that can take a file, the best first. */
+export type FilePlaces = readonly [FilePlace, ...FilePlace[]]
+
 /**
- * Chooses the storage for a new file.
- * Fails with `not-found` for an unknown node or storage, `node-offline`, `refused` if no suitable storage is active,
- * and `usage` if the user must choose between several.
- * @param near the preferred nodes of a shared storage, the best first
+ * Ranks the storages for a new file: shared storages first, because all their nodes can use the file, then those on a
+ * preferred node, then by free space.
+ * Fails with `not-found` for an unknown node or storage, `node-offline`, and `refused` if no suitable storage is active.
+ * @param near the preferred nodes, the best first
  */
-export function chooseFileStorage(
+export function rankFileStorages(
   content: FileContent,
   resources: ClusterResources,
   request: PlacementRequest,
   near: readonly string[] = [],
-): Result<FilePlace, Failure> {
+): Result<FilePlaces, Failure> {
   const unknown = checkNodeAndStorage(resources, request)
   if (unknown !== undefined) return err(unknown)
-  const desired = storagesForContent(content, resources, {node: request.node})
-  const suitable = request.storage === undefined ? desired : desired.filter(({storage}) => storage === request.storage)
-  const places = suitable.filter(
-    (nodeStorage, index) => !nodeStorage.shared || suitable.findIndex((each) => isSame(each, nodeStorage)) === index,
-  )
-  const [only, another] = places
-  if (only === undefined) return err(noPlace(content, resources, request, desired))
-  if (another !== undefined) return err(severalPlaces(content, resources, request, places))
-  const nodes = nodesOf(only, resources)
-  const candidates = suitable.map(({node}) => node).sort(naturalOrder)
-  const node = near.find((nodeName) => candidates.includes(nodeName)) ?? candidates[0] ?? only.node
-  return ok({node, nodes, storage: only.storage, shared: only.shared})
+  const distance = ({node}: NodeStorage): number => (near.includes(node) ? near.indexOf(node) : near.length)
+  const freeBytes = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
+  // One entry for each storage; for a shared storage, that of the nearest node.
+  const [best, ...others] = storagesForContent(content, resources, request)
+    .sort((a, b) => distance(a) - distance(b) || naturalOrder(a.node, b.node))
+    .filter((entry, index, all) => all.findIndex((other) => isSame(other, entry)) === index)
+    .sort((a, b) => Number(b.shared) - Number(a.shared) || distance(a) - distance(b) || freeBytes(b) - freeBytes(a))
+    .map((entry) => ({
+      node: entry.node,
+      nodes: nodesOf(entry, resources),
+      storage: entry.storage,
+      shared: entry.shared,
+    }))
+  if (best !== undefined) return ok([best, ...others])
+  return err(noPlace(content, resources, request, storagesForContent(content, resources, {node: request.node})))
 }
 
 export function namedStorage({storage}: PlacementRequest): 'all' | readonly string[] {
@@ -160,31 +166,6 @@ function noPlace(
     hint,
     details: {reason: 'storage-content', storage, content: first.content},
   })
-}
-
-function severalPlaces(
-  content: FileContent,
-  {storages}: ClusterResources,
-  {storage}: PlacementRequest,
-  places: readonly NodeStorage[],
-): Failure {
-  const described = places.map((nodeStorage) => describeStorage(nodeStorage, storages)).join(', ')
-  const details = {
-    places: places.map((nodeStorage) => ({
-      storage: nodeStorage.storage,
-      node: nodeStorage.node,
-      shared: nodeStorage.shared,
-    })),
-  }
-  return storage === undefined
-    ? failure('usage', `there is more than one storage for ${FILE_KINDS[content].plural}`, {
-        hint: `Choose one with --storage NAME, and with --node NAME if several nodes have it: ${described}`,
-        details,
-      })
-    : failure('usage', `several nodes have their own storage "${storage}"`, {
-        hint: `Choose one with --node NAME: ${described}`,
-        details,
-      })
 }
 
 function isSame(a: NodeStorage, b: NodeStorage): boolean {

@@ -14,7 +14,7 @@ import {Service} from '../service.js'
 import {FileTransfers, volumeId, type TransferredFile, type FileTransfer} from './arrival.js'
 import {fileFrom} from './files.js'
 import {digestOf, hashedSource, unreadable} from './hashed-source.js'
-import {chooseFileStorage, namedStorage, requireContent, type PlacementRequest} from './place.js'
+import {namedStorage, rankFileStorages, requireContent, type PlacementRequest} from './place.js'
 
 import type {Checksum} from '../../domain/file/image.js'
 import type {TaskSummary} from '../../domain/task/task.js'
@@ -45,6 +45,8 @@ export interface UploadPreview {
   readonly receiver?: string
   /** True if the upload replaces a file with the same name. */
   readonly replaces: boolean
+  /** Set if the storage was chosen from several. */
+  readonly chosen?: boolean
 }
 
 export interface UploadedFile extends TransferredFile {
@@ -89,14 +91,15 @@ export class FileUploadService extends Service {
     if (entrances.isErr()) return err(entrances.error)
     const {answering, reachable} = entrances.value
     // Prefer nodes that are directly reachable. Any other node receives the file through a second node.
-    const place = chooseFileStorage(content, resources.value, request, [
+    const places = rankFileStorages(content, resources.value, request, [
       ...(answering ? [answering] : []),
       ...reachable,
     ])
-    if (place.isErr()) return err(place.error)
-    const {node, storage} = place.value
+    if (places.isErr()) return err(places.error)
+    const place = await this.arrivals.choosePlace(content, name.value, places.value)
+    const {node, storage} = place
     const receiver = reachable.includes(node) ? node : answering
-    const upload = {content, place: place.value, name: name.value, sizeBytes, checksum, receiver, source, verify}
+    const upload = {content, place, name: name.value, sizeBytes, checksum, receiver, source, verify}
     const existing = await this.arrivals.findExisting(upload)
     if (existing.isErr()) return err(existing.error)
     const before = existing.value
@@ -108,12 +111,13 @@ export class FileUploadService extends Service {
     return ok(
       makePlan({
         preview: {
-          volume: volumeId(content, place.value, name.value),
+          volume: volumeId(content, place, name.value),
           storage,
           node,
           sizeBytes,
           ...defined({receiver}),
           replaces: before !== undefined,
+          ...(places.value.length > 1 && {chosen: true}),
         },
         apply: (options) => new ResultAsync(this.send({...upload, before}, options)),
       }),

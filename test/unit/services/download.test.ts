@@ -31,6 +31,7 @@ async function plan({facts = {filename: 'a.iso', sizeBytes: 10}, release = '9.2'
   const downloads = pve.stub(DownloadRepository)
   downloads.facts.callsFake(() => ('kind' in facts ? errAsync(facts) : okAsync(facts as never)))
   const arrivals = pve.stub(FileTransfers)
+  arrivals.choosePlace.callsFake(async (_content, _name, [best]) => best)
   arrivals.findExisting.callsFake((() => okAsync(there)) as never)
   arrivals.checkFreeSpace.callsFake((async () => ok(undefined)) as never)
   const base = {url: ADDRESS, content: 'iso', preview: true, anyCertificate: false} as const
@@ -53,7 +54,11 @@ describe('a download', () => {
     ['has the name that was given', {request: {name: 'c.iso'}}, 'downloads x:iso/c.iso 10'],
     ['refuses a name that is none', {request: {name: 'c.txt'}}, 'usage'],
     ['is possible where the login may not ask', {facts: failure('permission', 'no')}, 'downloads x:iso/a.iso'],
-    ['is refused when the web server has no such file', {facts: failure('unexpected', '404')}, 'refused'],
+    [
+      'is tried if the web server does not describe the file',
+      {facts: failure('unexpected', '404')},
+      'downloads x:iso/a.iso',
+    ],
     ['is not needed when the file is there', {there: volume}, 'has x:iso/a.iso 10'],
     ['is refused when another file is there', {there: {...volume, sizeBytes: 9}}, 'already-exists'],
     ['is refused when nobody knows which file is there', {there: volume, facts: {}}, 'already-exists'],

@@ -7,7 +7,7 @@ import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {NodeStorageRepository, type Volume} from '../../../src/repositories/storage/node-storages.js'
 import {type FileTransfer, FileTransfers} from '../../../src/services/file/arrival.js'
-import {chooseFileStorage, nodesOf, checkNodeAndStorage, unlistableStorages} from '../../../src/services/file/place.js'
+import {rankFileStorages, nodesOf, checkNodeAndStorage, unlistableStorages} from '../../../src/services/file/place.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:imgcopy::root@pam:'
@@ -107,8 +107,14 @@ describe('the target of a file', () => {
     ['past a storage that is not there', resources([storage('nas', 'a', {available: false}), nas[0]!]), {}, 'nas b'],
     ['to the storage that is named', resources([...nas, ...local]), {storage: 'nas'}, 'nas a'],
     ['to the node that is named', resources(local), {node: 'b'}, 'local b'],
-    ['to one of several is refused', resources([...nas, ...local]), {}, 'usage'],
-    ['to a storage of several nodes is refused', resources(local), {storage: 'local'}, 'usage'],
+    ['to a shared storage before a local one', resources([...local, ...nas]), {}, 'nas a'],
+    ['to the first node that has the storage', resources(local), {storage: 'local'}, 'local a'],
+    [
+      'to the storage with the most free space',
+      resources([storage('small', 'a', {totalBytes: 9, usedBytes: 8}), storage('big', 'a', {totalBytes: 5})]),
+      {},
+      'big a',
+    ],
     [
       'to a storage for other things is refused',
       resources([storage('x', 'a', {content: ['images']})]),
@@ -121,7 +127,7 @@ describe('the target of a file', () => {
     ['to a storage of another node is refused', resources(nas), {node: 'c', storage: 'nas'}, 'refused'],
   ] as const) {
     it(title, () => {
-      const placed = chooseFileStorage('iso', world, wish)
+      const placed = rankFileStorages('iso', world, wish).map(([best]) => best)
       expect(placed.isOk() ? `${placed.value.storage} ${placed.value.node}` : placed.error.kind).to.equal(result)
       const isUnknown = /unknown (node|storage)|is off is|of another node/.test(title)
       expect(checkNodeAndStorage(world, wish) !== undefined).to.equal(isUnknown)

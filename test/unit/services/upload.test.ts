@@ -73,6 +73,7 @@ async function upload(course: Course): Promise<string> {
     return end === 'task' ? okAsync(UPID) : errAsync(end)
   })
   const arrivals = pve.stub(FileTransfers)
+  arrivals.choosePlace.callsFake(async (_content, _name, [best]) => best)
   arrivals.findExisting.callsFake((() => okAsync(there[Math.min(looks++, there.length - 1)])) as never)
   arrivals.checkFreeSpace.callsFake((async () => (full === undefined ? ok({totalBytes: 100}) : err(full))) as never)
   arrivals.finish.callsFake((async (_arrival: unknown, upid: string) =>

@@ -8,7 +8,10 @@ import {durationFlag, bandwidthFlag, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
 
 export const backupRequestFlags = {
-  storage: textFlag("Storage to write the backup to. Default: the storage in the node's vzdump settings.", 'STORAGE'),
+  storage: textFlag(
+    "Storage to write the backup to. Default: the storage in the node's vzdump settings. If that is local and it takes no backups, the backup storage with the most free space.",
+    'STORAGE',
+  ),
   mode: Flags.string({
     description:
       'Backup mode. The guest keeps running in snapshot mode, pauses in suspend mode and shuts down in stop mode.',

@@ -5,7 +5,7 @@ import {failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
-import type {StorageState} from '../../repositories/storage/node-storages.js'
+import {NodeStorageRepository, type StorageState} from '../../repositories/storage/node-storages.js'
 import {BackupChangeService} from './change.js'
 import {BackupSubmission, type BackupRequest} from './send.js'
 import {backupFacts, type Attempt, type BackupMade, BackupVerification} from './verify.js'
@@ -22,6 +22,8 @@ import {StorageCheck} from '../storage/check.js'
 const MAX_MOVES = 4
 /** The lock that a running backup holds. Unlike other locks, it is released when that backup ends. */
 const BACKUP_LOCK = 'backup'
+/** The storage that vzdump uses unless /etc/vzdump.conf names another. */
+const VZDUMP_STORAGE = 'local'
 const UNPROTECT = 'homelab proxmox backup protect --off'
 
 /** A backup as `--dry-run` prints it. */
@@ -222,9 +224,19 @@ export class BackupRunService extends Service {
     })
   }
 
-  /** The storage that vzdump uses by default on the node. */
+  /**
+   * The storage that vzdump uses by default on the node. If that is `local` and it takes no backups, the backup storage
+   * with the most free space.
+   */
   private async defaultStorage(node: string): Promise<string> {
-    return (await this.backups.defaults(node)).map(({storage}) => storage).unwrapOr(undefined) ?? 'local'
+    const configured = (await this.backups.defaults(node)).map(({storage}) => storage).unwrapOr(undefined)
+    if (configured !== undefined && configured !== VZDUMP_STORAGE) return configured
+    const states = await this.pve.repository(NodeStorageRepository).list(node).unwrapOr([])
+    const suitable = states
+      .filter(({active, content, enabled}) => enabled && active && content.includes('backup'))
+      .sort((a, b) => (b.freeBytes ?? 0) - (a.freeBytes ?? 0))
+      .map(({storage}) => storage)
+    return suitable.includes(VZDUMP_STORAGE) ? VZDUMP_STORAGE : (suitable[0] ?? VZDUMP_STORAGE)
   }
 }
 

@@ -6,6 +6,7 @@ import type {Guest} from '../../../src/domain/guest.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {BackupRepository} from '../../../src/repositories/storage/backups.js'
+import {NodeStorageRepository} from '../../../src/repositories/storage/node-storages.js'
 import {BackupRunService} from '../../../src/services/backup/run.js'
 import {BackupSubmission} from '../../../src/services/backup/send.js'
 import {BackupVerification} from '../../../src/services/backup/verify.js'
@@ -64,8 +65,10 @@ function setUp({
   cluster.resources.callsFake(() => listed(count.nodes++))
   cluster.current.callsFake(() => listed(count.nodes - 1))
   const state = {storage: 'nas', type: 'nfs', shared: true, freeBytes: 9, ...storage}
-  pve.stub(StorageCheck).require.callsFake(() => okAsync(state as never))
-  pve.stub(BackupRepository).list.callsFake(() => okAsync([]))
+  pve.stub(StorageCheck).require.callsFake((need) => okAsync({...state, storage: need.storage} as never))
+  const backups = pve.stub(BackupRepository)
+  const storages = pve.stub(NodeStorageRepository)
+  backups.list.callsFake(() => okAsync([]))
   pve.stub(TaskRepository).list.callsFake(() => okAsync([...next(tasks, count.tasks++)]))
   const submission = pve.stub(BackupSubmission)
   submission.send.callsFake(async ({node, vmid}) => {
@@ -85,7 +88,7 @@ function setUp({
     const end = next(judged, count.judged++)
     return end === 'made' ? ok(made) : end === 'moved' ? ok('moved' as const) : err(end)
   })
-  return {did, submission, service: pve.service(BackupRunService)}
+  return {backups, did, storages, submission, service: pve.service(BackupRunService)}
 }
 
 describe('backing up a guest', () => {
@@ -132,4 +135,28 @@ describe('backing up a guest', () => {
     expect((await service.run(db, REQUEST, detached))._unsafeUnwrap()).to.include({upid: 'ours', storage: 'nas'})
     expect(did).to.deep.equal(['101 on a'])
   })
+})
+
+describe('the default storage of a backup', () => {
+  for (const [title, configured, localContent, expected] of [
+    ['is the one in the vzdump settings', 'usb', 'backup', 'usb'],
+    ['is local if the settings name none', undefined, 'backup', 'local'],
+    ['is the one with the most free space if local takes no backups', 'local', 'iso', 'nas'],
+  ] as const) {
+    it(title, async () => {
+      const {backups, service, storages} = setUp({})
+      const state = {type: 'dir', enabled: true, active: true, shared: false, content: ['backup']}
+      backups.defaults.callsFake(() => okAsync(configured === undefined ? {} : {storage: configured}))
+      storages.list.callsFake(() =>
+        okAsync([
+          {...state, storage: 'local', freeBytes: 1, content: [localContent]},
+          {...state, storage: 'usb', freeBytes: 2},
+          {...state, storage: 'nas', freeBytes: 3},
+          {...state, storage: 'asleep', freeBytes: 4, active: false},
+        ]),
+      )
+      const plan = await service.plan(db, {mode: 'snapshot'})
+      expect(plan._unsafeUnwrap().preview.storage).to.equal(expected)
+    })
+  }
 })

@@ -33,6 +33,14 @@ for (const pveVersion of RELEASES) {
     const kept = () => cluster.simulator.world.store.of('backupJobs')
     const writes = () => cluster.requests.filter(({method}) => method !== 'GET').length
 
+    it('changes a job whose storage is disabled, with a warning', async () => {
+      await job(...NIGHTLY)
+      await cluster.run(['proxmox', 'api', 'put', '/storage/nas', '-d', 'disable=1'])
+      const {exitCode, result} = await job('set', 'nightly', '--schedule', '03:00')
+      expect(exitCode, JSON.stringify(result)).to.equal(0)
+      expect(result.warnings).to.deep.equal(['storage "nas" not found, disabled or not accessible'])
+    })
+
     it('creates a job with guests by name, and lists and shows it so', async () => {
       expect((await job('list')).result).to.deep.equal([])
       const {exitCode, result, stderr} = await job(...NIGHTLY)

@@ -179,7 +179,7 @@ export class BackupJobService extends Service {
         const job = jobAfterChange(before, settings, unset)
         const incomplete = checkComplete(job)
         if (incomplete.isErr()) return err(incomplete.error)
-        return jobWarnings(job, resources).map((warnings) => {
+        return jobWarnings(job, before, resources).map((warnings) => {
           const preview = {id, parameters, unset, changes, nextRuns, warnings}
           return makePlan({
             preview,

@@ -5,17 +5,28 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 
-/** Problems that Proxmox VE only finds when the job runs. An unknown storage or node is a failure. */
-export function jobWarnings(job: JobOptions, resources: ClusterResources): Result<string[], Failure> {
+/**
+ * Problems that Proxmox VE only finds when the job runs. An unknown or unsuitable storage or node is a failure if this
+ * change sets it, because the job would never make a backup. If the job already has it, it is a warning: a storage may
+ * be disabled while its server sleeps.
+ * @param before the job before the change; undefined for a new job
+ */
+export function jobWarnings(
+  job: JobOptions,
+  before: Pick<JobOptions, 'node' | 'storage'> | undefined,
+  resources: ClusterResources,
+): Result<string[], Failure> {
   const {guests, nodes, storages} = resources
+  const warnings: string[] = []
   if (job.node !== undefined && !nodes.some(({node}) => node === job.node)) {
-    return err({...nodeNotFound(job.node, nodes), details: {field: 'node', value: job.node}})
+    const unknown = nodeNotFound(job.node, nodes)
+    if (job.node !== before?.node) return err({...unknown, details: {field: 'node', value: job.node}})
+    warnings.push(unknown.message)
   }
 
   const {vmids, all = false, pool, exclude = [], node} = job
   const selection = {all, exclude, ...(vmids !== undefined && {vmids}), ...(pool !== undefined && {pool})}
   const saved = guestsOfJob({...selection, ...(node !== undefined && {node})}, guests)
-  const warnings: string[] = []
   if (saved.length === 0) warnings.push('this job includes no existing guest')
   const elsewhere =
     node === undefined || vmids === undefined
@@ -27,8 +38,11 @@ export function jobWarnings(job: JobOptions, resources: ClusterResources): Resul
     )
   if (job.storage === undefined) return ok(warnings)
   const places = storages.filter(({storage}) => storage === job.storage)
-  if (!places.some(({content}) => content.includes('backup')))
-    return err(noBackups(job.storage, places.length > 0, resources))
+  if (!places.some(({content}) => content.includes('backup'))) {
+    const unusable = noBackups(job.storage, places.length > 0, resources)
+    return job.storage === before?.storage ? ok([...warnings, unusable.message]) : err(unusable)
+  }
+
   const missing = [...new Set(saved.map((guest) => guest.node))].filter(
     (nodeName) => !places.some((place) => place.node === nodeName),
   )

@@ -67,6 +67,15 @@ for (const pveVersion of RELEASES) {
       expect(forced.stdout).to.contain("can't migrate to 'pve1': missing mapped devices hostpci0")
     })
 
+    it('moves a stopped VM with a shared folder that the target also has', async () => {
+      const {store} = cluster.simulator.world
+      const {config} = store.of('guests').get(103)!
+      store.of('mappings').put('dir/media', {type: 'dir', map: ['node=pve1,path=/media', 'node=pve2,path=/media']})
+      store.of('guests').update(103, {config: {...config, virtiofs0: 'media'}})
+      const {exitCode, result} = await move('vm', 'scratch', '--to', 'pve1')
+      expect([exitCode, result.node], JSON.stringify(result)).to.deep.equal([0, 'pve1'])
+    })
+
     it('refuses a node that HA would move the guest back from', async () => {
       const post = (path: string, ...data: string[]) =>
         cluster.run(['proxmox', 'api', 'post', path, ...data.flatMap((pair) => ['-d', pair])])

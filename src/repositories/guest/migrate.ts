@@ -53,13 +53,17 @@ function checkFrom(row: Fields): MigrationCheck {
         return [node, textsOf(value)]
       }),
     )
+  const running = asFlag(row.running)
+  // The server lists shared folders as local, and older releases also mapped devices (`check_local_resources`). It still
+  // migrates a stopped VM that has them.
+  const movable = running ? [] : textsOf(row['mapped-resources'])
   return {
-    running: asFlag(row.running),
+    running,
     missingStorages: listed('unavailable_storages'),
     missingDevices: listed('unavailable-resources'),
     blockingHaResources: listed('blocking-ha-resources'),
     localDisks: rowsOf(either('local_disks')).map(diskFrom),
-    localResources: textsOf(either('local_resources')),
+    localResources: textsOf(either('local_resources')).filter((key) => !movable.includes(key)),
   }
 }
 

@@ -75,7 +75,11 @@ export function vmPrecondition(call: Call): Json {
     // like the real server, this also lists allowed nodes
     not_allowed_nodes: nodes,
     local_disks: localDisks(world, guest),
-    local_resources: localResources(guest),
+    // like the real server, this lists shared folders, although they do not prevent an offline migration
+    local_resources: [
+      ...localResources(guest),
+      ...mapped.map(([key]) => key).filter((key) => key.startsWith('virtiofs')),
+    ],
     'mapped-resources': mapped.map(([key]) => key),
     'mapped-resource-info': Object.fromEntries(mapped.map(([key, name]) => [key, {name}])),
     ...(world.release === '9.2' && {

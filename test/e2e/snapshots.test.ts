@@ -181,6 +181,14 @@ describe('snapshots', () => {
     expect(shown.stdout).to.contain('memory:').and.to.contain('the current state').and.to.contain('cores: 1')
   })
 
+  it('leaves a storage for the memory to the server if the login cannot see it', async () => {
+    await open()
+    const guests = cluster.simulator.world.store.of('guests')
+    const db = guests.get(101)!
+    guests.update(101, {config: {...db.config, vmstatestorage: 'hidden'}})
+    expect(await done('create', 'db', 'x1', '--ram', '--dry-run')).to.include({ram: true})
+  })
+
   it('refuses invalid snapshot operations before any request', async () => {
     await open()
     await done('create', 'web', 'before')

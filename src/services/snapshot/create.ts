@@ -169,13 +169,13 @@ export class SnapshotCreateService extends Service {
     config: Readonly<Record<string, unknown>>,
   ): Promise<Failure | undefined> {
     const states = (await this.storages.list(guest.node)).unwrapOr([])
-    if (states.length === 0) return undefined
     const storage = memoryStorage(config, states)
     const state = states.find((storageState) => storageState.storage === storage)
+    if (state === undefined) return undefined
     const memory = (Number.parseInt(String(config['memory'] ?? '512').replace('current=', ''), 10) || 0) * MIB
     const details = {vmid: guest.vmid, node: guest.node, storage}
     const cannot = `the memory of ${guestLabel(guest)} cannot be stored on "${storage}"`
-    if (state === undefined || !state.enabled || !state.active) {
+    if (!state.enabled || !state.active) {
       return failure('refused', `${cannot}, which is not available on node ${guest.node}`, {
         hint: `Omit --ram, or choose another storage: homelab proxmox vm config set ${guest.vmid} vmstatestorage=STORAGE`,
         details: {...details, reason: 'storage-not-on-node'},

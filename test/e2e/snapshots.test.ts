@@ -71,10 +71,9 @@ describe('snapshots', () => {
         expect(rows.map(({name, parent}: {name: string; parent?: string}) => [name, parent])).to.deep.equal([
           ['before', undefined],
           ['after', 'before'],
-          ['current', 'after'],
         ])
         expect(rows[0]).to.deep.include({guest: 'web', current: false, description: 'Debian 12 to 13', ram: false})
-        expect(rows[2]).to.deep.include({current: true, running: false})
+        expect(rows[1]).to.deep.include({parentOfCurrent: true})
         const shown = await done('show', 'web', 'before')
         expect(shown).to.deep.include({children: ['after'], parentOfCurrent: false})
         expect(shown.config.cores).to.equal(1)
@@ -176,7 +175,7 @@ describe('snapshots', () => {
     const rows = await done('list')
     expect(rows.find(({name}: {name: string}) => name === 'b1')).to.deep.include({automatic: true, description: 'x'})
     expect(rows.find(({name}: {name: string}) => name === 'broken')).to.include({snapState: 'prepare'})
-    expect((await done('list', 'far')).map(({name}: {name: string}) => name)).to.deep.equal(['current'])
+    expect(await done('list', 'far')).to.deep.equal([])
     const shown = await cluster.run(['proxmox', 'snapshot', 'show', 'web', 'a1'])
     expect(shown.stdout).to.contain('memory:').and.to.contain('the current state').and.to.contain('cores: 1')
   })

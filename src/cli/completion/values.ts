@@ -78,9 +78,7 @@ const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
   path: () => 'files',
   pool: ofCluster('pool', 'pool'),
   snapshot: ({given: [guest = ''], names}) =>
-    column(names.rows(['proxmox', 'snapshot', 'list', guest]), 'name', 'description').filter(
-      ([name]) => name !== 'current',
-    ),
+    column(names.rows(['proxmox', 'snapshot', 'list', guest]), 'name', 'description'),
   storage: ofCluster('storage', 'storage'),
   tag: ({names}) => unique(names.rows(CLUSTER).flatMap(({tags}) => text(tags).split(/[;, ]/))),
   template: guests(({template, type}) => type === 'qemu' && template === 1),

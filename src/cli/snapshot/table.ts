@@ -5,17 +5,17 @@ import type {GuestSnapshots} from '../../services/snapshot/snapshots.js'
 import {asYes, asTime} from '../output/human.js'
 import type {Column} from '../output/columns.js'
 
-/** A row for a snapshot, or for the current state of a guest, whose `name` is `current`. */
-export interface SnapshotRow extends Partial<Omit<Snapshot, 'name'>> {
+/** A snapshot with its guest. */
+export interface SnapshotRow extends Snapshot {
   readonly vmid: number
   /** The guest's name. */
   readonly guest?: string
   readonly type: GuestType
   readonly node: string
-  readonly name: string
-  readonly current: boolean
-  /** For the current state only: true if the guest is running. */
-  readonly running?: boolean
+  /** Always false. Scripts for 0.2.0 use it to skip a row for the guest's current state. */
+  readonly current: false
+  /** True if the guest's current state is based on this snapshot. */
+  readonly parentOfCurrent: boolean
 }
 
 export const snapshotColumns: readonly Column<SnapshotRow>[] = [
@@ -31,29 +31,20 @@ export const snapshotColumns: readonly Column<SnapshotRow>[] = [
   {key: 'type', default: false},
   {key: 'node', default: false},
   {key: 'current', default: false},
-  {key: 'running', default: false},
+  {key: 'parentOfCurrent', header: 'PARENT OF CURRENT', format: asYes, default: false},
 ]
 
-export function snapshotRow({name, node, type, vmid}: Guest, snapshot: Snapshot): SnapshotRow {
-  return {vmid, ...(name !== undefined && {guest: name}), type, node, current: false, ...snapshot}
+export function snapshotRow(
+  {name, node, type, vmid}: Guest,
+  snapshot: Snapshot,
+  parentOfCurrent: boolean,
+): SnapshotRow {
+  return {vmid, ...(name !== undefined && {guest: name}), type, node, current: false, ...snapshot, parentOfCurrent}
 }
 
-/** Rows for the snapshots of a guest, oldest first, followed by its current state. */
+/** Rows for the snapshots of a guest, oldest first. */
 export function snapshotRows({guest, set}: GuestSnapshots): SnapshotRow[] {
-  const {name, node, type, vmid} = guest
-  return [
-    ...set.snapshots.map((snapshot) => snapshotRow(guest, snapshot)),
-    {
-      vmid,
-      ...(name !== undefined && {guest: name}),
-      type,
-      node,
-      name: CURRENT,
-      current: true,
-      ...(set.parent !== undefined && {parent: set.parent}),
-      running: set.running,
-    },
-  ]
+  return set.snapshots.map((snapshot) => snapshotRow(guest, snapshot, snapshot.name === set.parent))
 }
 
 /** Prints the snapshots as a tree. */

@@ -37,11 +37,18 @@ describe('the snapshots of a guest', () => {
   it('the snapshot table shows the first line of each description', () => {
     const columns = snapshotColumns.slice(2, 9)
     expect(renderTable(snapshotRows(found(true)), columns, {header: false}).split('\n')).to.deep.equal([
-      'first    -       -            -       before the update …',
-      'second   first   -  yes  yes  -       one line',
-      'third    first   -            delete  -',
-      'current  second  -  -    -    -       -',
+      'first   -      -            -       before the update …',
+      'second  first  -  yes  yes  -       one line',
+      'third   first  -            delete  -',
       '',
+    ])
+  })
+
+  it('lists only snapshots, and marks the one that the current state is based on', () => {
+    expect(snapshotRows(found(true)).map(({name, parentOfCurrent}) => [name, parentOfCurrent])).to.deep.equal([
+      ['first', false],
+      ['second', true],
+      ['third', false],
     ])
   })
 })

@@ -13,7 +13,7 @@ export default class SnapshotList extends BaseCommand<SnapshotRow[]> {
   static override summary = 'List the snapshots of VMs and containers.'
   static override description = `By default, the command shows a snapshot tree for every guest that has snapshots. Use --columns to list snapshots as a table instead of a tree.
 
-Table, JSON and CSV output have one row per snapshot, plus a row named "current" for the guest's current state. In the snapshot list, the snapState field is set only on incomplete snapshots.`
+Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field is true for the snapshot that the guest's current state is based on; the current field is always false. The snapState field is set only on incomplete snapshots.`
   static override hiddenAliases = ['proxmox:snapshot:ls']
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
@@ -48,7 +48,7 @@ Table, JSON and CSV output have one row per snapshot, plus a row named "current"
     const shown = read
       .flatMap((result) => (result.ok ? [result.value] : []))
       .filter(({set}) => !everywhere || set.snapshots.length > 0)
-    const rows = shown.flatMap((guest) => snapshotRows(guest)).filter(({current}) => !current || this.format !== 'name')
+    const rows = shown.flatMap((guest) => snapshotRows(guest))
     const ascii = isAsciiOnly(this.runtime.env)
     return this.present<SnapshotRow[], SnapshotRow>(rows, {
       columns: snapshotColumns,

@@ -43,9 +43,6 @@ export default class SnapshotShow extends BaseCommand {
         .filter(([key]) => key !== 'description' && key !== 'parent')
         .map(([key, value]) => `  ${key}: ${plainValue(value)}`),
     ].join('\n')
-    return this.present(
-      {...snapshotRow(guest, snapshot), children, parentOfCurrent: isParentOfCurrent, config},
-      {text, verbatim: true},
-    )
+    return this.present({...snapshotRow(guest, snapshot, isParentOfCurrent), children, config}, {text, verbatim: true})
   }
 }

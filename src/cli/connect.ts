@@ -5,7 +5,7 @@ import {ok, type Result, ResultAsync} from 'neverthrow'
 
 import type {ContextSettings, TrustSetting} from '../config/configuration.js'
 import {guardFile} from '../config/file-guard.js'
-import {stateFolder, type AppEnvironment} from '../config/locations.js'
+import {fileNameOf, stateFolder, type AppEnvironment} from '../config/locations.js'
 import {loadConfiguration} from '../config/load-configuration.js'
 import {ENVIRONMENT_CONTEXT, resolveContext} from '../config/resolve-context.js'
 import {resolveSecret} from '../config/resolve-secret.js'
@@ -91,7 +91,7 @@ function keyOf({endpoints, name, trust}: ContextSettings, username?: string): st
     .update(JSON.stringify([endpoints, trust, ...(username === undefined ? [] : [username])]))
     .digest('hex')
     .slice(0, 16)
-  return `${name.replace(/[^\w.-]/g, '_')}-${key}`
+  return `${fileNameOf(name)}-${key}`
 }
 
 function trustOf(trust: TrustSetting): Result<Trust, Failure> {
@@ -135,22 +135,39 @@ function credentialsOf(context: ContextSettings, caller: Caller): ResultAsync<Cr
   }
 
   const {password: source, username} = login
-  // A typed password is not stored, only its ticket. A context without a file belongs to `auth login`.
-  const given = source?.kind === 'value' && context.file === undefined ? source.value : undefined
-  if (source !== undefined && given === undefined)
+  if (source !== undefined)
     return resolveSecret(source, from).map((password) => ({kind: 'password', username, password}))
-  return new ResultAsync(withSavedTicket(context, username, caller, given))
+  return new ResultAsync(withSavedTicket(context, username, caller))
 }
 
+/**
+ * Saves the ticket of a connection that has logged in with a password, so that the next command does not prompt. Call
+ * it only for a context that prompts for its password, because a ticket has all privileges of its user.
+ */
+export async function saveTicket(
+  context: ContextSettings,
+  connection: Connection,
+  {environment, runtime}: Pick<Caller, 'environment' | 'runtime'>,
+): Promise<void> {
+  const ticket = await connection.ticket()
+  if (context.login?.kind !== 'password' || ticket === undefined) return
+  const saved = await savedTicketOf(context, context.login.username, environment)
+  saved.save(ticket, runtime.now())
+}
+
+async function savedTicketOf(context: ContextSettings, username: string, environment: AppEnvironment) {
+  const {SavedTicket} = await import('../config/saved-ticket.js')
+  return new SavedTicket(keyOf(context, username), environment)
+}
+
+/** A typed password is not stored, only its ticket. */
 async function withSavedTicket(
   context: ContextSettings,
   username: string,
   {prompt, runtime, environment}: Caller,
-  given: Secret | undefined,
 ): Promise<Result<Credentials, Failure>> {
-  const {SavedTicket} = await import('../config/saved-ticket.js')
-  const saved = new SavedTicket(keyOf(context, username), environment)
-  const known = given ?? saved.load(runtime.now())
+  const saved = await savedTicketOf(context, username, environment)
+  const known = saved.load(runtime.now())
   const password =
     known === undefined
       ? await prompt.secret(

@@ -9,6 +9,7 @@ import type {SecretSource} from './configuration.js'
 import {editConfiguration} from './edit-configuration.js'
 import {configFolder, secretsFolder, userFile, type AppEnvironment} from './locations.js'
 import {replaceFile} from './replace-file.js'
+import {forgetTickets} from './saved-ticket.js'
 
 export type NewLogin =
   | {readonly kind: 'token'; readonly id: string; readonly secret: SecretSource}
@@ -41,8 +42,8 @@ const ADDRESS_KEYS = ['endpoints', 'fingerprint', 'caFile']
 const LOGIN_KEYS = ['token', 'user', 'password', 'passwordFile', 'passwordEnv', 'passwordCommand']
 
 /**
- * Writes a context into the user's config file. Fails with `already-exists` if the context exists and `replace` is
- * false, and otherwise like `editConfiguration`.
+ * Writes a context into the user's config file, and deletes the tickets of its previous login. Fails with
+ * `already-exists` if the context exists and `replace` is false, and otherwise like `editConfiguration`.
  */
 export function putContext(
   environment: AppEnvironment,
@@ -68,11 +69,14 @@ export function putContext(
       ...(secretFile !== undefined && {secretFile}),
     }
     return ok()
-  }).map(() => stored)
+  }).map(() => {
+    forgetTickets(context.name, environment)
+    return stored
+  })
 }
 
 /**
- * Removes a context and its stored secret. Fails like `editConfiguration`.
+ * Removes a context, its stored secret and its tickets. Fails like `editConfiguration`.
  * @returns false if the context was not in the file
  */
 export function removeContext(environment: AppEnvironment, name: string, file: string): ResultAsync<boolean, Failure> {
@@ -83,12 +87,13 @@ export function removeContext(environment: AppEnvironment, name: string, file: s
     return ok()
   }).map(() => {
     if (removed) fs.rmSync(secretFileOf(name, environment), {force: true})
+    forgetTickets(name, environment)
     return removed
   })
 }
 
 /**
- * Removes the login from a context, and deletes the stored secret. Fails like `editConfiguration`.
+ * Removes the login from a context, and deletes its stored secret and tickets. Fails like `editConfiguration`.
  * @returns false if there was no login
  */
 export function forgetLogin(environment: AppEnvironment, name: string, file: string): ResultAsync<boolean, Failure> {
@@ -98,6 +103,7 @@ export function forgetLogin(environment: AppEnvironment, name: string, file: str
     return ok()
   }).map(() => {
     fs.rmSync(secretFileOf(name, environment), {force: true})
+    forgetTickets(name, environment)
     return forgotten
   })
 }

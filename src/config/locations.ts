@@ -39,3 +39,8 @@ export function stateFolder(environment: AppEnvironment): string {
   if (env.HOMELAB_STATE_DIR) return path.resolve(cwd, env.HOMELAB_STATE_DIR)
   return env.HOMELAB_CONFIG_DIR ? path.join(configFolder(environment), 'state') : dataDir
 }
+
+/** Converts the name of a context to the start of the names of its state files. */
+export function fileNameOf(context: string): string {
+  return context.replace(/[^\w.-]/g, '_')
+}

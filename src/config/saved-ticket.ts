@@ -3,15 +3,27 @@ import path from 'node:path'
 
 import {Secret} from '../domain/text/secret.js'
 import {guardFile, guardSecretFile} from './file-guard.js'
-import {stateFolder, type AppEnvironment} from './locations.js'
+import {fileNameOf, stateFolder, type AppEnvironment} from './locations.js'
 import {replaceFile} from './replace-file.js'
 
 /** Tickets expire after two hours; this leaves some time for running commands. */
 const MAX_AGE_MS = 110 * 60_000
 
+const ticketFolder = (environment: AppEnvironment): string => path.join(stateFolder(environment), 'tickets')
+
+/** Deletes the saved tickets of a context, for all its users and addresses. Proxmox VE cannot revoke a ticket. */
+export function forgetTickets(context: string, environment: AppEnvironment): void {
+  const folder = ticketFolder(environment)
+  if (!fs.existsSync(folder)) return
+  for (const file of fs.readdirSync(folder)) {
+    const owner = file.replace(/-[\da-f]+\.json$/, '')
+    if (owner === fileNameOf(context)) fs.rmSync(path.join(folder, file), {force: true})
+  }
+}
+
 /**
  * Saves the ticket of a typed password (0600), so that not every command prompts for it.
- * @param key identifies context, address and login
+ * @param key `CONTEXT-HASH`, where the hash identifies the address and the user
  */
 export class SavedTicket {
   readonly #file: string
@@ -20,7 +32,7 @@ export class SavedTicket {
     key: string,
     private readonly environment: AppEnvironment,
   ) {
-    this.#file = path.join(stateFolder(environment), 'tickets', `${key}.json`)
+    this.#file = path.join(ticketFolder(environment), `${key}.json`)
   }
 
   /** Returns undefined if there is no valid ticket, or if other users can read or write the file. */

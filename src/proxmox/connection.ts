@@ -51,6 +51,8 @@ export interface Connection {
   isSimulator(): boolean
   /** Learns the addresses and fingerprints of all nodes with two requests. */
   learnEndpoints(): ResultAsync<readonly EndpointInfo[], RequestError>
+  /** The ticket of a password login; undefined for an API token, and before the first request. */
+  ticket(): Promise<Secret | undefined>
   /** Exports endpoints and login for `resumeSession`. */
   session(): Promise<Session>
   /** Aborts all requests and closes all connections. */
@@ -101,6 +103,7 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
       request('get', '/cluster/status')
         .andThen(() => request('get', '/nodes'))
         .map(() => engine.endpoints.list()),
+    ticket: () => engine.ticket().then((ticket) => (ticket === undefined ? undefined : new Secret(ticket))),
     session: () => engine.session(),
     close: () => engine.close(),
   }

@@ -208,13 +208,17 @@ export class Engine {
     return this.#deps.clock.now() + this.#serverAheadMs
   }
 
+  async ticket(): Promise<string | undefined> {
+    return (await this.#authenticator)?.ticket?.()
+  }
+
   async session(): Promise<Session> {
     const {credentials, endpoints, trust} = this.#settings
     const session = {endpoints, trust, learned: this.endpoints.knowledge()}
     if (credentials === undefined) return session
     if (credentials.kind === 'token')
       return {...session, login: {kind: 'token', name: credentials.id, secret: credentials.secret.reveal()}}
-    const secret = (await this.#authenticator)?.ticket?.() ?? credentials.password.reveal()
+    const secret = (await this.ticket()) ?? credentials.password.reveal()
     return {...session, login: {kind: 'password', name: credentials.username, secret}}
   }
 

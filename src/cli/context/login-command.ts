@@ -7,6 +7,7 @@ import {checkWritable, putContext, type NewLogin} from '../../config/contexts.js
 import type {FailureKind} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {AccessService} from '../../services/access/tokens.js'
+import {saveTicket} from '../connect.js'
 import {ConfigurationCommand} from './configuration-command.js'
 import {loginFrom, wasTyped, type LoginFlagValues} from './login-flags.js'
 import {contextNameOf, decideTrust, endpointOf, provisionalContext} from './login.js'
@@ -77,6 +78,8 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
               .mapErr((last) => (last === failed ? failed : {...failed, hint: leftToken(token.id)})),
       ),
     )
+    const willPrompt = login.kind === 'password' && login.password === undefined
+    if (willPrompt) await saveTicket(context, connection, {environment: this.environment, runtime})
     return {
       context: name,
       current: stored.current,

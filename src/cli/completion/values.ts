@@ -43,6 +43,14 @@ const guests =
         text(row['name']),
         `${row['type'] === 'lxc' ? 'container' : 'VM'} ${text(row['vmid'])} on ${text(row['node'])}, ${text(row['status'])}`,
       ])
+const templatesOfType = (type: 'lxc' | 'qemu') => guests((row) => row['type'] === type && row['template'] === 1)
+/** Template files by their package name, which selects the newest version, and containers that are templates. */
+const containerTemplates = (asked: Asked): Candidate[] => [
+  ...asked.names
+    .rows(['proxmox', 'template', 'files'])
+    .map(({name}): Candidate => [text(name).replace(/_.*/, ''), text(name)]),
+  ...templatesOfType('lxc')(asked),
+]
 const ofCluster =
   (type: string, key: string) =>
   ({names}: Asked): Candidate[] =>
@@ -81,7 +89,8 @@ const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
     column(names.rows(['proxmox', 'snapshot', 'list', guest]), 'name', 'description'),
   storage: ofCluster('storage', 'storage'),
   tag: ({names}) => unique(names.rows(CLUSTER).flatMap(({tags}) => text(tags).split(/[;, ]/))),
-  template: guests(({template, type}) => type === 'qemu' && template === 1),
+  template: (asked) =>
+    /^(proxmox lxc|autopilot) /.test(asked.command) ? containerTemplates(asked) : templatesOfType('qemu')(asked),
   upid: ({names}) =>
     names
       .rows(['proxmox', 'task', 'list'])

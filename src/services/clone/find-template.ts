@@ -35,23 +35,24 @@ export function findTemplate(
   }
 
   if (templates.length > 0) return ok(templates)
+  const seeTemplates = `See: homelab proxmox template list -l type=${type}`
   const [other] = called
   if (other !== undefined) {
     const what = other.template ? `is a ${guestNoun(other.type)} template` : 'is not a template'
     return fail('not-found', `${guestLabel(other)} ${what}`, {
-      hint: 'See: homelab proxmox template list',
+      hint: seeTemplates,
       details: {template: nameOrId, vmid: other.vmid},
     })
   }
 
-  const names = guests.flatMap((guest) => (guest.template && guest.name !== undefined ? [guest.name] : []))
+  const names = guests.filter((guest) => guest.template && guest.type === type).flatMap(({name}) => name ?? [])
   const near = closest(nameOrId, names)
   const nameless = namelessHint(guests, type)
   return fail('not-found', `template "${nameOrId}" not found`, {
     hint: [
       ...(near === undefined ? [] : [`Did you mean "${near}"?`]),
       ...(nameless === undefined ? [] : [`${nameless}.`]),
-      'See: homelab proxmox template list',
+      seeTemplates,
     ].join(' '),
     details: {template: nameOrId},
   })

@@ -243,7 +243,7 @@ function fetchTarget(
 function ofVms({name, namedBy}: Extract<ContainerSource, {kind: 'appliance'}>, template: Guest): Failure {
   const who = namedBy === undefined ? '' : ` (from the machine class "${namedBy}")`
   return failure('not-found', `"${name}"${who} is a VM template and cannot be used for a container`, {
-    hint: `Choose a container template: homelab proxmox template list; or create a VM from it: homelab proxmox vm create NAME ${shellWord(name)}`,
+    hint: `Choose a container template: homelab proxmox template files; or create a VM from it: homelab proxmox vm create NAME ${shellWord(name)}`,
     details: {template: name, vmid: template.vmid, ...(namedBy !== undefined && {class: namedBy})},
   })
 }

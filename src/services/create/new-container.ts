@@ -46,7 +46,7 @@ export class ContainerNewMaker extends Service implements GuestMaker<ContainerCr
     const {fetch, name, node, source} = request
     if (source.kind === 'appliance' && source.linked === true) {
       return failAsync('usage', `--linked needs a template, and "${source.name}" is not one`, {
-        hint: 'Omit --linked, or choose a template: homelab proxmox template list',
+        hint: 'Omit --linked, or choose a template: homelab proxmox template list -l type=lxc',
         details: {field: 'linked'},
       })
     }

@@ -11,6 +11,7 @@ const vocabulary: Vocabulary = {
   commands: {
     'proxmox vm show': command(['name'], [0, 1]),
     'proxmox vm create': command(['name', 'template'], [0, 2]),
+    'proxmox lxc create': command(['name', 'template']),
     'proxmox vm start': command(['name'], [1, 3], true),
     'proxmox vm list': command([], [1]),
     'proxmox iso upload': command(['file']),
@@ -34,6 +35,7 @@ const cluster = [
   {type: 'qemu', vmid: 103, name: '--force', node: 'pve1', status: 'running'},
   {type: 'lxc', vmid: 200, name: 'dns', node: 'pve2', status: 'running'},
   {type: 'qemu', vmid: 9000, name: 'debian-12', node: 'pve1', template: 1},
+  {type: 'lxc', vmid: 9001, name: 'base', node: 'pve1', template: 1},
   {type: 'node', node: 'pve1'},
   {type: 'node', node: 'pve2'},
 ]
@@ -48,6 +50,7 @@ const names = {
   rows(argv: readonly string[]) {
     asked.push(argv)
     if (argv.includes('paths')) return paths
+    if (argv.includes('files')) return [{name: 'alpine-3.22-default_20250617_amd64.tar.xz'}]
     return argv.includes('snapshot') ? [{name: 'before-upgrade'}] : cluster
   },
 }
@@ -58,14 +61,14 @@ const words = (line: string) => {
 
 describe('completion', () => {
   const cases: readonly [line: string, expected: readonly string[] | string][] = [
-    ['', ['proxmox', 'help', 'vm', 'iso', 'snapshot', 'api']],
+    ['', ['proxmox', 'help', 'vm', 'lxc', 'iso', 'snapshot', 'api']],
     ['v', ['vm']],
     ['vm s', ['show', 'start']],
     ['vm create --node ', ['pve1', 'pve2']],
     ['help vm s', ['show', 'start']],
     ['help proxmox vm s', ['show', 'start']],
     ['nonsense ', []],
-    ['proxmox ', ['vm', 'iso', 'snapshot', 'api']],
+    ['proxmox ', ['vm', 'lxc', 'iso', 'snapshot', 'api']],
     ['proxmox vm s', ['show', 'start']],
     ['proxmox vm nonsense ', []],
     ['proxmox vm show --', ['--node', '--output']],
@@ -79,9 +82,10 @@ describe('completion', () => {
     ['proxmox vm start web ', ['web']],
     ['proxmox vm create ', []],
     ['proxmox vm create new ', ['debian-12']],
+    ['proxmox lxc create new ', ['alpine-3.22-default', 'base']],
     ['proxmox vm create --node ', ['pve1', 'pve2']],
     ['proxmox vm create --node pve1 new d', ['debian-12']],
-    ['proxmox snapshot rollback ', ['web', 'dns', 'debian-12']],
+    ['proxmox snapshot rollback ', ['web', 'dns', 'debian-12', 'base']],
     ['proxmox snapshot rollback web ', ['before-upgrade']],
     ['proxmox iso upload ', 'files'],
     ['proxmox api post /', ['/pools', '/nodes']],

@@ -33,15 +33,21 @@ export abstract class ListCommand<Row extends object, Flags = unknown, Args = un
 
   protected abstract fetch(flags: Flags, args: Args): PromiseLike<Result<Row[], Failure>>
 
+  /** Text that replaces the table, unless a flag for tables is given. */
+  protected textOf?(rows: readonly Row[]): string
+
   override async run(): Promise<Row[]> {
     const {args, flags} = await this.parse()
     const rows = await this.unwrap(this.fetch(flags as Flags, args as Args))
     if (this.ofCluster) await this.warnIfLackingPrivileges(rows)
     const {columns, nameKey, nameOf, noun} = this
+    const wantsTable = ['columns', 'sort', 'wide', 'no-header'].some((name) => Boolean(flags[name]))
+    const text = wantsTable ? undefined : this.textOf?.(rows)
     return this.present<Row[], Row>(rows, {
       columns,
       ...(nameKey !== undefined && {nameKey}),
       ...(nameOf !== undefined && {nameOf}),
+      ...(text !== undefined && {text, verbatim: true}),
       empty: `no ${noun} found`,
     })
   }

@@ -231,10 +231,11 @@ describe('the behavior of every command', () => {
   })
 
   it('truncates tables only on a terminal', async () => {
-    const narrow = await runCommand(['help', 'exit-codes'], {terminalWidth: 40})
+    const table = ['help', 'exit-codes', '--columns', 'code,meaning']
+    const narrow = await runCommand(table, {terminalWidth: 40})
     expect(Math.max(...narrow.stdout.split('\n').map((line) => line.length))).to.equal(40)
     expect(narrow.stdout).to.include('…')
-    expect((await runCommand(['help', 'exit-codes'])).stdout).not.to.include('…')
+    expect((await runCommand(table)).stdout).not.to.include('…')
   })
 
   it('does not consume the stdin of a surrounding loop', async () => {

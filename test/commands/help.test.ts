@@ -5,6 +5,20 @@ import {allCommands, runCommand} from '../helpers/run-command.js'
 /** The headings of a help page, in their order. */
 const headings = (text: string) => text.split('\n').filter((line) => /^[A-Z][A-Z -]+$/.test(line))
 
+describe('a help topic', () => {
+  for (const [topic, field] of [
+    ['flags', 'description'],
+    ['exit-codes', 'meaning'],
+  ] as const) {
+    it(`help ${topic} fits into 80 columns without losing a word`, async () => {
+      const {stdout} = await runCommand(['help', topic], {terminalWidth: 80})
+      expect(stdout.split('\n').filter((line) => line.length > 80)).to.deep.equal([])
+      const rows = (await runCommand(['help', topic, '--json'])).json()
+      for (const row of rows) expect(stdout.replaceAll(/\s+/g, ' ')).to.include(row[field])
+    })
+  }
+})
+
 describe('the help of a command', () => {
   it('the help has a short usage line, the description, the examples and the grouped flags', async () => {
     const {exitCode, stdout} = await runCommand(['proxmox', 'vm', 'stop', '--help'])

@@ -1,6 +1,6 @@
 import {okAsync} from 'neverthrow'
 import {globalFlags} from '../../cli/global-flags.js'
-import {ListCommand} from '../../cli/list-command.js'
+import {HelpListCommand} from '../../cli/help-list-command.js'
 import type {Failure} from '../../domain/failure.js'
 
 interface GlobalFlag {
@@ -9,7 +9,7 @@ interface GlobalFlag {
   readonly description: string
 }
 
-export default class HelpFlags extends ListCommand<GlobalFlag> {
+export default class HelpFlags extends HelpListCommand<GlobalFlag> {
   static override description =
     'Global flags work with every command. A flag overrides the environment variable for the same setting.'
   static override examples = ['<%= config.bin %> help flags']
@@ -22,6 +22,11 @@ export default class HelpFlags extends ListCommand<GlobalFlag> {
   ]
   protected override readonly nameKey = 'flag'
   protected readonly noun = 'flags'
+  protected readonly termHeader = 'FLAG'
+
+  protected explain({description, env, flag}: GlobalFlag) {
+    return {term: flag, meaning: env === undefined ? description : `${description}\nVariable: ${env}`}
+  }
 
   protected fetch() {
     const rows = Object.entries(globalFlags).map(([name, flag]) => ({

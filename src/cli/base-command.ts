@@ -539,7 +539,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       ...(this.#flags?.columns === undefined ? {} : {columns: this.#flags.columns}),
       ...(this.#flags?.sort === undefined ? {} : {sort: this.#flags.sort}),
       ...defined({terminalWidth: terminalWidth(stdout)}),
-      ...(this.#jsonFields !== undefined && {fields: this.#jsonFields}),
+      ...(this.#jsonFields !== undefined && {fields: this.#jsonFields, command: this.ctor}),
       wide: this.#flags?.wide === true || this.#flags?.output === 'wide',
       colored: wantsColor(stdout, this.runtime.env),
     })

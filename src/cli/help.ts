@@ -4,6 +4,7 @@ import path from 'node:path'
 
 import {CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
 import {wrapProse} from './output/wrap.js'
+import {resultFieldsOf} from './result-fields.js'
 
 interface Content {
   readonly args: Command.Arg.Any[]
@@ -116,6 +117,7 @@ export class CommandPage extends CommandHelp {
       {header: 'EXAMPLES', generate: () => this.examples(this.command.examples)},
       {header: 'ARGUMENTS', generate: ({args}: Content, header: string) => this.argumentSections(args, header)},
       {header: 'FLAGS', generate: ({flags}: Content, header: string) => this.flagSections(flags, header)},
+      {header: 'JSON FIELDS', generate: () => this.jsonFields()},
       {header: 'ALIASES', generate: () => this.aliases(this.command.aliases)},
       {header: 'GLOBAL FLAGS', generate: () => `--json, --output, --context, …: see ${this.config.bin} help flags`},
     ]
@@ -167,6 +169,22 @@ export class CommandPage extends CommandHelp {
       ]
       return [short ? this.flagHelpLabel(flag) : this.flagHelpLabel(flag).trimStart(), text.join(' ')]
     })
+  }
+
+  private jsonFields(): string | undefined {
+    const {flags, relativePath = []} = this.command
+    // The ID may be that of an alias, but the file is the command's own.
+    const file = relativePath.slice(relativePath.indexOf('commands') + 1).join(':')
+    const fields = resultFieldsOf({...this.command, id: path.parse(file).name})
+    if (fields.length === 0) return undefined
+    const isChange = 'dry-run' in flags
+    const hasSeveralTargets = isChange && ('count' in flags || 'selector' in flags)
+    const notes = [
+      'Fields without a value are omitted.',
+      ...(hasSeveralTargets ? ['For several guests, the fields are in .results[].'] : []),
+      ...(isChange ? ['--dry-run prints a plan with other fields.'] : []),
+    ]
+    return this.wrap([fields.join(', '), '', ...notes].join('\n'))
   }
 
   private argumentSections(args: Command.Arg.Any[], header: string) {

@@ -7,6 +7,7 @@ import * as z from 'zod/mini'
 import type {$ZodType} from 'zod/v4/core'
 
 import {generatedDocs} from '../../scripts/docs/docs.mjs'
+import {generatedResultFields} from '../../scripts/docs/result-fields.mjs'
 import {COMMAND_MS} from '../../src/autopilot/platforms/files/hooks.js'
 import {dashboard} from '../../src/autopilot/server/dashboard/app.js'
 import type {Site} from '../../src/autopilot/server/dashboard/site.js'
@@ -105,6 +106,10 @@ describe('the generated reference', () => {
       (file) => !fs.existsSync(path.join(ROOT, 'docs', file)) || read(`docs/${file}`) !== generated[file],
     )
     expect(stale, 'these files in docs/ are stale; run: npm run docs').to.deep.equal([])
+  })
+
+  it('the JSON fields in the help match the result types (if not, run: npm run docs)', () => {
+    expect(read('src/cli/result-fields.json')).to.equal(generatedResultFields())
   })
 
   it('has a section for every command', () => {

@@ -19,6 +19,9 @@ import type {GuestCreateInput, GuestCreateRequests} from './read.js'
 export abstract class GuestCreateCommand extends BaseCommand {
   static override baseFlags = BaseCommand.baseFlags
 
+  /** The type whose fields the help names. */
+  declare readonly resultType: CreatedGuest | ExistingGuest
+
   /**
    * Asks questions only if the command line has no source for the guest, and no file or class that could provide one.
    */

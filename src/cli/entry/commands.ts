@@ -72,6 +72,7 @@ export function listOf(kind: EntryKind) {
     static override examples = [`<%= config.bin %> <%= command.id %>${parentExample(kind)}`]
     static override args = parentArg(kind)
     static override flags = flagsOf(kind)
+    static resultFields = columnsOf(kind).map(({key}) => key)
     protected readonly columns = columnsOf(kind)
     protected readonly noun = pluralOf(kind)
     protected override readonly nameKey = 'id'
@@ -91,6 +92,7 @@ export function showOf(kind: EntryKind) {
     static override examples = [`<%= config.bin %> <%= command.id %>${idExample(kind)}`]
     static override args = idArg(kind)
     static override flags = flagsOf(kind)
+    static resultFields = columnsOf(kind).map(({key}) => key)
 
     override async run(): Promise<Entry> {
       const {args, flags} = await this.parse()
@@ -220,6 +222,14 @@ function riskOf({pending}: EntryKind, place: Place): string {
   return `Apply this to ${nodeOf(place)} now? ${LOCKOUT_WARNING}`
 }
 
+/** The JSON fields of `create`. Only some kinds reveal a secret, or apply the change with a task. */
+function createdFieldsOf({pending, reveals}: EntryKind): (keyof EntryChange)[] {
+  const fields: (keyof EntryChange)[] = ['id', 'changed', 'action']
+  if (reveals !== undefined) fields.push('secret')
+  if (pending !== undefined) fields.push('task')
+  return fields
+}
+
 export function createOf(kind: EntryKind) {
   const verb = kind.isPart === true ? 'Add' : 'Create'
   return class extends EntryChangeCommand {
@@ -234,6 +244,7 @@ export function createOf(kind: EntryKind) {
       ...applyFlags(kind),
       ...dryRunFlag,
     }
+    static resultFields: readonly string[] = createdFieldsOf(kind)
     protected readonly kind = kind
 
     override async run(): Promise<object> {

@@ -4,6 +4,7 @@ import {ListCommand, type FlagValues} from '../list-command.js'
 import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
 import {GuestService} from '../../services/lookup/guests.js'
 
+import type {GuestWithAddresses} from '../../services/guest/addresses.js'
 import type {Column} from '../output/columns.js'
 
 const listFlags = {...selectorFlag, ...ipsFlag}
@@ -11,6 +12,9 @@ const listFlags = {...selectorFlag, ...ipsFlag}
 /** `vm list` and `lxc list`. One request, unless IP addresses are requested. */
 export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typeof listFlags>> {
   static override flags = listFlags
+
+  /** The type whose fields the help names, including those of `--ips`. */
+  declare readonly resultType: GuestWithAddresses
 
   protected override readonly ofCluster = true
   protected columns = guestColumns

@@ -2,21 +2,25 @@ import {ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../domain/failure.js'
 import {closest} from '../../domain/text/suggest.js'
+import {resultFieldsOf, type CommandWithFields} from '../result-fields.js'
 
 /**
  * Keeps the top-level fields that `--json a,b` names, in an object or in each row of a list.
  * @param columnKeys the paths of a list's columns; these fields are valid even if no row has them
+ * @param command the fields that its help names are also valid without a value
  * @returns the reduced result, or a usage failure for an unknown field
  */
 export function selectFields(
   result: object,
   fields: readonly string[],
   columnKeys: readonly string[],
+  command?: CommandWithFields,
 ): Result<object, Failure> {
   const isList = Array.isArray(result)
   const rows = (isList ? result : [result]) as readonly Record<string, unknown>[]
   const declared = isList ? columnKeys.map((key) => key.replace(/\..*/, '')) : []
-  const known = [...new Set([...declared, ...rows.flatMap((row) => Object.keys(row))])]
+  const documented = command === undefined ? [] : resultFieldsOf(command)
+  const known = [...new Set([...declared, ...rows.flatMap((row) => Object.keys(row)), ...documented])]
   const unknown = fields.find((field) => !known.includes(field))
   if (unknown !== undefined && known.length > 0) {
     const near = closest(unknown, known)

@@ -6,6 +6,7 @@ import {escapeInvisible, hasInvisible, printable, printableLines} from './text-w
 import {wrapProse} from './wrap.js'
 
 import type {Failure} from '../../domain/failure.js'
+import type {CommandWithFields} from '../result-fields.js'
 import type {OutputFormat, View} from './format.js'
 
 export interface RenderOptions {
@@ -13,6 +14,8 @@ export interface RenderOptions {
   readonly jq?: string
   /** The JSON fields to keep; they are selected before `jq` runs. */
   readonly fields?: readonly string[]
+  /** The command's class, for the fields that its help names. */
+  readonly command?: CommandWithFields
   readonly columns?: readonly string[]
   readonly sort?: string
   readonly header: boolean
@@ -48,6 +51,7 @@ export async function render<Row>(
       result,
       options.fields,
       columns.map(({key}) => key),
+      options.command,
     )
     if (reduced.isErr()) return err(reduced.error)
     result = reduced.value

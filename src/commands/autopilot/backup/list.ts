@@ -22,7 +22,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
 
   protected override readonly memoryFallbackNote = 'this command continues, but is not recorded'
 
-  async run(): Promise<object> {
+  async run() {
     const {argv} = await this.parse(AutopilotBackupList)
     const autopilot = await this.open()
     const {settings} = autopilot

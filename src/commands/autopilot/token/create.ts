@@ -18,7 +18,7 @@ export default class AutopilotTokenCreate extends CredentialCommand {
     scope: Flags.option({description: 'Access that the token grants.', options: SCOPES, required: true})(),
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {args, flags} = await this.parse(AutopilotTokenCreate)
     const token = this.unwrap((await this.credentials()).create(args.name, flags.scope))
     this.note(`created token ${args.name} with the scope ${flags.scope}; it is shown only once`)

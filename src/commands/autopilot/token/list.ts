@@ -9,7 +9,7 @@ export default class AutopilotTokenList extends CredentialCommand {
   static override examples = ['<%= config.bin %> <%= command.id %>']
   static override flags = listFlags
 
-  async run(): Promise<object> {
+  async run() {
     await this.parse(AutopilotTokenList)
     return this.present((await this.credentials()).list(), {
       columns: [{key: 'name'}, {key: 'scope'}, {key: 'createdAt', header: 'CREATED', format: asTime}, {key: 'file'}],

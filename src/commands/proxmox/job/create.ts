@@ -77,7 +77,7 @@ The command warns you if a selected guest is on a node that cannot access the st
     return questions.filter(({key}) => flags[key.slice(2)] === undefined || flags[key.slice(2)] === false)
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(JobCreate)
     if (flags['if-not-exists'] && flags.id === undefined)
       this.fail('usage', '--if-not-exists needs --id', {hint: 'Name the job, e.g. --id nightly'})

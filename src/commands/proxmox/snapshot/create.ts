@@ -55,6 +55,9 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
     }),
   }
 
+  /** The type whose fields the help names. */
+  declare readonly resultType: CreatedSnapshot
+
   protected readonly verb = 'take a snapshot of'
   protected readonly past = 'snapshotted'
   #namedByWord = false

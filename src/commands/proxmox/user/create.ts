@@ -26,6 +26,7 @@ export default class UserCreate extends Create {
     ),
     ...Create.flags,
   }
+  static override resultFields = [...Create.resultFields, 'grant']
 
   protected override async wanted(target: EntryTarget) {
     const settings = await super.wanted(target)

@@ -39,7 +39,7 @@ export default class HaRuleCreate extends BaseCommand {
     ...dryRunFlag,
   }
 
-  async run(): Promise<object> {
+  async run() {
     const {argv, flags} = await this.parse(HaRuleCreate)
     const [name = '', ...guests] = argv as string[]
     const {apart, nodes = '', strict, together} = flags

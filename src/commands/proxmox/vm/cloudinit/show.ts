@@ -16,7 +16,7 @@ export default class VmCloudinitShow extends BaseCommand {
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
   static override flags = listFlags
 
-  override async run(): Promise<object> {
+  override async run() {
     const {args} = await this.parse(VmCloudinitShow)
     const guests = await this.use(GuestService)
     const vm = await this.unwrap(guests.find('qemu', args.name))

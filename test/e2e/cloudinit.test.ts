@@ -56,7 +56,7 @@ for (const pveVersion of RELEASES) {
         '--no-upgrade',
       ])
       expect(set.exitCode).to.equal(0)
-      expect(set.result).to.include({changed: true, noCloudInitDrive: true})
+      expect(set.result).to.include({changed: true, noCloudInitDrive: true, cloudInitSlot: 'scsi30'})
       expect(configOf(103)).to.include({
         ciuser: 'admin',
         ipconfig0: 'ip=192.0.2.5/24,gw=192.0.2.1',
@@ -109,7 +109,7 @@ for (const pveVersion of RELEASES) {
     it('does not regenerate a missing cloud-init drive', async () => {
       const {exitCode, result} = await run(['cloudinit', 'regenerate', 'scratch'])
       expect(exitCode).to.equal(8)
-      expect(result.error.hint).to.contain('ide2=STORAGE:cloudinit')
+      expect(result.error.hint).to.contain('scsi30=STORAGE:cloudinit')
       expect(cluster.requests.some(({method}) => method !== 'GET')).to.equal(false)
     })
 

@@ -48,7 +48,7 @@ for (const pveVersion of RELEASES) {
       expect(made).to.include({template: true, agent: '1', serial0: 'socket', vga: 'serial0', ostype: 'l26'})
       expect(made).to.include({ciuser: 'ops', ipconfig0: 'ip=dhcp', boot: 'order=scsi0', scsihw: 'virtio-scsi-single'})
       expect(made.scsi0).to.match(/base-\d+-disk-0/)
-      expect(made.ide2).to.contain('cloudinit')
+      expect(made.scsi30).to.contain('cloudinit')
       expect(readProvenance(made.description)).to.deep.equal({
         image: 'lab-1',
         vmid: built.vmid,

@@ -139,7 +139,7 @@ for (const pveVersion of NEWEST) {
       const made = await config(vm.vmid)
       expect(made.scsi0).to.contain('size=8G')
       expect(made).to.include({ciuser: 'ops', ipconfig0: 'ip=192.0.2.7/24,gw=192.0.2.1', vga: 'serial0'})
-      expect(made.ide2).to.contain('cloudinit')
+      expect(made.scsi30).to.contain('cloudinit')
       expect(decodeURIComponent(made.sshkeys)).to.equal(KEY)
       expect(JSON.stringify(vm)).not.to.contain('not-so-secret')
     })
@@ -224,7 +224,7 @@ for (const pveVersion of NEWEST) {
       expect(json().parameters).to.include({
         name: 'web',
         scsi0: 'local-lvm:0,import-from=local:import/debian-12.qcow2,discard=on,ssd=1,iothread=1',
-        ide2: 'local-lvm:cloudinit',
+        scsi30: 'local-lvm:cloudinit',
         ciuser: 'ops',
       })
       expect(writes()).to.deep.equal([])

@@ -29,7 +29,7 @@ export function changedSentence(changed: ConfigChange, past: string): string {
         ]),
     ...(changed.noCloudInitDrive === true
       ? [
-          `The VM has no cloud-init drive. To add one: homelab proxmox vm config set ${shellWord(name)} ide2=STORAGE:cloudinit`,
+          `The VM has no cloud-init drive. To add one: homelab proxmox vm config set ${shellWord(name)} ${changed.cloudInitSlot ?? 'SLOT'}=STORAGE:cloudinit`,
         ]
       : []),
     ...(changed.pendingCloudInit === true

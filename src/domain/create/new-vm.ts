@@ -8,7 +8,7 @@ import type {StorageNeed} from '../placement/new-guest.js'
 import type {NetSpec} from '../device/net-spec.js'
 import {plainOptions} from './memory.js'
 import {formatPropertyString} from '../text/property-string.js'
-import {bootOrder, cdromSlot, placeDisks, placeNets} from '../device/slots.js'
+import {bootOrder, cdromSlot, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
 import {
   DEFAULT_CORES,
   DEFAULT_CPU,
@@ -157,7 +157,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
 
   const cdrom = Object.keys(devices).find((key) => devices[key]?.endsWith(',media=cdrom'))
   if (Object.keys(cloudInit).length > 0 && hardware.hasCloudInitDrive !== true) {
-    const slot = cdromSlot(keys)
+    const slot = cloudInitSlot({...withDefaults(vm), ...devices})
     if (slot.isErr()) return err(slot.error)
     add({[slot.value]: `${storage}:cloudinit`})
   }

@@ -2,7 +2,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {bootDisk, readDisk, storageOf, withBridge} from '../device/disks.js'
 import type {NetSpec} from '../device/net-spec.js'
 import {isDiskKey} from '../guest-config/keys.js'
-import {bootOrder, cdromSlot, placeDisks, placeNets} from '../device/slots.js'
+import {bootOrder, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
 import {fail, type Failure} from '../failure.js'
 import {cloudInitValues, type CloudInitSpec} from '../guest-config/cloud-init.js'
 import {parsePropertyString} from '../text/property-string.js'
@@ -74,7 +74,7 @@ export function cloneOptions(
   const values = cloudInitValues(cloudInit, config)
   if (values.isErr()) return err(values.error)
   if (wantsCloudInit(cloudInit, password) && !(hardware.hasCloudInitDrive ?? hasCloudInitDrive(config))) {
-    const slot = cdromSlot(keys)
+    const slot = cloudInitSlot({...config, ...hardware.options, ...devices})
     if (slot.isErr()) return err(slot.error)
     add({[slot.value]: `${storage}:cloudinit`})
   }

@@ -10,6 +10,8 @@ const NICS = 32
  * two IDE slots are usable.
  */
 const CDROM_SLOTS = ['ide2', 'ide0', 'sata5', 'sata4', 'scsi30', 'scsi29']
+/** The last SCSI slots, which leave `scsi1` and its successors to the disks that are added later. */
+const CLOUD_INIT_SLOTS = ['scsi30', 'scsi29', 'scsi28']
 
 /**
  * Assigns a slot to each disk: the requested one, or the next free one of its bus. Fails with `usage` if a slot is
@@ -69,12 +71,31 @@ export function placeNets(
   )
 }
 
-/** Returns a free slot for a CD-ROM or cloud-init drive. Fails with `usage` if there is none. */
+/** Returns a free slot for a CD-ROM drive. Fails with `usage` if there is none. */
 export function cdromSlot(taken: ReadonlySet<string>): Result<string, Failure> {
   const free = CDROM_SLOTS.find((slot) => !taken.has(slot))
   return free === undefined
     ? fail('usage', 'no free slot for a CD-ROM drive', {hint: 'Use fewer disks on IDE and SATA'})
     : ok(free)
+}
+
+/**
+ * Returns a free slot for a cloud-init drive: on SCSI if the guest has a driver for its controller, otherwise that of a
+ * CD-ROM drive. On q35, IDE and SATA drives are on an AHCI controller, for which Debian's cloud kernel has no driver
+ * (docs/proxmox/guests.md, "Cloud-init"). Fails with `usage` if no slot is free.
+ * @param config the VM's options and devices, by their names in the API
+ */
+export function cloudInitSlot(config: Readonly<Record<string, unknown>>): Result<string, Failure> {
+  const taken = new Set(Object.keys(config))
+  const free = seesScsi(config) ? CLOUD_INIT_SLOTS.find((slot) => !taken.has(slot)) : undefined
+  return free === undefined ? cdromSlot(taken) : ok(free)
+}
+
+function seesScsi(config: Readonly<Record<string, unknown>>): boolean {
+  const uses = (bus: string): boolean => Object.keys(config).some((key) => new RegExp(`^${bus}\\d+$`).test(key))
+  if (uses('scsi')) return true
+  const hasVirtioDrivers = config['ostype'] === 'l26' || uses('virtio')
+  return hasVirtioDrivers && String(config['scsihw']).startsWith('virtio')
 }
 
 /**

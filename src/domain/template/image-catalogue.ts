@@ -39,7 +39,7 @@ const ENTERPRISE_10 = {cpu: 'x86-64-v3'} as const
 
 /**
  * Official images for x86-64. Debian's are the "generic" ones, because the kernel of its "genericcloud" images lacks drivers for
- * the bus of a q35 machine's cloud-init drive.
+ * SATA and for most passed-through devices.
  */
 const SOURCES = dictionary<Source>({
   'ubuntu-22.04': ubuntu('22.04', 'jammy'),

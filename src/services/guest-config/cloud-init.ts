@@ -1,4 +1,5 @@
 import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {cloudInitSlot} from '../../domain/device/slots.js'
 import {cloudInitDrive, cloudInitValues, type CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import {isCloudInitKey} from '../../domain/guest-config/keys.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
@@ -78,7 +79,7 @@ export class CloudInitService extends Service {
   planRegeneration(vm: Guest): ResultAsync<Plan<object, GuestChange>, Failure> {
     return this.configs.read(vm).andThen(({guest, values}) =>
       cloudInitDrive(values) === undefined
-        ? errAsync(noDrive(guest))
+        ? errAsync(noDrive(guest, values))
         : okAsync(
             makePlan<object, GuestChange>({
               preview: {},
@@ -97,9 +98,10 @@ export class CloudInitService extends Service {
   }
 }
 
-function noDrive(vm: Guest): Failure {
+function noDrive(vm: Guest, config: ConfigValues): Failure {
+  const slot = cloudInitSlot(config).unwrapOr('SLOT')
   return failure('refused', `${guestLabel(vm)} has no cloud-init drive`, {
-    hint: `To add one: homelab proxmox vm config set ${vm.name ?? vm.vmid} ide2=STORAGE:cloudinit`,
+    hint: `To add one: homelab proxmox vm config set ${vm.name ?? vm.vmid} ${slot}=STORAGE:cloudinit`,
     details: {vmid: vm.vmid, reason: 'no-cloud-init-drive'},
   })
 }

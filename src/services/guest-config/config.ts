@@ -1,4 +1,5 @@
 import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {cloudInitSlot} from '../../domain/device/slots.js'
 import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
 import {
   configKind,
@@ -100,6 +101,8 @@ export interface ConfigChange extends GuestChange {
   readonly pendingCloudInit?: true
   /** True if cloud-init settings were changed, but the VM has no cloud-init drive. */
   readonly noCloudInitDrive?: true
+  /** With `noCloudInitDrive`: a free slot in which the guest would see the drive, e.g. `scsi30`. */
+  readonly cloudInitSlot?: string
   readonly warnings?: readonly string[]
 }
 
@@ -315,10 +318,11 @@ export class ConfigService extends Service {
     changes: readonly ConfigDifference[],
     next: (key: string) => ConfigValue | undefined,
     keys: readonly string[],
-  ): Promise<Pick<ConfigChange, 'noCloudInitDrive' | 'pendingCloudInit'>> {
+  ): Promise<Pick<ConfigChange, 'cloudInitSlot' | 'noCloudInitDrive' | 'pendingCloudInit'>> {
     if (guest.type !== 'qemu' || !changes.some(({key}) => isCloudInitKey(key))) return {}
-    if (cloudInitDrive(Object.fromEntries(keys.map((key) => [key, next(key)]))) === undefined)
-      return {noCloudInitDrive: true}
+    const config = Object.fromEntries(keys.map((key) => [key, next(key)]))
+    if (cloudInitDrive(config) === undefined)
+      return {noCloudInitDrive: true, ...defined({cloudInitSlot: cloudInitSlot(config).unwrapOr(undefined)})}
     if (
       String(next('hotplug') ?? '')
         .split(/[,;\s]+/)

@@ -131,7 +131,7 @@ describe('the lifecycle of guests in resource files', () => {
       fs.chmodSync(path.join(folder.path, 'password'), 0o600)
       await apply()
       const {104: created} = await guests()
-      expect(created).to.include.keys('cipassword', 'ide2').and.not.to.have.property('scsi0')
+      expect(created).to.include.keys('cipassword', 'scsi30').and.not.to.have.property('scsi0')
       expect(created?.['virtio0']).to.match(/^nas:.*size=5G/)
     })
 

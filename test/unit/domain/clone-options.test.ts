@@ -70,6 +70,21 @@ describe('the changes in a clone', () => {
     expect(cloneOptions(requested, bare)._unsafeUnwrap()).to.include({ide2: 'ceph:cloudinit'})
   })
 
+  const volume = 'ceph:base-9000-disk-0,size=3G'
+  for (const [guest, config, slot] of [
+    ['boots from SCSI', {scsi0: volume}, 'scsi30'],
+    ['uses the last SCSI slot', {bootdisk: 'scsi0', scsi0: volume, scsi30: volume}, 'scsi29'],
+    ['boots from VirtIO', {virtio0: volume, scsihw: 'virtio-scsi-pci'}, 'scsi30'],
+    ['is Linux on SATA', {sata0: volume, ostype: 'l26', scsihw: 'virtio-scsi-single'}, 'scsi30'],
+    ['is Linux with an unused LSI controller', {virtio0: volume, ostype: 'l26'}, 'ide2'],
+    ['is Windows on SATA', {sata0: volume, ostype: 'win11', scsihw: 'virtio-scsi-single'}, 'ide2'],
+  ] as const) {
+    it(`a clone that ${guest} gets its cloud-init drive on ${slot}`, () => {
+      const made = cloneOptions(changes({cloudInit: {user: 'ops'}}), config)._unsafeUnwrap()
+      expect(made).to.include({[slot]: 'ceph:cloudinit'})
+    })
+  }
+
   it('a clone gets at most one TPM', () => {
     const requested = changes({hardware: hardware({tpm: true})})
     expect(cloneOptions(requested, template)._unsafeUnwrap()).to.deep.equal({tpmstate0: 'ceph:1,version=v2.0'})

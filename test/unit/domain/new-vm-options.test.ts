@@ -77,7 +77,7 @@ describe('the options of a new VM', () => {
     })
     expect(made).to.include({
       scsi0: 'local-lvm:0,import-from=local:import/debian.qcow2,discard=on,ssd=1,iothread=1',
-      ide2: 'local-lvm:cloudinit',
+      scsi30: 'local-lvm:cloudinit',
       serial0: 'socket',
       vga: 'serial0',
       boot: 'order=scsi0',
@@ -87,11 +87,13 @@ describe('the options of a new VM', () => {
       source: {kind: 'image', from: 'local:import/debian.qcow2'},
       hardware: hardware({serial: false}),
     })
-    expect(plain).not.to.have.any.keys('serial0', 'vga', 'ide2')
+    expect(plain).not.to.have.any.keys('serial0', 'vga', 'scsi30')
   })
 
-  it('the CD-ROM and the cloud-init drive get different slots', () => {
-    const made = options({source: {kind: 'iso', volume: 'local:iso/a.iso'}, cloudInit: {ciuser: 'ops'}})
+  it('without VirtIO drivers, the CD-ROM and the cloud-init drive get different IDE slots', () => {
+    const windows = hardware({options: {ostype: 'win11'}})
+    const source = {kind: 'iso', volume: 'local:iso/a.iso'} as const
+    const made = options({source, hardware: windows, cloudInit: {ciuser: 'ops'}})
     expect(made).to.include({ide2: 'local:iso/a.iso,media=cdrom', ide0: 'local-lvm:cloudinit'})
   })
 

@@ -98,6 +98,12 @@ for (const pveVersion of NEWEST) {
       for (const {steps} of result.results) expect(steps[0].step).to.equal('fetch')
     })
 
+    it("downloads the template for the node's architecture", async () => {
+      const {exitCode, stdout} = await create('a', 'debian-13', ...ON_LVM, '--download', '--node', 'pve3')
+      expect(exitCode, stdout).to.equal(0)
+      expect(stdout).to.contain('debian-13-standard_13.6-1_amd64').and.not.to.contain('arm64')
+    })
+
     it('reads a guest file, and flags override it', async () => {
       folder.write(
         'dns.yaml',

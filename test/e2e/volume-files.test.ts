@@ -142,7 +142,12 @@ describe('files on storages', () => {
       expect(offered.map(({name}: {name: string}) => name)).to.deep.equal([
         'debian-11-standard_11.7-1_amd64.tar.zst',
         DEBIAN,
+        'debian-13-standard_13.6-1_amd64.tar.zst',
+        'debian-13-standard_13.6-1_arm64.tar.zst',
       ])
+      expect((await done('template', 'download', 'debian-13', '--storage', 'nas', '--dry-run')).from).to.contain(
+        '_amd64',
+      )
       expect(offered[1]).to.include({source: 'catalogue', package: 'debian-12-standard', version: '12.7-1'})
       const got = await done('template', 'download', 'debian-12', '--storage', 'nas')
       expect(got).to.include({volume: `nas:vztmpl/${DEBIAN}`, changed: true, from: DEBIAN})

@@ -7,6 +7,7 @@ import {loadConfiguration} from '../../config/load-configuration.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
+import {runsOn} from '../../domain/file/appliance.js'
 import type {GuestType} from '../../domain/guest.js'
 import {imageCatalogue} from '../../domain/template/image-catalogue.js'
 import {counted} from '../../domain/text/lines.js'
@@ -82,7 +83,9 @@ export function loadWizardContext(
       },
       async catalogue() {
         const offered = (await pve.service(TemplateCatalogueService).catalogue(undefined)).unwrapOr([])
-        return offered.map(({headline, name}) => ({value: name, text: name, details: headline}))
+        return offered
+          .filter(({name}) => resources.nodes.some((node) => runsOn({file: name}, node)))
+          .map(({headline, name}) => ({value: name, text: name, details: headline}))
       },
       async images() {
         const known = await listOf(loadConfiguration(environment).map(({images = {}}) => imageCatalogue(images)))

@@ -13,6 +13,8 @@ export interface ClusterNode extends Usage {
   readonly node: string
   readonly status: NodeStatus
   readonly haState?: string
+  /** CPU architecture, e.g. `aarch64`. Proxmox VE leaves it out for x86-64. */
+  readonly architecture?: string
 }
 
 export function nodeNotFound(node: string, nodes: readonly {readonly node: string}[]): Failure {

@@ -100,6 +100,7 @@ function nodeFrom(row: Fields): ClusterNode {
     diskUsedBytes: asNumber(row.disk),
     uptimeSeconds: asNumber(row.uptime),
     haState: asText(row.hastate),
+    architecture: asText(row['host-arch']),
   })
 }
 

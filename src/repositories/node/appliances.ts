@@ -7,6 +7,8 @@ import {Repository} from '../repository.js'
 
 export interface OfferedTemplate {
   readonly file: string
+  /** Debian's name, e.g. `amd64` or `arm64`. */
+  readonly architecture?: string
   readonly headline?: string
   readonly section?: string
 }
@@ -21,6 +23,7 @@ export class TemplateRepository extends Repository {
       rows.map((row) =>
         defined({
           file: asText(row.template) ?? '',
+          architecture: asText(row.architecture),
           headline: asText(row.headline),
           section: asText(row.section),
         }),

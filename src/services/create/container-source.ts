@@ -1,11 +1,12 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
-import {findAppliances} from '../../domain/file/appliance.js'
+import {findAppliancesByNode} from '../../domain/file/appliance.js'
 import {ociFileName, readOciReference, requireTag} from '../../domain/file/oci-reference.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findGuestsByName, type Guest} from '../../domain/guest.js'
+import type {ClusterNode} from '../../domain/node/node.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -124,8 +125,8 @@ export class ContainerSourceService extends Service {
   ): Promise<Result<FoundSource, Failure>> {
     const listed = await this.listed(resources, node)
     if (listed.isErr()) return err(listed.error)
-    const found = findAppliances(listed.value, source.name)
-    if (found.isOk()) return ok({source, volumeOn: (at) => found.value.find(({on}) => on(at))?.volume})
+    const found = findAppliancesByNode(listed.value, source.name, candidateNodes(resources, node))
+    if (found.isOk()) return ok({source, volumeOn: (at) => found.value.get(at)?.find(({on}) => on(at))?.volume})
     if (found.error.kind !== 'not-found') return err(found.error)
 
     const called = findGuestsByName(resources.guests, source.name)
@@ -158,10 +159,10 @@ export class ContainerSourceService extends Service {
     const requested = node ?? resources.nodes.find(({status}) => status === 'online')?.node
     const catalogue = requested === undefined ? ok([]) : await this.templates.offered(requested)
     // If the catalogue cannot be read, still report that no storage has the template.
-    const offered = findAppliances(catalogue.unwrapOr([]), source.name)
+    const offered = findAppliancesByNode(catalogue.unwrapOr([]), source.name, candidateNodes(resources, node))
     if (offered.isErr()) return err(offered.error.kind === 'ambiguous-name' ? offered.error : missing)
-    const file = offered.value[0]?.file ?? source.name
     if (!options.download) {
+      const file = [...offered.value.values()].flat()[0]?.file ?? source.name
       return fail(
         'not-found',
         `no storage has the container template "${source.name}", but ${file} can be downloaded`,
@@ -175,7 +176,11 @@ export class ContainerSourceService extends Service {
     return ok({
       source,
       volumeOn: () => undefined,
-      fetchTo: (at) => fetchTarget(file, at, resources.storages, options),
+      fetchTo(at) {
+        const file = offered.value.get(at)?.[0]?.file
+        if (file === undefined) return err('the container template is not available for the architecture of this node')
+        return fetchTarget(file, at, resources.storages, options)
+      },
     })
   }
 
@@ -212,6 +217,14 @@ export class ContainerSourceService extends Service {
       }),
     )
   }
+}
+
+/** The nodes that may get the container. An offline node may not report its architecture. */
+function candidateNodes({nodes}: ClusterResources, requested: string | undefined): readonly ClusterNode[] {
+  const candidates = nodes.filter(({node, status}) =>
+    requested === undefined ? status === 'online' : node === requested,
+  )
+  return candidates.length > 0 ? candidates : nodes
 }
 
 function holdsTemplates({available, content}: NodeStorage): boolean {

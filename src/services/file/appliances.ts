@@ -16,6 +16,7 @@ export interface AvailableTemplate {
   readonly source: 'catalogue' | 'oci'
   readonly package?: string
   readonly version?: string
+  readonly architecture?: string
   readonly section?: string
   readonly headline?: string
 }

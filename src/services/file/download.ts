@@ -131,10 +131,13 @@ export class FileDownloadService extends Service {
 
   /** Plans the download of a container template of the catalogue: `debian-12`. */
   async planAppliance(word: string, request: PlacementRequest): Promise<Result<DownloadPlan, Failure>> {
-    const places = await this.places('vztmpl', request)
+    const resources = await this.cluster.resources(undefined, namedStorage(request))
+    if (resources.isErr()) return err(resources.error)
+    const places = rankFileStorages('vztmpl', resources.value, request)
     if (places.isErr()) return err(places.error)
     const [{node}] = places.value
-    const found = (await this.templates.offered(node)).andThen((offered) => findAppliances(offered, word))
+    const host = resources.value.nodes.find((entry) => entry.node === node) ?? {}
+    const found = (await this.templates.offered(node)).andThen((offered) => findAppliances(offered, word, host))
     if (found.isErr()) return err(found.error.kind === 'not-found' ? notOffered(word, found.error) : found.error)
     const name = found.value[0]?.file ?? word
     const start = (place: FilePlace) => this.templates.download(place.node, place.storage, name)

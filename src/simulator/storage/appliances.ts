@@ -8,6 +8,8 @@ interface Appliance {
   readonly extension: string
   readonly size: number
   readonly headline: string
+  /** Default: only `amd64`. */
+  readonly architectures?: readonly string[]
 }
 
 const SYSTEM: readonly Appliance[] = [
@@ -36,6 +38,16 @@ const SYSTEM: readonly Appliance[] = [
     headline: 'Debian 12 Bookworm (standard)',
   },
   {
+    os: 'debian-13',
+    name: 'debian-13-standard',
+    version: '13.6-1',
+    extension: 'tar.zst',
+    size: 124 * MIB,
+    headline: 'Debian 13 Trixie (standard)',
+    // Every node lists both, in random order. This order exposes a client that takes the first.
+    architectures: ['arm64', 'amd64'],
+  },
+  {
     os: 'fedora',
     name: 'fedora-41-default',
     version: '20241118',
@@ -61,14 +73,21 @@ const SYSTEM: readonly Appliance[] = [
   },
 ]
 
+const FILES = SYSTEM.flatMap(({architectures = ['amd64'], ...appliance}) =>
+  architectures.map((architecture) => ({
+    ...appliance,
+    architecture,
+    template: `${appliance.name}_${appliance.version}_${architecture}.${appliance.extension}`,
+  })),
+)
+
 /** The downloadable container templates, as `GET /nodes/{node}/aplinfo` lists them. */
 export function applianceList(): readonly PropertyRecord[] {
-  return SYSTEM.map(({os, name, version, extension, headline}) => {
-    const template = `${name}_${version}_amd64.${extension}`
+  return FILES.map(({architecture, os, name, version, template, headline}) => {
     return {
       type: 'lxc',
       section: 'system',
-      architecture: 'amd64',
+      architecture,
       os,
       package: name,
       version,
@@ -85,5 +104,5 @@ export function applianceList(): readonly PropertyRecord[] {
 
 /** Size of a downloadable template in bytes; undefined for an unknown one. */
 export function applianceSize(template: string): number | undefined {
-  return SYSTEM.find(({name, version, extension}) => template === `${name}_${version}_amd64.${extension}`)?.size
+  return FILES.find((file) => file.template === template)?.size
 }

@@ -84,6 +84,24 @@ if (!existsSync(`${collections}/${COLLECTION}`)) {
   }
 }
 
+// The cloud kernel only runs in QEMU, so it is unpacked instead of installed. That takes 15 s, so the smoke tests go without.
+const kernel = fileURLToPath(new URL('../../node_modules/.cache/cloud-kernel', import.meta.url))
+if (process.argv.includes('--cloud-kernel') && !existsSync(`${kernel}/vmlinuz`)) {
+  const image = `$(apt-cache depends linux-image-cloud-amd64 | awk '/Depends: linux-image/ {print $2}')`
+  const steps = [
+    `mkdir -p '${kernel}' && cd '${kernel}'`,
+    `(apt-get download -qq ${image} || (${root}apt-get update -qq && apt-get download -qq ${image}))`,
+    'dpkg-deb --extract linux-image-*.deb . && rm linux-image-*.deb',
+    // Since Debian 13, the modules are below /usr.
+    '(test -d lib || mv usr/lib lib)',
+    'cp boot/vmlinuz-* vmlinuz',
+  ]
+  if (!run(steps.join(' && '))) {
+    process.stderr.write("Cannot unpack Debian's cloud kernel.\n")
+    process.exitCode = 1
+  }
+}
+
 // Debian's restic is old, and reports damage differently. Without micromamba, the tests use only the restic on the PATH.
 const currentRestic = fileURLToPath(new URL('../../node_modules/.cache/restic', import.meta.url))
 if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) {

@@ -39,7 +39,7 @@ function mocha(args, {env = {}, isolated = false, jobs = JOBS} = {}) {
   return node([MOCHA, ...failZero, ...parallel, ...args, ...mochaOptions], {env: withoutCertificates, isolated})
 }
 
-const installPrograms = () => node(['scripts/test/install-programs.mjs'])
+const installPrograms = (...options) => node(['scripts/test/install-programs.mjs', ...options])
 const buildBaseImage = () => spawnSync('scripts/test/base-image.sh', {cwd: ROOT, stdio: 'inherit'}).status === 0
 const containing = (text, files) =>
   files.filter((file) => fs.readFileSync(path.join(ROOT, file), 'utf8').includes(text))
@@ -64,7 +64,7 @@ const SUITES = {
     const scaled = containing('helpers/scale.js', [...filesOf('quick'), ...filesOf('integration')])
     return mocha(['--timeout=30m', ...filesOf('slow'), ...scaled], {env: {FULL_SCALE: '1'}})
   },
-  system: () => systemTests(['--timeout=30m', ...filesOf('system')]),
+  system: () => installPrograms('--cloud-kernel') && systemTests(['--timeout=30m', ...filesOf('system')]),
   standalone() {
     const files = ['test/journeys/readme.test.ts', 'test/e2e/{demo,tutorials}*.test.ts', 'test/system/serve.test.ts']
     const env = {STANDALONE: path.join(ROOT, 'release/homelab')}

@@ -99,9 +99,10 @@ describe('backup test', function () {
       })
     }
 
-    it('the backup of a deleted guest is tested by its ID, and does not count for a successor', async () => {
+    it('the backup of a deleted guest is tested by its name or VMID, and does not count for a successor', async () => {
       await lab.given('lxc delete dns --force --yes')
-      expect((await test('200@latest')).first).to.include({name: 'dns', result: 'booted'})
+      for (const name of ['200@latest', '200', 'dns'])
+        expect((await test(name)).first, name).to.include({name: 'dns', result: 'booted'})
       await lab.cluster.simulator.advance(5)
       await lab.given('lxc create other debian-12 --vmid 200 --storage local-lvm')
       expect((await test('other')).first.result).to.equal('skipped')

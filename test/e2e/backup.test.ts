@@ -142,6 +142,7 @@ for (const pveVersion of RELEASES) {
       expect((await backup('list', 'git')).result).to.have.length(2)
       expect((await backup('protect', 'git@oldest', '--off')).result).to.include({protected: false})
       expect((await backup('delete', 'git@oldest')).exitCode).to.equal(2)
+      expect((await backup('delete', 'git@oldest', 'git', '--yes', '--if-exists')).exitCode).to.equal(2)
       expect((await backup('delete', 'git@oldest', '--yes')).result).to.include({deleted: true})
       expect((await backup('delete', 'git@oldest', 'dns@latest', '--yes')).result.summary).to.deep.equal({
         ok: 2,

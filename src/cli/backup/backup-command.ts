@@ -8,7 +8,8 @@ import type {Backup} from '../../domain/backup/backup.js'
 import type {Column} from '../output/columns.js'
 
 export const backupArg = Args.string({
-  description: 'Volume ID of the backup, or GUEST@latest, GUEST@oldest or GUEST@2026-01-31 (a UTC date).',
+  description:
+    'Name or VMID of a guest for its newest backup, GUEST@oldest, GUEST@2026-01-31 (a UTC date), or a volume ID.',
   required: true,
 })
 

@@ -78,15 +78,33 @@ export interface BackupReference {
 
 export type BackupAddress = BackupReference | {readonly volume: string}
 
-/** Parses a volume ID or a reference such as `web@latest`. Fails with `usage` for any other text. */
+/**
+ * Parses a volume ID, a reference such as `web@oldest`, or a guest alone, which means its newest backup. Fails with
+ * `usage` for any other text.
+ */
 export function parseBackupAddress(text: string): Result<BackupAddress, Failure> {
   if (parseBackupVolume(text) !== undefined) return ok({volume: text})
+  if (isGuestAlone(text)) return ok({guest: text, which: 'latest'})
   const [, guest, which] = /^([^\s:/@]+)@(\S+)$/.exec(text) ?? []
   if (guest !== undefined && which !== undefined && isMoment(which)) return ok({guest, which})
   return fail('usage', `invalid backup "${text}"`, {
-    hint: 'Use a volume, or GUEST@latest, GUEST@oldest or GUEST@2026-01-31. To list them: homelab proxmox backup list',
+    hint: 'Use a volume, GUEST for its newest backup, GUEST@oldest or GUEST@2026-01-31. To list them: homelab proxmox backup list',
     details: {field: 'backup', value: text},
   })
+}
+
+/** Fails with `usage` for a guest alone: whoever deletes a backup has to say which one. */
+export function requireExplicitBackup(text: string): Result<void, Failure> {
+  if (!isGuestAlone(text)) return ok(undefined)
+  return fail('usage', `"${text}" does not say which backup to delete`, {
+    hint: `Use a volume, or add @latest, @oldest or @2026-01-31. To list them: homelab proxmox backup list ${shellWord(text)}`,
+    details: {field: 'backup', value: text},
+  })
+}
+
+/** True for a name or a VMID, but not for the file name of an archive. */
+function isGuestAlone(text: string): boolean {
+  return /^[^\s:/@]+$/.test(text) && !/^vzdump-\w+-\d+-/.test(text)
 }
 
 function isMoment(which: string): boolean {

@@ -4,7 +4,7 @@ import type {Backup} from '../../domain/backup/backup.js'
 import {isUsable} from '../../domain/backup/coverage.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestRef, type GuestRef} from '../../domain/guest.js'
+import {findGuestsByName, guestRef, type GuestRef} from '../../domain/guest.js'
 import {checkSingleSelection, type GuestChoice} from '../../domain/guest/choose.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
 import {BackupAuditService} from '../audit/audit.js'
@@ -26,19 +26,30 @@ export interface Subject {
 export class SubjectService extends Service {
   /**
    * Finds the newest backup of each guest, even if it is damaged. Backups of an earlier guest with the same VMID do not
-   * count. A name may also be a volume ID or `GUEST@DATE`. Fails with `usage` or `not-found` for a bad choice.
+   * count. A name may also be a volume ID or `GUEST@DATE`, or name a deleted guest. Fails with `usage` or `not-found`
+   * for a bad choice.
    */
   find(choice: GuestChoice): ResultAsync<{readonly subjects: Subject[]; readonly facts: AuditFacts}, Failure> {
-    const {pve} = this
-    const addresses = choice.names.filter((name) => /[:@]/.test(name))
-    const names = choice.names.filter((name) => !addresses.includes(name))
+    const {cluster, pve} = this
     return safeTry(async function* () {
       yield* checkSingleSelection(choice)
-      const hasOnlyBackups = addresses.length > 0 && names.length === 0
-      const guests = hasOnlyBackups ? [] : yield* pve.service(GuestService).select(undefined, {...choice, names})
+      const inventory = pve.service(BackupInventoryService)
+      const names: string[] = []
       const backups: Backup[] = []
-      for (const address of addresses) backups.push(yield* pve.service(BackupInventoryService).find(address))
+      for (const name of choice.names) {
+        if (/[:@]/.test(name)) {
+          backups.push(yield* inventory.find(name))
+          continue
+        }
 
+        const {guests: existing} = yield* cluster.current({names: [name]})
+        const ofDeleted = findGuestsByName(existing, name).length === 0 ? await inventory.find(name) : undefined
+        if (ofDeleted?.isOk() === true) backups.push(ofDeleted.value)
+        else names.push(name)
+      }
+
+      const hasOnlyBackups = backups.length > 0 && names.length === 0
+      const guests = hasOnlyBackups ? [] : yield* pve.service(GuestService).select(undefined, {...choice, names})
       const vmids = [...guests, ...backups].flatMap(({vmid}) => vmid ?? [])
       const facts = yield* pve.service(BackupAuditService).collect({vmids})
       const subjects = facts.audited

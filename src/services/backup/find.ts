@@ -93,8 +93,8 @@ export class BackupInventoryService extends Service {
   }
 
   /**
-   * Finds a backup by volume ID or `GUEST@latest`. A deleted guest is found by its VMID, or by the name in the notes of
-   * its backups.
+   * Finds a backup by volume ID, `GUEST@WHEN` or `GUEST`. A deleted guest is found by its VMID, or by the name in the
+   * notes of its backups.
    */
   find(text: string, places: BackupPlaces = {}): ResultAsync<Backup, Failure> {
     return parseBackupAddress(text).asyncAndThen((address) =>

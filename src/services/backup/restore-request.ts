@@ -9,7 +9,7 @@ import type {BackupPlaces} from './find.js'
 import type {NodeShell, RestoreRoute} from './restore-route.js'
 
 export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
-  /** A volume, or `GUEST@latest`. */
+  /** A volume, `GUEST@WHEN` or `GUEST`. */
   readonly backup: string
   readonly places: BackupPlaces
   readonly name?: string

@@ -8,6 +8,7 @@ import {
   parseBackupAddress,
   parseBackupVolume,
   pickBackup,
+  requireExplicitBackup,
   volumeOfArchive,
   type Backup,
 } from '../../../src/domain/backup/backup.js'
@@ -40,8 +41,25 @@ describe('names of backups', () => {
     for (const good of ['web@latest', '101@oldest', 'web@2026-01', 'web@2026-01-02', 'web@2026-01-02T03:04:05Z'])
       expect(parseBackupAddress(good).isOk(), good).to.equal(true)
     expect(parseBackupAddress('nas:backup/mine.vma')._unsafeUnwrap()).to.deep.equal({volume: 'nas:backup/mine.vma'})
-    for (const bad of ['web', 'web@', 'web@newest', 'web@yesterday', '@latest', 'nas:iso/x.iso'])
+    for (const bad of [
+      '',
+      'vzdump-qemu-101-2026_01_02-03_04_05.vma',
+      'web@',
+      'web@newest',
+      'web@yesterday',
+      '@latest',
+      'nas:iso/x.iso',
+    ])
       expect(parseBackupAddress(bad)._unsafeUnwrapErr().kind, bad).to.equal('usage')
+  })
+
+  it('a guest alone means its newest backup, but is not enough to delete it', () => {
+    for (const guest of ['web', '101']) {
+      expect(parseBackupAddress(guest)._unsafeUnwrap()).to.deep.equal({guest, which: 'latest'})
+      expect(requireExplicitBackup(guest)._unsafeUnwrapErr().kind).to.equal('usage')
+    }
+
+    for (const text of ['web@latest', 'nas:backup/mine.vma']) expect(requireExplicitBackup(text).isOk()).to.equal(true)
   })
 
   it('a backup reference selects one backup, or lists the candidates', () => {

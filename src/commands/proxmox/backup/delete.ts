@@ -1,4 +1,5 @@
-import {backupArg, backupNodeFlag} from '../../../cli/backup/backup-command.js'
+import {Args} from '@oclif/core'
+import {backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChanges} from '../../../cli/change.js'
 import {
@@ -10,7 +11,7 @@ import {
   warningsFlag,
 } from '../../../cli/flags.js'
 import {asTime} from '../../../cli/output/human.js'
-import {ownerLabel, type Backup} from '../../../domain/backup/backup.js'
+import {ownerLabel, requireExplicitBackup, type Backup} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
@@ -22,7 +23,12 @@ export default class BackupDelete extends BaseCommand {
 To delete backups according to a retention policy, use "backup prune".`
   static override hiddenAliases = ['proxmox:backup:rm']
   static override strict = false
-  static override args = {backup: backupArg}
+  static override args = {
+    backup: Args.string({
+      description: 'Volume ID of the backup, or GUEST@latest, GUEST@oldest or GUEST@2026-01-31 (a UTC date).',
+      required: true,
+    }),
+  }
   static override examples = [
     '<%= config.bin %> <%= command.id %> web@oldest',
     '<%= config.bin %> <%= command.id %> nas:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst 200@2026-01-31 --yes',
@@ -40,6 +46,7 @@ To delete backups according to a retention policy, use "backup prune".`
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(BackupDelete)
+    for (const name of argv as string[]) this.unwrap(requireExplicitBackup(name))
     const inventory = await this.use(BackupInventoryService)
     const changes = await this.use(BackupChangeService)
     const found = new Map<string, Backup>()

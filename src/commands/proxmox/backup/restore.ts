@@ -22,7 +22,7 @@ export default class BackupRestore extends BaseCommand {
 
 Restoring as a new guest never affects the original. A backup restored as a new guest gets new MAC addresses. By default, a backup restored as a new guest has its network disconnected, has no bind mounts, and does not start at boot.
 
-An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST@latest skips safety copies, so use the volume ID to restore or delete a safety copy. If the restore task fails, the command restores the safety copy and exits with code 11, or with code 12 if that fails too.
+An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete a safety copy. If the restore task fails, the command restores the safety copy and exits with code 11, or with code 12 if that fails too.
 
 To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.
 
@@ -33,12 +33,12 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
   static override examples = [
     {
       description: 'Restore as a new guest and keep the original',
-      command: '<%= config.bin %> <%= command.id %> web@latest --as web-restored --start',
+      command: '<%= config.bin %> <%= command.id %> web --as web-restored --start',
     },
     '<%= config.bin %> <%= command.id %> dns@2026-01-31 --as dns-old --storage local-lvm --bridge vmbr9 --memory 512MiB',
     {
       description: 'Restore a deleted guest',
-      command: '<%= config.bin %> <%= command.id %> 101@latest --vmid 101 --start',
+      command: '<%= config.bin %> <%= command.id %> 101 --vmid 101 --start',
     },
     {
       description: 'Overwrite a guest with its latest backup',

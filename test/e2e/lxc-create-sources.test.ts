@@ -43,18 +43,7 @@ for (const pveVersion of NEWEST) {
 
     it('creates several numbered containers, and places each after the previous ones', async () => {
       const {exitCode, result, stdout} = await create(
-        ...[
-          'work',
-          'debian-12',
-          ...ON_LVM,
-          '--disk-size',
-          '500GiB',
-          '--count',
-          '3',
-          '--start',
-          '--wait-for',
-          'running',
-        ],
+        ...['work', 'debian-12', ...ON_LVM, '--memory', '20GiB', '--count', '3', '--start', '--wait-for', 'running'],
       )
       expect(exitCode, stdout).to.equal(0)
       expect(result.summary).to.deep.equal({ok: 3, failed: 0})
@@ -69,7 +58,7 @@ for (const pveVersion of NEWEST) {
     })
 
     it('creates no container if one of several lacks space, a name or a VMID', async () => {
-      const room = await create('work', 'debian-12', ...ON_LVM, '--memory', '20GiB', '--count', '9')
+      const room = await create('work', 'debian-12', ...ON_LVM, '--memory-ceiling', '9', '--count', '9')
       expect(room.exitCode).to.equal(8)
       expect(room.result.error.message).to.match(/^only \d of 9 guests can be placed: /)
       expect((await create('dns', 'debian-12', ...ON_LVM, '--count', '2')).exitCode).to.equal(0)

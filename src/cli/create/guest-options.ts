@@ -16,7 +16,7 @@ export const guestOptions = {
   }),
   node: text('Node to create the guest on, or "auto" to choose one. Default: auto.', 'NODE'),
   storage: text(
-    "Storage for the disks. Default: the template's storage, or the only storage that can hold disks.",
+    "Storage for the disks. Default: the template's storage, or the disk pool with the most free space.",
     'STORAGE',
   ),
   vmid: count('VMID of the new guest. Default: a free VMID.', {min: 0}),

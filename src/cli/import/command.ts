@@ -93,13 +93,7 @@ export abstract class VmImportCommand extends BaseCommand {
     const vm = await this.unwrap((await this.use(ImportSourceService)).read(source))
     const choices = await this.withBridges(source, vm, given)
     const imports = await this.use(VmImportService)
-    const planOn = async (storage: string | undefined) =>
-      imports.planImport({...(await this.request({...flags, storage})), source, vm, choices})
-    let planned = await planOn(flags.storage)
-    const storages = planned.isErr() && planned.error.kind === 'usage' ? planned.error.details?.['storages'] : undefined
-    if (Array.isArray(storages) && this.prompt.possible)
-      planned = await planOn(await this.unwrap((await questions()).askStorage(storages, this.signal)))
-    const plan = this.unwrap(planned)
+    const plan = await this.unwrap(imports.planImport({...(await this.request(flags)), source, vm, choices}))
     return runChange(
       this,
       plan,

@@ -19,7 +19,7 @@ export const importFlags = {
   node: textFlag('Node to create the VM on. Default: chosen automatically.', 'NODE'),
   vmid: countFlag({description: 'VMID of the new VM. Default: a free VMID.', min: 0}),
   pool: textFlag('Add the VM to this resource pool.', 'POOL'),
-  storage: textFlag('Storage for the disks. Default: the only storage that can hold disks.', 'STORAGE'),
+  storage: textFlag('Storage for the disks. Default: the disk pool with the most free space.', 'STORAGE'),
   disk: textsFlag('Put one disk of the original on another storage, e.g. scsi1=nas; repeatable.', 'SLOT=STORAGE'),
   bridge: textFlag('Connect all NICs that have no --net to this bridge.', 'BRIDGE'),
   net: textsFlag(
@@ -31,7 +31,7 @@ export const importFlags = {
   start: Flags.boolean({description: 'Start the VM after its disks are verified.'}),
   checksum: textFlag('Expected checksum of a local or downloaded OVA file.', 'ALGORITHM:DIGEST', 'OVA'),
   'image-storage': textFlag(
-    'Storage to upload or download the OVA file to. Default: the only storage with the "import" content type.',
+    'Storage to upload or download the OVA file to. Default: local, or another storage with the "import" content type.',
     'STORAGE',
     'OVA',
   ),

@@ -20,11 +20,6 @@ export async function askSource(
   return (await askOne('VM to import:', choices, signal)).map((index) => sources[Number(index)] as ImportSource)
 }
 
-/** Asks for the storage of the disks. Fails with `interrupted` if the user cancels. */
-export function askStorage(storages: readonly string[], signal: AbortSignal): Promise<Result<string, Failure>> {
-  return askOne('Storage for the disks:', choicesOf(storages), signal)
-}
-
 /**
  * Asks for the bridge and the VLAN of each NIC, and returns the answers as values of `--net`. Fails with `interrupted`
  * if the user cancels.

@@ -13,7 +13,7 @@ import type {FlagValues} from '../list-command.js'
 /** Flags that decide whether the downloaded file is kept. */
 export const imageFileFlags = {
   'image-storage': text(
-    'Storage to download the image to. Default: the only storage with the "import" content type.',
+    'Storage to download the image to. Default: local, or another storage with the "import" content type.',
     'STORAGE',
   ),
   'keep-image': Flags.boolean({
@@ -44,7 +44,7 @@ export const templateBuildFlags = {
       'Nodes on which the template must be available. Nodes with shared storage share one template. Default: the node with the most free memory.',
   }),
   storage: text(
-    "Storage for the template's disk. Default: the storage in your config file, or the only storage that can hold disks.",
+    "Storage for the template's disk. Default: the storage in your config file, or the disk pool with the most free space.",
     'STORAGE',
   ),
   ...imageFileFlags,

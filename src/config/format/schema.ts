@@ -50,7 +50,7 @@ const creation = {
   bridge: optional(text, 'Network bridge of a new guest. Default: the bridge of the template, or `vmbr0`.'),
   storage: optional(
     text,
-    'Proxmox storage for the disks of a new guest. Default: the storage of the template, or the only storage that accepts disks.',
+    'Proxmox storage for the disks of a new guest. Default: the storage of the template, or the disk pool with the most free space.',
   ),
   pool: optional(text, 'Resource pool to which a new guest is added.'),
   tags: optional(z.array(text), 'Tags of a new guest.'),

@@ -101,7 +101,8 @@ export function cloneNeeds(
     .disks.filter(({key, kind}) => kind === 'disk' && !key.startsWith('unused'))
     .map(({bytes = 0, key, storage: own}) => {
       const size = key === grown?.key ? Math.max(bytes, grown.bytes) : bytes
-      return linked ? {storage: own, bytes: size - bytes} : {storage: storage ?? own, bytes: size}
+      if (linked) return {storage: own, bytes: size - bytes, writtenBytes: 0}
+      return {storage: storage ?? own, bytes: size, writtenBytes: bytes}
     })
 }
 

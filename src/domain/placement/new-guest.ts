@@ -1,11 +1,22 @@
 import type {ClusterResources} from '../cluster/resources.js'
 import {rankNodes, type NodeCandidate, type NodeRequirements, type Placement} from './placement.js'
 import type {NodeStorage} from '../storage/storage.js'
+import {GIB} from '../units.js'
 
 /** New volumes on a storage. `bytes` is absent if their size is unknown, or if no volume is created. */
 export interface VolumeSpaceNeed {
   readonly storage: string
   readonly bytes?: number
+  /** Data that is written at once, which is all that a thin storage must have space for. Default: `bytes`. */
+  readonly writtenBytes?: number
+}
+
+/** A generous estimate for a container template or cloud image after unpacking. */
+const FRESH_SYSTEM_BYTES = 4 * GIB
+
+/** Marks a volume that is empty or gets only a fresh system. */
+export function mostlyEmpty<Need extends VolumeSpaceNeed>(need: Need): Need {
+  return {...need, writtenBytes: Math.min(need.bytes ?? 0, FRESH_SYSTEM_BYTES)}
 }
 
 /** A storage that the guest needs on its node, and for what content. */

@@ -26,9 +26,7 @@ export function withPlanned(
     ),
     storages: resources.storages.map((entry) => {
       const needs = entry.node === node || entry.shared ? storages.filter(({storage}) => storage === entry.storage) : []
-      return needs.length === 0
-        ? entry
-        : {...entry, promisedBytes: needs.reduce((sum, {bytes = 0}) => sum + bytes, entry.promisedBytes ?? 0)}
+      return needs.length === 0 ? entry : {...entry, promised: [...(entry.promised ?? []), ...needs]}
     }),
     guests: [
       ...resources.guests,
@@ -49,6 +47,6 @@ export function withPlanned(
 /** Space that guests planned earlier will use on a node's storages. */
 export function reservedSpaceOn(node: string, {storages}: Pick<ClusterResources, 'storages'>): VolumeSpaceNeed[] {
   return storages
-    .filter((entry) => entry.node === node && entry.promisedBytes !== undefined)
-    .map(({promisedBytes = 0, storage}) => ({storage, bytes: promisedBytes}))
+    .filter((entry) => entry.node === node)
+    .flatMap(({promised = [], storage}) => promised.map((volume) => ({...volume, storage})))
 }

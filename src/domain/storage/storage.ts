@@ -8,8 +8,8 @@ export interface NodeStorage {
   readonly content: readonly string[]
   readonly totalBytes?: number
   readonly usedBytes?: number
-  /** Space reserved for planned guests. */
-  readonly promisedBytes?: number
+  /** New volumes of planned guests; see `VolumeSpaceNeed`. */
+  readonly promised?: readonly {readonly bytes?: number; readonly writtenBytes?: number}[]
 }
 
 /** True if a storage keeps files of this content type. An ESXi storage has the type `import` too, but only lists VMs. */

@@ -9,7 +9,7 @@ import {withOrigin} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {cloneNeeds, guestNeeds} from '../../domain/placement/needs.js'
-import {missing, type VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
+import {missing, mostlyEmpty, type VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
 import {placeClone, type Candidate, type Placement} from '../../domain/placement/placement.js'
 import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {formatSize} from '../../domain/text/size.js'
@@ -198,7 +198,9 @@ export class PreparedClones<R extends GuestCreateRequest> implements PreparedGue
         storage: candidate.storage,
         ...(grown !== undefined && {grown: {key, bytes: grown}}),
       }),
-      ...recipe.storages(request, storage ?? readDisk(recipe.type, key, String(config[key] ?? '')).storage),
+      ...recipe
+        .storages(request, storage ?? readDisk(recipe.type, key, String(config[key] ?? '')).storage)
+        .map(mostlyEmpty),
     ]
   }
 

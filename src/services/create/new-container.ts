@@ -27,7 +27,7 @@ import {
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import type {StorageNeed} from '../../domain/placement/new-guest.js'
+import {mostlyEmpty, type StorageNeed} from '../../domain/placement/new-guest.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import {ReachCheck, type WithWarnings} from '../placement/reach.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
@@ -178,7 +178,7 @@ class PreparedContainers implements PreparedGuests {
 
   private volumesOn(node: string, resources: ClusterResources): readonly StorageNeed[] {
     const needs = this.needsOn(node, resources)
-    return typeof needs === 'string' ? [] : needs
+    return typeof needs === 'string' ? [] : needs.map(mostlyEmpty)
   }
 
   private storageOn(node: string, {storages}: ClusterResources): Result<DiskStorage, Failure> {

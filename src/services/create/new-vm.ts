@@ -40,7 +40,7 @@ import {
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
-import type {StorageNeed} from '../../domain/placement/new-guest.js'
+import {mostlyEmpty, type StorageNeed} from '../../domain/placement/new-guest.js'
 import {VolumeFileService} from '../file/files.js'
 import {VolumeFinder} from '../file/find.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -297,7 +297,7 @@ class PreparedNewVms implements PreparedGuests {
 
   private volumesOn(node: string, resources: ClusterResources): readonly StorageNeed[] {
     const needs = this.needsOn(node, resources)
-    return typeof needs === 'string' ? [] : needs
+    return typeof needs === 'string' ? [] : needs.map(mostlyEmpty)
   }
 
   private storageOn(node: string, {storages}: ClusterResources): Result<DiskStorage, Failure> {

@@ -103,7 +103,7 @@ export type VmSourceRequest =
   | {
       readonly kind: 'image'
       readonly image: ImageRef
-      /** Storage for the downloaded image; undefined: the only suitable one. */
+      /** Storage for the downloaded image; undefined: choose one. */
       readonly imageStorage?: string
     }
   | {readonly kind: 'iso'; readonly volume: string}

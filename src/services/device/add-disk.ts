@@ -123,8 +123,8 @@ export class DiskPlaceService extends Service {
     const {guest} = target
     return this.cluster
       .resources('storage')
-      .andThen(({storages}) => defaultStorage(guest.node, guest.type, storages, '--storage'))
-      .map((storage) => ({
+      .andThen(({storages}) => defaultStorage(guest.node, guest.type, storages))
+      .map(({storage}) => ({
         storage,
         warnings: [`${guestLabel(guest)} has no disk yet, so storage ${storage} is used. To choose another: --storage`],
       }))

@@ -30,7 +30,7 @@ interface LocalOva {
 
 export interface TransferTarget {
   readonly node?: string | undefined
-  /** Storage for the file; undefined: the only suitable one. */
+  /** Storage for the file; undefined: choose one. */
   readonly imageStorage?: string | undefined
   /** Storage for the disks of the VM, which the node must have too. */
   readonly storage?: string | undefined

@@ -7,7 +7,7 @@ import {MappingRepository, type ResourceMapping} from '../../repositories/cluste
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {AccessRepository} from '../../repositories/access/access.js'
-import {insufficientSpace} from '../storage/check.js'
+import {insufficientSpace, overcommitWarning} from '../storage/check.js'
 import {Service} from '../service.js'
 
 /** Requirements of a new guest, apart from memory. */
@@ -20,6 +20,14 @@ export interface ReachNeeds extends Pick<GuestNeeds, 'bridges' | 'devices' | 'sn
   readonly starts?: boolean
   /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
+}
+
+type SpaceNeeds = Pick<ReachNeeds, 'overcommit' | 'storages'>
+
+interface SpaceVerdict {
+  readonly shortage?: Failure | undefined
+  /** Warning for volumes that fit now, but can outgrow a thin storage. */
+  readonly overcommitted?: string | undefined
 }
 
 export type WithWarnings<P> = P & {readonly warnings: readonly string[]}
@@ -35,8 +43,9 @@ export class ReachCheck extends Service {
   private readonly access = this.pve.repository(AccessRepository)
 
   /**
-   * Returns the best node that meets all requirements. If there is none, a guest that stays stopped gets the best node
-   * that only lacks a bridge, device or snippet, with a warning.
+   * Returns the best node that meets all requirements. If there is none, it returns the best node on which Proxmox VE
+   * would create the guest, with warnings: one whose thin storage is overcommitted, or one that lacks a bridge, device
+   * or snippet for a guest that stays stopped.
    * @param place chooses among the remaining nodes
    * @param refused receives the reason for each other node
    */
@@ -60,33 +69,39 @@ export class ReachCheck extends Service {
       const needs = await needsOn(node, placed.value)
       const lack = await this.unmetRequirement(node, needs)
       const isExcluded = needs.obstacle !== undefined || (lack !== undefined && needs.starts === true)
-      const shortage = isExcluded ? undefined : await this.shortage(node, needs)
-      if (lack === undefined && shortage === undefined) return ok({...placed.value, warnings: []})
-      if (!isExcluded && shortage === undefined)
-        fallback ??= {...placed.value, warnings: [`the guest cannot start on ${node} yet: ${lack}`]}
-      refused.set(node, shortage?.message ?? lack ?? '')
+      const {shortage, overcommitted}: SpaceVerdict = isExcluded ? {} : await this.space(node, needs)
+      const warnings = [
+        ...(lack === undefined ? [] : [`the guest cannot start on ${node} yet: ${lack}`]),
+        ...(overcommitted === undefined ? [] : [overcommitted]),
+      ]
+      if (shortage === undefined && warnings.length === 0) return ok({...placed.value, warnings})
+      if (shortage === undefined && !isExcluded) fallback ??= {...placed.value, warnings}
+      refused.set(node, shortage?.message ?? lack ?? overcommitted ?? '')
       full ??= shortage
     }
   }
 
-  /**
-   * The failure if a storage of the node has not enough space for the new volumes. Reads the current values from the node,
-   * because the cluster's lists are a few seconds old.
-   */
-  async shortage(
-    node: string,
-    {overcommit, storages = []}: Pick<ReachNeeds, 'overcommit' | 'storages'>,
-  ): Promise<Failure | undefined> {
-    const desired = new Map<string, number>()
-    for (const {bytes = 0, storage} of storages) desired.set(storage, (desired.get(storage) ?? 0) + bytes)
-    for (const [storage, bytes] of desired) {
-      const states = bytes === 0 ? [] : (await this.storages.list(node, {storage})).unwrapOr([])
+  /** Returns `no-capacity` if a storage of the node has not enough space for the new volumes. */
+  async shortage(node: string, needs: SpaceNeeds): Promise<Failure | undefined> {
+    return (await this.space(node, needs)).shortage
+  }
+
+  /** Reads the free space from the node, because the cluster's lists are a few seconds old. */
+  private async space(node: string, {overcommit = false, storages = []}: SpaceNeeds): Promise<SpaceVerdict> {
+    let overcommitted: string | undefined
+    for (const storage of new Set(storages.map((need) => need.storage))) {
+      const volumes = storages.filter((need) => need.storage === storage)
+      const size = volumes.reduce((sum, {bytes = 0}) => sum + bytes, 0)
+      const written = volumes.reduce((sum, {bytes = 0, writtenBytes = bytes}) => sum + writtenBytes, 0)
+      const states = size === 0 ? [] : (await this.storages.list(node, {storage})).unwrapOr([])
       const state = states.find((storageState) => storageState.storage === storage)
-      const full = state === undefined ? undefined : insufficientSpace(state, node, bytes, overcommit)
-      if (full !== undefined) return full
+      if (state === undefined) continue
+      const shortage = insufficientSpace(state, node, size, true) ?? insufficientSpace(state, node, written, overcommit)
+      if (shortage !== undefined) return {shortage}
+      if (!overcommit) overcommitted ??= overcommitWarning(state, node, size)
     }
 
-    return undefined
+    return {overcommitted}
   }
 
   /**

@@ -49,12 +49,10 @@ export class StorageCheck extends Service {
    * size above the free space is only a warning there, and `overcommit` omits the warning.
    */
   requireForEmptyDisk(requirements: SpaceNeed): ResultAsync<{state: StorageState; warnings: string[]}, Failure> {
-    const {bytes = 0, node, overcommit, storage} = requirements
+    const {bytes = 0, node, overcommit} = requirements
     return this.require({...requirements, overcommit: true}).map((state) => {
-      const {freeBytes = Infinity} = state
-      if (overcommit === true || bytes <= freeBytes) return {state, warnings: []}
-      const shortage = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}, but the disk can grow by ${formatSize(bytes)}`
-      return {state, warnings: [`${shortage}. If the storage fills up, all guests on it stop working`]}
+      const warning = overcommit === true ? undefined : overcommitWarning(state, node, bytes)
+      return {state, warnings: warning === undefined ? [] : [warning]}
     })
   }
 
@@ -161,6 +159,13 @@ export function insufficientSpace(
       details: {reason: 'storage-full', storage, node, freeBytes: free, neededBytes: bytes},
     },
   )
+}
+
+/** Warns if new disks can grow by more bytes than a thin storage has free. */
+export function overcommitWarning({freeBytes, storage}: StorageState, node: string, bytes: number): string | undefined {
+  if (freeBytes === undefined || bytes <= freeBytes) return undefined
+  const shortage = `storage "${storage}" has ${formatSize(freeBytes)} free on node ${node}, but the disk can grow by ${formatSize(bytes)}`
+  return `${shortage}. If the storage fills up, all guests on it stop working`
 }
 
 function alternatives(

@@ -66,11 +66,11 @@ describe('a cluster with a planned guest', () => {
     const needs = [{storage: 'disks', bytes: 7}, {storage: 'nas', bytes: 2}, {storage: 'nas'}]
     const after = withPlanned(before, {name: 'new', node: 'a', memoryBytes: 3, storages: needs})
     expect(after.nodes.map(({memoryUsedBytes}) => memoryUsedBytes)).to.deep.equal([8, 5, undefined])
-    expect(after.storages.map(({promisedBytes}) => promisedBytes)).to.deep.equal([7, undefined, 2, undefined])
+    expect(after.storages.map(({promised}) => promised?.length)).to.deep.equal([1, undefined, 2, undefined])
     expect(after.guests.at(-1)).to.include({vmid: -1, name: 'new', node: 'a', status: 'running', memoryBytes: 3})
     expect(reservedSpaceOn('a', after)).to.deep.equal([{storage: 'disks', bytes: 7}])
     const more = withPlanned(after, {name: 'next', node: 'a', memoryBytes: 1, storages: needs, vmid: 200})
-    expect(more.storages.map(({promisedBytes}) => promisedBytes)).to.deep.equal([14, undefined, 4, undefined])
+    expect(more.storages.map(({promised}) => promised?.length)).to.deep.equal([2, undefined, 4, undefined])
     expect(more.guests.at(-1)).to.include({vmid: 200})
     expect(withPlanned(after, {name: 'x', node: 'c', memoryBytes: 1, storages: []}).guests.at(-1)).to.include({
       vmid: -2,

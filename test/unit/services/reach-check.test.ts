@@ -132,6 +132,22 @@ describe('node requirements of new guests', () => {
     expect(full.hint).to.contain('--overcommit')
   })
 
+  it('a thin storage needs space only for the data that is written, and a thick one for the whole disk', async () => {
+    const {check, storages} = setUp({})
+    const place = (type: string, writtenBytes: number) => {
+      storages.list.returns(okAsync([{...state, freeBytes: 5, type}]))
+      return check.placeWith(
+        (out) => (out.has('a') ? err(failure('refused', 'no node')) : ok({node: 'a'})),
+        ({node}) => node,
+        () => ({bridges: [], devices: [], storages: [{storage: 's', bytes: 100, writtenBytes}]}),
+        new Map(),
+      )
+    }
+    expect((await place('lvmthin', 5))._unsafeUnwrap().warnings.join()).to.match(/5 B free .* can grow by 100 B/)
+    expect((await place('lvmthin', 6))._unsafeUnwrapErr().kind).to.equal('no-capacity')
+    expect((await place('lvm', 5))._unsafeUnwrapErr().kind).to.equal('no-capacity')
+  })
+
   it('reports a missing snippet only if the login could have seen it', async () => {
     const {access, check, storages} = setUp({})
     storages.volumes.returns(okAsync([]))

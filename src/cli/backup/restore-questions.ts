@@ -3,16 +3,26 @@ import {asBytes, asTime} from '../output/human.js'
 import type {Answers, Question} from '../terminal/questions.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
+const AS_COPY = {value: 'copy', text: 'Restore as a new guest', details: 'the original is not changed'}
+const BRING_BACK = {value: 'return', text: 'Bring back the deleted guest', details: 'with its VMID and its network'}
+const OVERWRITE = {
+  value: 'in-place',
+  text: 'Overwrite the original',
+  details: 'the guest is stopped, backed up and overwritten',
+}
+
 /** Asks for the backup to restore, and whether to overwrite an existing guest. */
 export function restoreQuestions(
   backups: readonly Backup[],
-  given: string | undefined,
+  given: Backup | undefined,
   isSettled: boolean,
+  vmidsInUse: ReadonlySet<number | undefined>,
 ): readonly Question[] {
   const newest = backups.toSorted((a, b) => naturalOrder(b.time, a.time))
   const isWay = (way: string) => (answers: Answers) => answers['?way']?.[0] === way
-  const chosen = (answers: Answers): Backup | undefined => newest.find(({volume}) => volume === answers['backup']?.[0])
-  const nameIn = (answers: Answers): string => given?.split('@')[0] ?? chosen(answers)?.guest ?? ''
+  const chosen = (answers: Answers): Backup | undefined =>
+    given ?? newest.find(({volume}) => volume === answers['backup']?.[0])
+  const isDeleted = (answers: Answers): boolean => !vmidsInUse.has(chosen(answers)?.vmid)
   const which: Question = {
     key: 'backup',
     ask: 'Which backup?',
@@ -27,23 +37,14 @@ export function restoreQuestions(
     {
       key: '?way',
       ask: 'How do you want to restore it?',
-      choices: (answers) => [
-        {value: 'copy', text: 'Restore as a new guest', details: 'the original is not changed'},
-        {
-          value: 'in-place',
-          text: 'Overwrite the original',
-          details: 'the guest is stopped, backed up and overwritten',
-          ...(given === undefined &&
-            chosen(answers)?.guest === undefined && {obstacle: 'the original no longer exists'}),
-        },
-      ],
+      choices: (answers) => (isDeleted(answers) ? [BRING_BACK, AS_COPY] : [AS_COPY, OVERWRITE]),
     },
     {
       key: '--as',
       ask: 'Name of the new guest:',
       when: isWay('copy'),
       usual: () => undefined,
-      check: (name) => (name === nameIn({}) ? 'this is the name of the original' : undefined),
+      check: (name) => (name === given?.guest ? 'this is the name of the original' : undefined),
     },
     {key: '--in-place', follows: (answers) => (isWay('in-place')(answers) ? ['yes'] : [])},
     {key: '--stop', follows: (answers) => (isWay('in-place')(answers) ? ['yes'] : [])},

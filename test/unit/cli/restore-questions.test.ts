@@ -7,7 +7,7 @@ import type {Answers} from '../../../src/cli/terminal/questions.js'
 const backup = (volume: string, time: string, guest?: string): Backup => ({
   volume,
   time,
-  vmid: 100,
+  vmid: guest === undefined ? 101 : 100,
   type: 'qemu',
   protected: false,
   storage: 'nas',
@@ -20,9 +20,10 @@ const BACKUPS = [
   backup('new', '2026-01-02T00:00:00Z', 'db'),
   backup('gone', '2025-01-01T00:00:00Z'),
 ]
+const IN_USE = new Set([100])
 
 describe('the restore prompts', () => {
-  const questions = restoreQuestions(BACKUPS, undefined, false)
+  const questions = restoreQuestions(BACKUPS, undefined, false, IN_USE)
   const questionFor = (key: string) => questions.find((question) => question.key === key)
   const choices = async (key: string, answers: Answers = {}) => (await questionFor(key)?.choices?.(answers)) ?? []
 
@@ -31,10 +32,9 @@ describe('the restore prompts', () => {
   })
 
   it('the prompts offer a restore in place only if the guest exists, and stop it first', async () => {
-    const obstacles = async (volume: string) =>
-      (await choices('?way', {backup: [volume]})).map(({obstacle}) => obstacle)
-    expect(await obstacles('new')).to.deep.equal([undefined, undefined])
-    expect(await obstacles('gone')).to.deep.equal([undefined, 'the original no longer exists'])
+    const ways = async (volume: string) => (await choices('?way', {backup: [volume]})).map(({value}) => value)
+    expect(await ways('new')).to.deep.equal(['copy', 'in-place'])
+    expect(await ways('gone')).to.deep.equal(['return', 'copy'])
     for (const flag of ['--in-place', '--stop']) {
       expect(questionFor(flag)?.follows?.({'?way': ['in-place']})).to.deep.equal(['yes'])
       expect(questionFor(flag)?.follows?.({'?way': ['copy']})).to.deep.equal([])
@@ -46,8 +46,8 @@ describe('the restore prompts', () => {
       questionFor('--as')?.when?.({'?way': ['copy']}),
       questionFor('--as')?.when?.({'?way': ['in-place']}),
     ]).to.deep.equal([true, false])
-    expect(restoreQuestions(BACKUPS, 'db@latest', true)).to.deep.equal([])
-    const named = restoreQuestions(BACKUPS, 'db@latest', false)
+    expect(restoreQuestions(BACKUPS, BACKUPS[1], true, IN_USE)).to.deep.equal([])
+    const named = restoreQuestions(BACKUPS, BACKUPS[1], false, IN_USE)
     expect(named.map(({key}) => key)).to.not.include('backup')
     expect(named.find(({key}) => key === '--as')?.check?.('db', {})).to.equal('this is the name of the original')
   })

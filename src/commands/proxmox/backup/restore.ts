@@ -9,8 +9,10 @@ import {runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/flags.js'
 import {restoredText, restoreSteps} from '../../../services/backup/restore-text.js'
 import type {Question} from '../../../cli/terminal/questions.js'
+import {defined} from '../../../domain/defined.js'
 import {nameOf, guestLabel} from '../../../domain/guest.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
+import {GuestService} from '../../../services/lookup/guests.js'
 import {BackupRestoreService} from '../../../services/backup/restore.js'
 
 export default class BackupRestore extends BaseCommand {
@@ -62,8 +64,13 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
   protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
     const isSettled = ['as', 'in-place', 'vmid'].some((name) => flags[name] !== undefined && flags[name] !== false)
     if (args['backup'] !== undefined && isSettled) return []
-    const {backups} = await this.unwrap((await this.use(BackupInventoryService)).list())
-    return restoreQuestions(backups, args['backup'] as string | undefined, isSettled)
+    const inventory = await this.use(BackupInventoryService)
+    const named = args['backup'] as string | undefined
+    const places = defined({node: flags['backup-node'] as string | undefined})
+    const given = named === undefined ? undefined : await this.unwrap(inventory.find(named, places))
+    const backups = given === undefined ? (await this.unwrap(inventory.list())).backups : []
+    const guests = await this.unwrap((await this.use(GuestService)).list(undefined))
+    return restoreQuestions(backups, given, isSettled, new Set(guests.map(({vmid}) => vmid)))
   }
 
   async run(): Promise<object> {

@@ -6,14 +6,14 @@ import {CLOCK_TOLERANCE_MS} from '../domain/time/clock.js'
 import {connect, loadContext} from './connect.js'
 import {booleanWithValue, takeJsonFields} from './flag-values.js'
 import {globalFlags, type GlobalFlags} from './global-flags.js'
-import {wantsJson, type OutputFormat, type View} from './output/format.js'
+import {wantsErrorDocument, type OutputFormat, type View} from './output/format.js'
 import {render} from './output/render.js'
 import {reportFailure, reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
 import {terminalWidth, wrapProse} from './output/wrap.js'
 import {nonGreedy, settleFlags, withoutRequired, withoutStdin} from './parser-input.js'
 import {environmentOf, timingOf} from './process/environment.js'
-import {runtimeOf, wantsColor, type Runtime} from './process/runtime.js'
+import {isOutputMerged, runtimeOf, wantsColor, type Runtime} from './process/runtime.js'
 import {Interruption} from './terminal/interruption.js'
 import {createProgress, type Progress} from './terminal/progress.js'
 import {createPrompt, type Prompt} from './terminal/prompt.js'
@@ -68,6 +68,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   #jsonFields: readonly string[] | undefined
   #view: View<unknown> = {}
   #exitCode = 0
+  #resultErrors: readonly Failure[] = []
   #isHandedOver = false
   #settings: Promise<Result<ContextSettings, Failure>> | undefined
   #connection: Promise<Connection> | undefined
@@ -241,6 +242,14 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     this.#exitCode = code
   }
 
+  /**
+   * Declares failures that the result describes, such as those of single targets. They also go to stderr, unless its
+   * reader already sees the text output.
+   */
+  repeatOnStderr(errors: readonly Failure[]): void {
+    this.#resultErrors = errors
+  }
+
   waitOptions(flags: WaitFlagValues): WaitOptions {
     // Deletes the cached names for shell completion, because the change may add or remove some.
     const names = `${this.config.cacheDir}/names`
@@ -298,6 +307,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (!this.globals.quiet) await reportLine('warning', text, this.runtime)
   }
 
+  /** Prints an error to stderr, even with `--quiet`. @param withDocument also print it to stdout as JSON */
+  protected printError(failed: Failure, withDocument = false): Promise<void> {
+    return reportFailure(failed, this.runtime, withDocument)
+  }
+
   /** Warns if the server's clock differs from this machine's, for commands that compare ages. */
   protected async warnAboutClockSkew(): Promise<void> {
     const aheadMs = (await this.connection()).serverTime() - this.runtime.now()
@@ -335,7 +349,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     this.#closers.push(close)
   }
 
-  protected get format(): OutputFormat {
+  get format(): OutputFormat {
     const {jq, json, output} = this.globals
     if (json || jq !== undefined) return 'json'
     return output === undefined || output === 'wide' ? 'table' : output
@@ -374,11 +388,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (this.#flags) this.progress.stop()
     await this.#printWarnings()
     if (this.#flags?.debug ?? this.argv.includes('--debug')) this.#trace(error)
-    await reportFailure(
-      failed,
-      this.runtime,
-      this.#flags ? this.format === 'json' : wantsJson(this.argv, this.runtime.env),
-    )
+    const withDocument = this.#flags
+      ? this.format === 'json' && this.#flags.jq === undefined
+      : wantsErrorDocument(this.argv, this.runtime.env)
+    await this.printError(failed, withDocument)
     this.runtime.setExitCode(exitCodeOf(failed))
   }
 
@@ -530,6 +543,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   async #emit(result: R): Promise<void> {
     if (this.#flags) this.progress.stop()
     await this.#printWarnings()
+    if (this.#resultErrors.length > 0 && (this.format !== 'table' || !isOutputMerged(this.runtime)))
+      for (const failed of this.#resultErrors) await this.printError(failed)
     const {stdout} = this.runtime
     const text = await render(result, this.#view, {
       format: this.format,

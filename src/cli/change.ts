@@ -284,6 +284,8 @@ class Change<T, P extends object, D extends TaskResult> {
       text: requested === 0 ? '' : this.output([...lines, last ?? []].flat(), values),
       ...defined({nameKey: text.nameKey}),
     })
+    // With `--no-wait`, the text has already gone to stderr.
+    if (flags.wait === false && command.format === 'table') command.repeatOnStderr([])
     await this.reportProblems(values)
     return shown
   }

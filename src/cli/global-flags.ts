@@ -21,7 +21,7 @@ export const globalFlags = {
     helpValue: 'FORMAT',
   }),
   jq: textFlag(
-    'Filter JSON output with a jq expression. Strings in the jq result are printed without quotes.',
+    'Filter JSON output with a jq expression. Strings in the jq result are printed without quotes. An error goes only to stderr.',
     'EXPR',
     GLOBAL_GROUP,
   ),

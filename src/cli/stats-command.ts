@@ -6,7 +6,7 @@ import {listFlags} from './flags.js'
 import {globalFlags} from './global-flags.js'
 import {compareCharts, figureLines, type ChartStyle, type Figure, type Point} from './output/chart.js'
 import {asPercent} from './output/human.js'
-import {exitCodeOfResults, resultsOf, type Results} from './output/results.js'
+import {exitCodeOfResults, resultsOf, targetErrors, type Results} from './output/results.js'
 import {isAsciiOnly} from './output/sparkline.js'
 
 import type {Result} from 'neverthrow'
@@ -96,8 +96,7 @@ export abstract class StatsCommand<T, S extends Stats<CpuPoint>> extends BaseCom
     }
 
     this.endWith(exitCodeOfResults(done, targets.length))
-    if (this.format === 'table')
-      for (const result of done) if (!result.ok) this.note(`${result.target}: ${result.error.message}`)
+    for (const failed of targetErrors(done)) await this.printError(failed)
     return this.present<Results<S>, S>(resultsOf(done, targets.length), {
       columns: span === undefined ? columns : [...columns, cpuColumn(rows, style)],
       rows,

@@ -1,5 +1,5 @@
 import {exitCodeOf} from '../domain/failure.js'
-import {wantsJson} from './output/format.js'
+import {wantsErrorDocument} from './output/format.js'
 import {reportFailure} from './output/report.js'
 import {printableLines} from './output/text-width.js'
 import {processRuntime} from './process/runtime.js'
@@ -11,6 +11,6 @@ export async function reportUncaught(error: unknown, argv: readonly string[]): P
   const failed = failureOf(error, {command: 'homelab', flags: [], args: [], argv})
   if (argv.includes('--debug') && error instanceof Error)
     runtime.stderr.write(`${printableLines(error.stack ?? error.message)}\n`)
-  await reportFailure(failed, runtime, wantsJson(argv, runtime.env))
+  await reportFailure(failed, runtime, wantsErrorDocument(argv, runtime.env))
   return exitCodeOf(failed)
 }

@@ -79,13 +79,6 @@ describe('the behavior of every command', () => {
       hint: /--help/,
     },
     {
-      title: 'a jq program that does not parse',
-      argv: ['help', 'exit-codes', '--jq', '.['],
-      exit: 2,
-      message: /^--jq: syntax error/,
-      hint: /jqlang/,
-    },
-    {
       title: 'an unknown command',
       argv: ['context', 'lst'],
       exit: 2,
@@ -144,23 +137,34 @@ describe('the behavior of every command', () => {
   ]
 
   for (const {argv, exit, hint, message, title} of errors) {
-    it(`reports ${title}: two lines without --json, one document with it, the same exit code`, async () => {
+    it(`reports ${title}: two lines on stderr, a document only with --json, the same exit code`, async () => {
       const text = await runCommand(argv)
       expect(text.exitCode).to.equal(exit)
-      expect(text.stdout).to.equal(argv.includes('--jq') ? text.stdout : '')
+      expect(text.stdout).to.equal('')
+      expect(await runCommand([...argv, '--jq', '.'])).to.include({
+        exitCode: exit,
+        stderr: text.stderr,
+        stdout: '',
+      })
       const json = await runCommand([...argv, '--json'])
       expect(json.exitCode).to.equal(exit)
-      expect(json.stderr).to.equal('')
+      expect(json.stderr).to.equal(text.stderr)
       const {error} = json.json<ErrorDocument>()
       expect(error.exitCode).to.equal(exit)
       expect(error.message).to.match(message)
       expect(error.hint).to.match(hint)
-      if (!argv.includes('--jq')) expect(text.stderr).to.equal(`error: ${error.message}\nhint: ${error.hint}\n`)
+      expect(text.stderr).to.equal(`error: ${error.message}\nhint: ${error.hint}\n`)
       expect(text.stderr + json.stdout)
         .not.to.include('hunter2')
         .and.not.to.include('    at ')
     })
   }
+
+  it('reports a jq program that does not parse on stderr only, even with --json', async () => {
+    const outcome = await runCommand(['help', 'exit-codes', '--json', '--jq', '.['])
+    expect(outcome).to.include({exitCode: 2, stdout: ''})
+    expect(outcome.stderr).to.match(/^error: --jq: syntax error[^]*\nhint: .*jqlang/)
+  })
 
   it('lists every problem of a configuration below the error', async () => {
     const {ConfigFolder} = await import('../helpers/config-folder.js')

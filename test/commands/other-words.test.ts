@@ -303,8 +303,8 @@ describe('commands from other tools', () => {
     it(`${typed}: ${meant}`, async () => {
       const {exitCode, json, stderr} = await runCommand([...typed.split(' '), '--json'])
       expect(exitCode).to.equal(2)
-      expect(stderr).to.equal('')
       const {error} = json()
+      expect(stderr).to.equal(`error: ${error.message}\nhint: ${error.hint}\n`)
       expect(error).to.include({exitCode: 2, hint: `did you mean: homelab ${meant}`})
       expect(error.message).to.match(/^unknown command "/)
     })

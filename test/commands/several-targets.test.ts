@@ -69,6 +69,20 @@ describe('several targets', () => {
     await cluster.stop()
   })
 
+  it('the failure of one target reaches stderr in every format, unless a terminal shows it already', async () => {
+    const start = (flags: string[], options = {}) =>
+      cluster.run(['proxmox', 'snapshot', 'create', 'git', 'dns', 'one', '--dry-run', '--quiet', ...flags], options)
+    await cluster.run(['proxmox', 'snapshot', 'create', 'git', 'one'])
+    for (const flags of [[], ['--json'], ['--jq', '.summary.ok'], ['-o', 'name'], ['-o', 'yaml']]) {
+      const {exitCode, stderr, stdout} = await start(flags)
+      expect(exitCode).to.equal(9)
+      expect(stderr).to.match(/^error: git: .*one/)
+      expect(stdout).not.to.equal('')
+    }
+
+    expect((await start([], {terminalWidth: 200})).stderr).not.to.contain('error:')
+  })
+
   it('results for several targets have the same shape in every command, with and without --dry-run', async () => {
     const run = async (...argv: string[]) => cluster.run([...argv, '--json'], {configDir: folder.path})
     const commands = await allCommands()

@@ -97,7 +97,7 @@ describe('interruptions', () => {
   it('SIGTERM exits with 143, and reports the running tasks as JSON', async () => {
     const {exitCode, stderr, stdout} = await run('obeys', ['--json'], (send) => send('SIGTERM'))
     expect(exitCode).to.equal(143)
-    expect(stderr).to.equal('')
+    expect(stderr).to.match(/^error: terminated/)
     expect(JSON.parse(stdout).error).to.deep.equal({
       code: 'terminated',
       message: 'terminated; the task is still running',

@@ -281,10 +281,14 @@ const PASSING = /^([\u2800-\u28FF] |\? |ctrl\+t )|no response from the server|se
 /** A line below the spinner, which appears only if a transfer takes a second. It ends where the next frame or message begins. */
 const TRANSFER = /\n {2}\S+ {2,}(?:backing up|copying|restoring|verifying|pruning)\b.*?(?=[\u2800-\u28FF✔]|error: |$)/gm
 
+/** An error on stderr, with its task, log and hint. Transcripts omit it if the JSON output has the same error. */
+const ERROR = /^error: .*\n(?:(?:task: |hint: | {2}).*\n)*/gm
+
 /** Lines of stderr begin with `|`; of a question only the answered one is left. */
 function shown({exitCode, stderr, stdout}: RunOutcome): string[] {
   const printed = steady(isJson(stdout) ? compact(JSON.parse(stdout)) : stdout.trim())
-  const remarks = steady(stderr)
+  const repeatsErrors = isJson(stdout) && stdout.includes('"error":')
+  const remarks = steady(repeatsErrors ? stderr.replaceAll(ERROR, '') : stderr)
     .replaceAll(/\? [^]*?esc back/g, '')
     .replaceAll(TRANSFER, '')
     .split('\n')

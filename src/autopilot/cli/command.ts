@@ -3,10 +3,9 @@ import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {BaseCommand} from '../../cli/base-command.js'
-import {CommandError} from '../../cli/command-error.js'
 import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
-import {exitCodeOfResults, failedText, previewsOf, showResults} from '../../cli/output/results.js'
+import {exitCodeOfResults, failedText, previewsOf, showResults, targetErrors} from '../../cli/output/results.js'
 import {timingOf} from '../../cli/process/environment.js'
 import type {ContextSettings} from '../../config/configuration.js'
 import {stateFolder} from '../../config/locations.js'
@@ -213,8 +212,12 @@ export abstract class AutopilotCommand extends BaseCommand {
 
   protected override async catch(error: Error): Promise<void> {
     if (error instanceof Forwarded) return this.runtime.setExitCode(error.exitCode)
-    if (!(error instanceof CommandError) || error.failure.hint === undefined) return super.catch(error)
-    return super.catch(new CommandError({...error.failure, hint: this.withFile(error.failure.hint)}))
+    return super.catch(error)
+  }
+
+  protected override printError(failed: Failure, withDocument?: boolean): Promise<void> {
+    const {hint} = failed
+    return super.printError(hint === undefined ? failed : {...failed, hint: this.withFile(hint)}, withDocument)
   }
 
   /** Adds the user's `--file` and `--local` flags to the commands that a hint suggests. */
@@ -572,6 +575,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (whole !== undefined && !isShared) {
       const {text, value, ...report} = whole(run)
       this.endWith(report.exitCode ?? exitCode)
+      this.repeatOnStderr(targetErrors(results))
       return this.present({run, ...value}, {text})
     }
 

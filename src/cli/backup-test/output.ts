@@ -1,5 +1,5 @@
 import {defined} from '../../domain/defined.js'
-import {EXIT_CODES, failure, failureDocument} from '../../domain/failure.js'
+import {EXIT_CODES, failure, failureDocument, type Failure} from '../../domain/failure.js'
 import {guestLabel, nameOf, topicOf} from '../../domain/guest.js'
 import type {BackupTest, TestResult} from '../../domain/restore-test/result.js'
 import {counted, oneLine} from '../../domain/text/lines.js'
@@ -61,9 +61,7 @@ export function testsDocument(outcomes: readonly Outcome[], more: object = {}) {
   const results = outcomes.map((outcome) => {
     const fields = {target: nameOf(outcome), ok: true, ...more, ...defined({...outcome, screenshot: undefined})}
     if (!('result' in outcome) || outcome.result === 'booted') return fields
-    const {hint, reason, result} = outcome
-    const error = failure(result === 'failed' ? 'check-failed' : 'partial', reason, defined({hint}))
-    return {...fields, ok: false, ...failureDocument(error)}
+    return {...fields, ok: false, ...failureDocument(failureOf(outcome))}
   })
   const summary = {
     ok: results.filter(({ok}) => ok).length,
@@ -72,6 +70,18 @@ export function testsDocument(outcomes: readonly Outcome[], more: object = {}) {
     skipped: count(outcomes, 'skipped'),
   }
   return {results, summary}
+}
+
+/** Returns an error for each test that is not `ok` in the JSON document. */
+export function testErrors(outcomes: readonly Outcome[]): Failure[] {
+  return outcomes.flatMap((outcome) => {
+    if (!('result' in outcome) || outcome.result === 'booted') return []
+    return {...failureOf(outcome), message: oneLine(`${nameOf(outcome)}: ${outcome.result}: ${outcome.reason}`)}
+  })
+}
+
+function failureOf({hint, reason, result}: Pick<BackupTest, 'hint' | 'reason' | 'result'>): Failure {
+  return failure(result === 'failed' ? 'check-failed' : 'partial', reason, defined({hint}))
 }
 
 /** Returns 10 if a test failed, 9 if one was skipped or unconfirmed, and otherwise 0. */

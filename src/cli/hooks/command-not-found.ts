@@ -3,7 +3,7 @@ import {Errors, type Command, type Hook} from '@oclif/core'
 import {exitCodeOf, failure, type Failure} from '../../domain/failure.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
-import {wantsJson} from '../output/format.js'
+import {wantsErrorDocument} from '../output/format.js'
 import {reportFailure} from '../output/report.js'
 import {runtimeOf} from '../process/runtime.js'
 import {COMMAND_WORDS, READ_ONLY_COMMANDS, TOPIC_COMMANDS, TOPIC_WORDS} from './other-words.js'
@@ -27,7 +27,7 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   }
 
   const failed = unknownCommand(words, tree, config.bin)
-  await reportFailure(failed, runtime, wantsJson(rest, runtime.env))
+  await reportFailure(failed, runtime, wantsErrorDocument(rest, runtime.env))
   throw new Errors.ExitError(exitCodeOf(failed))
 }
 

@@ -4,13 +4,20 @@ export const OUTPUT_FORMATS = ['table', 'wide', 'json', 'yaml', 'csv', 'name'] a
 /** `-o wide` is a table with `--wide`. */
 export type OutputFormat = Exclude<(typeof OUTPUT_FORMATS)[number], 'wide'>
 
-/** Detects JSON output without parsing, for errors in the command line itself. */
-export function wantsJson(argv: readonly string[], env: Readonly<Record<string, string | undefined>>): boolean {
+/**
+ * True if a failure is also printed to stdout as JSON. With `--jq` it is not, because a script would take it for the value.
+ * Does not parse the command line, so it also works for usage errors.
+ */
+export function wantsErrorDocument(
+  argv: readonly string[],
+  env: Readonly<Record<string, string | undefined>>,
+): boolean {
   const end = argv.indexOf('--')
   const words = end === -1 ? argv : argv.slice(0, end)
+  if (words.some((word) => /^--jq(=|$)/.test(word))) return false
   let output = env['HOMELAB_OUTPUT']
   for (const [i, word] of words.entries()) {
-    if (/^--(json|jq)(=|$)/.test(word)) return true
+    if (/^--json(=|$)/.test(word)) return true
     if (word === '--output' || /^-[qvny]*o$/.test(word)) output = words[i + 1]
     else if (word.startsWith('--output=')) output = word.slice('--output='.length)
     else output = /^-[qvny]*o=?(.+)$/.exec(word)?.[1] ?? output

@@ -5,13 +5,11 @@ import {jsonText} from './render.js'
 import {printable, printableLines} from './text-width.js'
 import {terminalWidth, wrapProse} from './wrap.js'
 
-/** Prints a failure: one JSON document to stdout, or `error:` and `hint:` to stderr, with the task and its log between them. */
-export async function reportFailure(failed: Failure, runtime: Runtime, json: boolean): Promise<void> {
-  if (json) {
-    runtime.stdout.write(jsonText(failureDocument(failed)))
-    return
-  }
-
+/**
+ * Prints a failure to stderr as `error:` and `hint:`, with the task and its log between them.
+ * @param withDocument also print the failure to stdout, as one JSON document
+ */
+export async function reportFailure(failed: Failure, runtime: Runtime, withDocument: boolean): Promise<void> {
   const {bold, dim, red} = await colors(runtime)
   // Text from a server must not contain control characters.
   const message = trimmedLines(failed.message).map((line) => printable(line))
@@ -20,6 +18,7 @@ export async function reportFailure(failed: Failure, runtime: Runtime, json: boo
   for (const line of failed.taskLog ?? []) lines.push(dim(`  ${printable(line)}`))
   if (failed.hint !== undefined) lines.push(labelled('hint:', printable(oneLine(failed.hint)), bold, runtime))
   runtime.stderr.write(`${lines.join('\n')}\n`)
+  if (withDocument) runtime.stdout.write(jsonText(failureDocument(failed)))
 }
 
 /** Prints a line to stderr with a highlighted first word, such as `warning: …`. */

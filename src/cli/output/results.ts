@@ -45,8 +45,16 @@ export function showResults<T extends object>(
 ): object {
   const {stopped} = command.interruption
   command.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCode)
+  command.repeatOnStderr(targetErrors(done))
   const document = resultsOf(done, requested)
   return command.present<object, object>({...more, ...document}, {...view, rows: document.results})
+}
+
+/** Returns the failures among several results, each with its target at the start of the message. */
+export function targetErrors(done: readonly TargetResult<unknown>[]): Failure[] {
+  return done.flatMap((result) =>
+    result.ok ? [] : {...result.error, message: `${result.target}: ${result.error.message}`},
+  )
 }
 
 /**

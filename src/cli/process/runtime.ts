@@ -1,3 +1,4 @@
+import {fstatSync} from 'node:fs'
 import os from 'node:os'
 import type {Interfaces} from '@oclif/core'
 
@@ -8,6 +9,8 @@ import type {DetachedProcess} from './detached.js'
 export interface OutputStream {
   readonly isTTY: boolean
   readonly columns?: number
+  /** Identifies the file or pipe behind the stream. */
+  readonly fileId?: string
   /** Writes text in UTF-8, and bytes unchanged. */
   write(data: Uint8Array | string): void
 }
@@ -115,7 +118,7 @@ export function processRuntime(): Runtime {
   }
 }
 
-function outputStream(stream: () => NodeJS.WriteStream): OutputStream {
+function outputStream(stream: () => NodeJS.WriteStream & {fd: number}): OutputStream {
   return {
     get isTTY() {
       return Boolean(stream().isTTY)
@@ -123,10 +126,19 @@ function outputStream(stream: () => NodeJS.WriteStream): OutputStream {
     get columns() {
       return stream().columns
     },
+    get fileId() {
+      const {dev, ino} = fstatSync(stream().fd)
+      return `${dev}:${ino}`
+    },
     write(data) {
       stream().write(data)
     },
   }
+}
+
+/** True if stdout and stderr have the same reader: a terminal, or one file or pipe, as after `2>&1`. */
+export function isOutputMerged({stderr, stdout}: Runtime): boolean {
+  return (stdout.isTTY && stderr.isTTY) || (stdout.fileId !== undefined && stdout.fileId === stderr.fileId)
 }
 
 /** True if output to this stream has colours: `NO_COLOR` disables them, `FORCE_COLOR` enables them; otherwise only on a terminal. */

@@ -1,7 +1,7 @@
 import {ResultAsync, type Result} from 'neverthrow'
 
 import {defined} from '../../domain/defined.js'
-import {EXIT_CODES, type Failure} from '../../domain/failure.js'
+import {EXIT_CODES, failure, type Failure} from '../../domain/failure.js'
 import type {Change, Desired} from '../../domain/resource/resource.js'
 import type {Plan} from '../../services/operation/plan.js'
 import type {Applied, Diff} from '../../services/resource/apply.js'
@@ -96,7 +96,11 @@ export abstract class ResourceCommand extends UndoableCommand {
       progress: 'apply the changes',
       done: appliedText,
     })) as Applied
-    if (!applied.ok) this.endWith(EXIT_CODES.partial)
+    if (!applied.ok) {
+      this.endWith(EXIT_CODES.partial)
+      this.repeatOnStderr([failure('partial', `some differences remain\n${appliedText(applied)}`)])
+    }
+
     return this.present(applied, planView(appliedText(applied), applied.applied))
   }
 }

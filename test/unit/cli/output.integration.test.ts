@@ -4,7 +4,7 @@ import {parse} from 'yaml'
 
 import {fieldAt, headerOf, selectColumns, sortRows, type Column} from '../../../src/cli/output/columns.js'
 import {renderCsv} from '../../../src/cli/output/csv.js'
-import {wantsJson} from '../../../src/cli/output/format.js'
+import {wantsErrorDocument} from '../../../src/cli/output/format.js'
 import {asBytes, asPercent, asShareOf, asTime, asUptime} from '../../../src/cli/output/human.js'
 import {runJq} from '../../../src/cli/output/jq.js'
 import {render, type RenderOptions} from '../../../src/cli/output/render.js'
@@ -257,7 +257,7 @@ describe('untrusted text from servers and guests', () => {
     progress.start(hostile)
     progress.note(hostile)
     progress.update(`1${hostile}`)
-    expect(written).to.have.length(6)
+    expect(written).to.have.length(7)
     expect(written.join('')).not.to.match(acts)
   })
 
@@ -423,7 +423,7 @@ describe('jq', () => {
   }
 })
 
-describe('which format an unparsed command line asks for', () => {
+describe('whether an unparsed command line asks for an error document', () => {
   const cases: [string[], Record<string, string>, boolean][] = [
     [['x', '--json'], {}, true],
     [['x', '-o', 'json'], {}, true],
@@ -432,8 +432,9 @@ describe('which format an unparsed command line asks for', () => {
     [['x', '-qo', 'json'], {}, true],
     [['x', '--output', 'json'], {}, true],
     [['x', '--output=json'], {}, true],
-    [['x', '--jq', '.a'], {}, true],
-    [['x', '--jq=.a'], {}, true],
+    [['x', '--jq', '.a'], {}, false],
+    [['x', '--json', '--jq=.a'], {}, false],
+    [['x', '--jq=.a'], {HOMELAB_OUTPUT: 'json'}, false],
     [['x'], {HOMELAB_OUTPUT: 'json'}, true],
     [['x', '-o', 'table'], {HOMELAB_OUTPUT: 'json'}, false],
     [['x', '--', '--json'], {}, false],
@@ -443,7 +444,7 @@ describe('which format an unparsed command line asks for', () => {
   ]
   for (const [argv, env, expected] of cases) {
     it(`${argv.join(' ')} ${JSON.stringify(env)}: ${expected ? 'JSON' : 'not JSON'}`, () => {
-      expect(wantsJson(argv, env)).to.equal(expected)
+      expect(wantsErrorDocument(argv, env)).to.equal(expected)
     })
   }
 })

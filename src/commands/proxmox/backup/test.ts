@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {ClaimFiles} from '../../../cli/backup-test/claim-files.js'
 import {backupTestFlags} from '../../../cli/backup-test/flags.js'
-import {exitCodeOfTests, previewText, testsDocument, testsText} from '../../../cli/backup-test/output.js'
+import {exitCodeOfTests, previewText, testErrors, testsDocument, testsText} from '../../../cli/backup-test/output.js'
 import {checkWritable, writeReport} from '../../../cli/backup-test/report-file.js'
 import {nodeShell} from '../../../cli/backup/node-shell.js'
 import {BACKUP_TIMEOUT_MS} from '../../../cli/backup/run-flags.js'
@@ -66,6 +66,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     if (flags['dry-run']) {
       const document = testsDocument(plan.preview, {dryRun: true})
       this.endWith(exitCodeOfTests(plan.preview))
+      this.repeatOnStderr(testErrors(plan.preview))
       return this.present<object, object>(document, {text, rows: document.results})
     }
 
@@ -115,6 +116,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
 
     const {stopped} = this.interruption
     this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCodeOfTests(tests))
+    this.repeatOnStderr(testErrors(tests))
     const document = testsDocument(tests)
     return this.present<object, object>(document, {text: testsText(tests), rows: document.results})
   }

@@ -1,7 +1,7 @@
 import {dryRunFlag} from '../../../cli/flags.js'
 import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 import {moveText, NodeMoveCommand, nodeMoveFlags, section} from '../../../cli/node/move-command.js'
-import {EXIT_CODES} from '../../../domain/failure.js'
+import {EXIT_CODES, failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {ReturnService, type NodeReturnPlan, type Returned} from '../../../services/migration/return.js'
 import {runChange} from '../../../cli/change.js'
@@ -29,7 +29,11 @@ export default class NodeReturn extends NodeMoveCommand {
       planned: planText,
       done: (done) => (plan.preview.known ? doneText(done) : planText(plan.preview)),
     })
-    if ('complete' in result && !result.complete) this.endWith(EXIT_CODES.partial)
+    if ('complete' in result && !result.complete) {
+      this.endWith(EXIT_CODES.partial)
+      this.repeatOnStderr([failure('partial', `the return to ${node} is incomplete\n${doneText(result)}`)])
+    }
+
     return result
   }
 }

@@ -68,6 +68,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   #jsonFields: readonly string[] | undefined
   #view: View<unknown> = {}
   #exitCode = 0
+  #startedMs = 0
   #resultErrors: readonly Failure[] = []
   #isHandedOver = false
   #settings: Promise<Result<ContextSettings, Failure>> | undefined
@@ -113,6 +114,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** Type of the guests that the command works with: containers in `proxmox lxc`, otherwise VMs. */
   protected get guestType(): GuestType {
     return this.commandWords[1] === 'lxc' ? 'lxc' : 'qemu'
+  }
+
+  /** Seconds since `parse`, to one decimal. The time to answer questions about missing arguments does not count. */
+  get elapsedSeconds(): number {
+    return Math.round((this.runtime.now() - this.#startedMs) / 100) / 10
   }
 
   /** Aborted on Ctrl-C, SIGTERM, and when stdout is closed. */
@@ -418,6 +424,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     }
 
     this.#flags = flags
+    this.#startedMs = this.runtime.now()
     return parsed
   }
 

@@ -71,7 +71,8 @@ export interface ChangeText<P extends object, D extends TaskResult, T = unknown>
   planned(preview: P, target: T): string
   /** Describes why a target is refused. Default: the error. */
   refused?(failed: Failure, target: T): string
-  done(result: D): string
+  /** @param seconds from the start of the command until this target was done */
+  done(result: D, seconds: number): string
   /** Shown while the change is made: `download debian-13.iso`. */
   readonly progress?: string
   /** Question before the change is made: `Delete this file?`, or a function that asks. */
@@ -123,6 +124,7 @@ export function plannedTogether<P extends object, D extends TaskResult>(
 class Change<T, P extends object, D extends TaskResult> {
   readonly #planned = new Map<T, PlannedTarget<T, P, D>>()
   readonly #done = new Map<T, TargetResult<D>>()
+  readonly #seconds = new Map<D, number>()
 
   constructor(
     private readonly command: BaseCommand,
@@ -207,7 +209,13 @@ class Change<T, P extends object, D extends TaskResult> {
     const known = this.#planned.get(target)?.plan
     const plan = known ?? (await this.plan(target))
     if (known === undefined) await this.warn(plan)
-    return plan.asyncAndThen((value) => value.apply(applyOptions(this.command, this.flags)))
+    return plan
+      .asyncAndThen((value) => value.apply(applyOptions(this.command, this.flags)))
+      .andTee((done) => this.#seconds.set(done, this.command.elapsedSeconds))
+  }
+
+  private doneText(done: D): string {
+    return this.text.done(done, this.#seconds.get(done) ?? 0)
   }
 
   private async makeOne(target: T): Promise<object> {
@@ -218,7 +226,10 @@ class Change<T, P extends object, D extends TaskResult> {
     command.progress.stop()
     command.checkWarnings(flags, tasksOf([done]), done)
     await this.reportProblems([done])
-    return command.present(done, {text: this.output([text.done(done)], [done]), ...defined({nameKey: text.nameKey})})
+    return command.present(done, {
+      text: this.output([this.doneText(done)], [done]),
+      ...defined({nameKey: text.nameKey}),
+    })
   }
 
   /** The text for stdout. With `--no-wait` it has only task IDs, for `task wait $(…)`, and other lines go to stderr. */
@@ -278,7 +289,7 @@ class Change<T, P extends object, D extends TaskResult> {
     }
 
     if (!isStopped) command.checkWarnings(flags, tasksOf(values), resultsOf(done, requested))
-    const lines = done.map((outcome) => (outcome.ok ? text.done(outcome.value) : failedText(outcome)))
+    const lines = done.map((outcome) => (outcome.ok ? this.doneText(outcome.value) : failedText(outcome)))
     const last = text.summary?.(resultsOf(done, requested), started.length)
     const shown = showResults(command, done, requested, {
       text: requested === 0 ? '' : this.output([...lines, last ?? []].flat(), values),

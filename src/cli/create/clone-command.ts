@@ -68,7 +68,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
     if (flags['if-not-exists']) {
       const existing = await this.unwrap(guests.plan(this.guestType, expected, applyOptions(this, flags)))
       for (const warning of existing?.warnings ?? []) await this.warning(warning)
-      if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview)})
+      if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview, 0)})
     }
 
     const {format} = flags as {readonly format?: string}
@@ -82,13 +82,13 @@ export abstract class GuestCloneCommand extends BaseCommand {
       ...newGuestPlacement(flags, await this.settings()),
     }
     const plan = await this.unwrap(orExisting((await this.use(GuestCloneService)).plan(request)))
-    if (!('apply' in plan)) return this.present(plan, {text: createdText(plan)})
+    if (!('apply' in plan)) return this.present(plan, {text: createdText(plan, 0)})
     const clone = {...plan, apply: (options: ApplyOptions) => orExisting(plan.apply(options))}
     return runChange<ClonePreview, ClonedGuest | ExistingGuest>(this, clone, flags, {
       progress: `clone ${args.source} to ${args.name}`,
       planned: (preview) => `would create ${cloneText(preview)}`,
-      done: (made) =>
-        'source' in made ? (made.upid ?? `${cloneText(made)}, in ${made.task?.durationSeconds}s`) : createdText(made),
+      done: (made, seconds) =>
+        'source' in made ? (made.upid ?? `${cloneText(made)}, in ${seconds}s`) : createdText(made, seconds),
       ...(flags['allow-duplicate'] && {nameKey: 'vmid'}),
     })
   }

@@ -21,7 +21,8 @@ function sourceText(source: GuestSource): string {
   return `from ${source.kind === 'template' ? (source.name ?? source.vmid) : source.volume}`
 }
 
-export function createdText(guest: CreatedGuest | ExistingGuest): string {
+/** @param seconds the duration of all steps, not only of the task that created the guest */
+export function createdText(guest: CreatedGuest | ExistingGuest, seconds: number): string {
   if (!('source' in guest)) {
     if (guest.resumed === true) {
       const running = guest.status === 'running' ? ' and running' : ''
@@ -35,7 +36,7 @@ export function createdText(guest: CreatedGuest | ExistingGuest): string {
   const {node, source, status, task, upid} = guest
   if (task === undefined) return upid ?? ''
   const running = status === 'running' ? ' and started' : ''
-  return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${task.durationSeconds}s`
+  return `${guestLabel(guest)} on ${node} created ${sourceText(source)}${running} in ${seconds}s`
 }
 
 export function previewText(plan: ExistingGuest | GuestPreview): string {

@@ -4,18 +4,21 @@ import type {CreatedGuest, GuestSource} from '../../../src/services/create/repor
 
 describe('the output for a new guest', () => {
   const guest = (source: GuestSource, more: object = {}) =>
-    createdText({
-      vmid: 104,
-      name: 'web',
-      type: 'qemu',
-      node: 'pve1',
-      status: 'stopped',
-      source,
-      task: {durationSeconds: 3},
-      ...more,
-    } as CreatedGuest)
+    createdText(
+      {
+        vmid: 104,
+        name: 'web',
+        type: 'qemu',
+        node: 'pve1',
+        status: 'stopped',
+        source,
+        task: {durationSeconds: 0.7},
+        ...more,
+      } as CreatedGuest,
+      3,
+    )
 
-  it('the output names the source, the power state and the duration', () => {
+  it('the output names the source, the power state and the whole duration', () => {
     const template = {kind: 'template', vmid: 9000, node: 'pve1'} as GuestSource
     expect(guest(template)).to.equal('web (VM 104) on pve1 created from 9000 in 3s')
     expect(guest({...template, name: 'debian'} as GuestSource, {status: 'running'})).to.equal(

@@ -121,7 +121,7 @@ export const waitFlags = {
     helpGroup: 'Waiting',
   }),
   'poll-interval': durationFlag({
-    description: 'How often to check the task status. Default: every 250ms at first, slowing to every 2s.',
+    description: 'How often to check the task status. Default: every 400ms, and every 2s after the first minute.',
     env: 'HOMELAB_POLL_INTERVAL',
     helpGroup: 'Waiting',
   }),

@@ -44,7 +44,15 @@ export function progressInLog(line: string): number | undefined {
   return match === null ? undefined : Math.min(1, Number(match[1]) / 100)
 }
 
-/** The time between two polls of a task, in ms: short at first, because many tasks take only a second. */
+/** The time between two polls, in ms: short at first, because many operations take only a second. */
 export function pollDelay(attempt: number): number {
   return Math.min(2000, 250 * 1.4 ** attempt)
+}
+
+/**
+ * The time until the next poll of a task's status, in ms. On average, its end is noticed after half of this time.
+ * That delay matters for short tasks, so they are polled more often during the first minute.
+ */
+export function taskPollDelay(attempt: number, waitedMs: number): number {
+  return waitedMs < 60_000 ? Math.min(400, pollDelay(attempt)) : pollDelay(attempt)
 }

@@ -3,8 +3,8 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {
   outcomeOf,
-  pollDelay,
   progressInLog,
+  taskPollDelay,
   type TaskReport,
   type TaskState,
   type TaskSummary,
@@ -34,6 +34,8 @@ export type StoppedTask = StopPreview & TaskResult
 
 /** Without a terminal, the log is read only once per this many polls, to save requests. */
 const POLLS_PER_LOG = 8
+/** On a terminal, the log is read at most this often. */
+const LOG_INTERVAL_MS = 1000
 
 /** Hooks that customize the wait for one kind of task. */
 export interface TaskObserver {
@@ -80,6 +82,7 @@ export class TaskService extends Service {
       return
     }
 
+    const started = this.clock.now()
     let seen = 0
     for (let attempt = 0; ; attempt++) {
       // The status is read before the log. So if the task has ended, the log is complete.
@@ -98,7 +101,7 @@ export class TaskService extends Service {
       }
 
       if (status.isOk() && !status.value.running) return
-      await this.clock.sleep(waitOptions.pollIntervalMs ?? pollDelay(attempt), waitOptions.signal)
+      await this.clock.sleep(this.pauseMs(waitOptions, attempt, started), waitOptions.signal)
       const waitFailure = checkDeadline(waitOptions, this.clock, `task ${upidText}`, upidText)
       if (waitFailure !== undefined) {
         yield err(waitFailure)
@@ -155,10 +158,11 @@ export class TaskService extends Service {
     const upid = read.value
     const started = this.clock.now()
     const lines: string[] = []
+    let logReadMs = Number.NEGATIVE_INFINITY
     waitOptions.onTask?.(upidText)
     for (let attempt = 0; ; attempt++) {
       const left = Math.max(0, waitOptions.deadline - this.clock.now())
-      await this.clock.sleep(Math.min(waitOptions.pollIntervalMs ?? pollDelay(attempt), left), waitOptions.signal)
+      await this.clock.sleep(Math.min(this.pauseMs(waitOptions, attempt, started), left), waitOptions.signal)
       const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
       if (waitFailure?.kind === 'interrupted') return err(waitFailure)
       const status = await this.taskList.status(upid)
@@ -178,13 +182,19 @@ export class TaskService extends Service {
 
       if (waitFailure !== undefined) return err(waitFailure)
       const isLogDue = waitOptions.onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
-      if (waitOptions.onStep === undefined && !isLogDue) continue
+      const isStepDue = waitOptions.onStep !== undefined && this.clock.now() - logReadMs >= LOG_INTERVAL_MS
+      if (!isStepDue && !isLogDue) continue
+      logReadMs = this.clock.now()
       const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])
       lines.push(...added)
       waitOptions.onLog?.(added)
       const step = added.length > 0 ? stepOf(lines) : undefined
       if (step !== undefined) waitOptions.onStep?.(step)
     }
+  }
+
+  private pauseMs({pollIntervalMs}: WaitOptions, attempt: number, startedMs: number): number {
+    return pollIntervalMs ?? taskPollDelay(attempt, this.clock.now() - startedMs)
   }
 
   private async explain(report: TaskReport, what: string): Promise<Result<never, Failure>> {

@@ -38,7 +38,7 @@ describe('tasks', () => {
     expect(progressInLog("Formatting 'x', size=1073741824")).to.equal(undefined)
   })
 
-  it('tasks are polled quickly at first, and then every two seconds', () => {
+  it('polls are quick at first, and then two seconds apart', () => {
     expect(pollDelay(0)).to.equal(250)
     expect(pollDelay(50)).to.equal(2000)
   })

@@ -284,7 +284,9 @@ describe('waiting for a backup', () => {
     ]
     tasks.log.callsFake(inTurn<string[]>(...log))
     const steps: {text: string; fraction?: number}[] = []
-    await pve.service(BackupWatch).wait(UPID, 101, 'backup', {deadline: 1e9, onStep: (step) => steps.push(step)})
+    await pve
+      .service(BackupWatch)
+      .wait(UPID, 101, 'backup', {deadline: 1e9, pollIntervalMs: 1000, onStep: (step) => steps.push(step)})
     expect(steps[0]).to.deep.equal({text: 'backup: waiting for another backup on a'})
     expect(steps.slice(1)).to.deep.equal([{text: 'backup', fraction: 0.31}])
     expect(tasks.log.getCalls().map(({args}) => args[1])).to.deep.equal([0, 1, 4, undefined])

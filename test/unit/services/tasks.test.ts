@@ -55,6 +55,24 @@ describe('waiting for a task', () => {
     expect(told).to.deep.equal([UPID, undefined])
   })
 
+  /** Waits for a task of the given duration, and returns the clock. */
+  async function waitForTaskOf(durationMs: number): Promise<FakeClock> {
+    const {clock, service, tasks} = setUp()
+    tasks.status.callsFake(() => okAsync(clock.now() < durationMs ? running : ended()))
+    await service.wait(UPID, 'clone', {deadline: 1e9})
+    return clock
+  }
+
+  it('notices the end of a task of under a minute within 400 ms', async () => {
+    for (const durationMs of [1, 2700, 5001, 23_456, 59_999])
+      expect((await waitForTaskOf(durationMs)).now() - durationMs).to.be.within(0, 400)
+  })
+
+  it('polls a task every two seconds after the first minute', async () => {
+    const {slept} = await waitForTaskOf(120_000)
+    expect(slept.slice(-30)).to.deep.equal(Array.from({length: 30}, () => 2000))
+  })
+
   it('polls a task once more at the deadline', async () => {
     for (const [last, kind] of [
       [running, 'timeout'],
@@ -79,7 +97,11 @@ describe('waiting for a task', () => {
     const logs = [['x', '(10.00%)', '(25.00%)'], [], ['(50.00%)']]
     tasks.log.callsFake(() => okAsync(logs.shift() ?? []))
     const steps: unknown[] = []
-    await service.wait(UPID, 'clone', {deadline: 1e9, onStep: ({fraction}) => steps.push(fraction)})
+    await service.wait(UPID, 'clone', {
+      deadline: 1e9,
+      pollIntervalMs: 1000,
+      onStep: ({fraction}) => steps.push(fraction),
+    })
     expect(steps).to.deep.equal([0.25, 0.5])
     expect(tasks.log.getCalls().map(({args}) => args[1])).to.deep.equal([0, 3, 3])
   })

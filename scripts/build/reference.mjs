@@ -30,6 +30,7 @@ export const VARIABLES = [
     'HOMELAB_SIMULATOR_SSH',
     'Set to 1 to run the real ssh program and open real connections to guests even when the cluster is simulated. HOMELAB_SIMULATOR_SSH is intended for tests that replace ssh with a stub.',
   ],
+  ['HOMELAB_STEP_DELAY_MS', 'Milliseconds after which a command without a terminal prints its steps. Default: 5000.'],
 ]
 export const FILES = [
   ['~/.config/homelab/config.yaml', 'Your contexts, defaults for new guests and machine classes.'],

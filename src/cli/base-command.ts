@@ -63,6 +63,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected undoOf: number | undefined
   /** False if the command changes only temporary resources, which `history` and `undo` should not know. */
   protected readonly isRecorded: boolean = true
+  /** True if the command logs its work itself, and so needs no line for each step. */
+  protected readonly hasOwnLog: boolean = false
   #recording: Promise<Recording> | undefined
   #flags: (ExistenceFlags & GlobalFlags & TableFlags) | undefined
   #jsonFields: readonly string[] | undefined
@@ -127,7 +129,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   get progress(): Progress {
-    const progress = createProgress(this.runtime, this.globals)
+    const progress = createProgress(this.runtime, {...this.globals, hasOwnLog: this.hasOwnLog})
     Object.defineProperty(this, 'progress', {value: progress})
     this.onClose(() => progress.stop())
     return progress

@@ -89,7 +89,14 @@ export function describeDocuments(documents: readonly string[]): void {
       fs.mkdirSync(path.join(home, 'node_modules'))
       fs.symlinkSync(root, path.join(home, 'node_modules/homelab'))
       const PATH = [home, path.dirname(process.execPath), process.env.PATH].join(':')
-      const env = {HOME: home, HOMELAB_CACHE_DIR: cache, LANG: 'C.UTF-8', NO_COLOR: '1', PATH}
+      const env = {
+        HOME: home,
+        HOMELAB_CACHE_DIR: cache,
+        HOMELAB_STEP_DELAY_MS: 'Infinity',
+        LANG: 'C.UTF-8',
+        NO_COLOR: '1',
+        PATH,
+      }
       const run = (command: string) =>
         spawnSync('sh', ['-c', `{ ${command}\n} 2>&1`], {cwd: home, encoding: 'utf8', env, input: ''})
       const done: string[] = []

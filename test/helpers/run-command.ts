@@ -70,7 +70,11 @@ async function execute(
 
   for (const name of Object.keys(process.env))
     if (/^HOMELAB_|^(NO_COLOR|FORCE_COLOR|DEBUG)$/.test(name)) delete process.env[name]
-  Object.assign(process.env, {HOMELAB_CONFIG_DIR: configDir, OCLIF_DISABLE_ENGINE_WARNING: '1', TZ: 'UTC'}, options.env)
+  Object.assign(
+    process.env,
+    {HOMELAB_CONFIG_DIR: configDir, OCLIF_DISABLE_ENGINE_WARNING: '1', HOMELAB_STEP_DELAY_MS: 'Infinity', TZ: 'UTC'},
+    options.env,
+  )
 
   const write = (stream: 'stderr' | 'stdout') => ({
     isTTY: options.terminalWidth !== undefined,

@@ -47,7 +47,7 @@ import {trackTrial} from '../core/state/trial.js'
 import {loadSqlite} from '../core/state/sqlite.js'
 import {AutopilotState} from '../core/state/state.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
-import {transferLines} from './output/transfers.js'
+import {transferLines, transferStep} from './output/transfers.js'
 import {isLocal, type TypedCommand} from './remote/command-line.js'
 import {deploymentOf, type DeploymentRecord} from './remote/records.js'
 import {clusterContext, simulatorOf} from './cluster-context.js'
@@ -80,10 +80,6 @@ export interface RunTexts<T> {
   readonly nothing: string
   /** Set if the run stops at the first service that fails. The command then exits with that failure's exit code. */
   readonly stopsAtFailure?: true
-  /**
-   * Set for runs that take hours. Their progress is then printed phase by phase, even if the output is not a terminal.
-   */
-  readonly isLong?: true
 }
 
 /**
@@ -378,7 +374,11 @@ export abstract class AutopilotCommand extends BaseCommand {
       stateFolder: await this.stateFolder(settings),
       sharesStateFolder: hasSeveralDatabases(this.environment, await this.stateFolder(settings)),
       progressFolder: path.join(await this.stateFolder(settings), 'progress'),
-      onProgress: (transfers) => this.progress.details(transferLines(transfers, this.runtime.stderr.columns ?? 80)),
+      onProgress: (transfers) => {
+        const {columns = 80, isTTY} = this.runtime.stderr
+        if (isTTY) this.progress.details(transferLines(transfers, columns))
+        else for (const transfer of transfers) this.progress.update(transferStep(transfer))
+      },
       storageVariables: storageVariables(this.runtime.env),
       // Keep the backup signing key outside the state folder. If that folder is lost, the key is needed to rebuild it
       // from the signed backups.
@@ -532,7 +532,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async report<T extends object>(
     autopilot: Autopilot,
     requested: number,
-    {isLong, nothing, stopsAtFailure, title, ...words}: RunTexts<T>,
+    {nothing, stopsAtFailure, title, ...words}: RunTexts<T>,
     work: (onDone: () => void, onPhase: (text: string) => void) => Promise<RunResult<T>>,
     whole?: (run: string) => RunReport,
   ): Promise<object> {
@@ -545,11 +545,11 @@ export abstract class AutopilotCommand extends BaseCommand {
     const {results, run} = await work(
       () => {
         done++
+        phase = ''
         show()
       },
       (text) => {
         phase = text
-        if (isLong === true && !this.runtime.stderr.isTTY && !this.globals.verbose) this.note(text)
         show()
       },
     )

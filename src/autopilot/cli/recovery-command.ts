@@ -193,7 +193,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     return this.report(
       autopilot,
       open.length,
-      {title: 'recover', done: () => '', nothing: '', isLong: true},
+      {title: 'recover', done: () => '', nothing: ''},
       (onDone, onPhase) => this.unwrap(autopilot.part(RecoveryRuns).resume(run, {...options, onDone, onPhase})),
       () => {
         const value = recoveryReport(autopilot, run)

@@ -7,9 +7,10 @@ export interface Progress {
   start(text: string): void
   /**
    * Updates the text of the current step.
-   * @param fraction progress from 0 to 1, if known
+   * @param fraction progress from 0 to 1, if known; shown only on a terminal
+   * @param detail text that changes often, such as a byte count; shown only on a terminal
    */
-  update(text: string, fraction?: number): void
+  update(text: string, fraction?: number, detail?: string): void
   /** Shows lines below the current step, until the next call replaces them. Only on a terminal. */
   details(lines: readonly string[]): void
   /** Prints a line that stays visible. */
@@ -21,14 +22,22 @@ export interface Progress {
 export interface ProgressOptions {
   readonly quiet: boolean
   readonly verbose: boolean
+  /** True if the command writes a log of its own, and so shows only notes. */
+  readonly hasOwnLog?: boolean
 }
+
+/**
+ * Without a terminal, a command that ends within this time prints no steps. Tests override it with
+ * HOMELAB_STEP_DELAY_MS, so that their output does not depend on the machine's speed.
+ */
+const QUICK_COMMAND_MS = 5000
 
 /** Creates a progress display: animated on a terminal, as lines elsewhere, and none with `--quiet`. */
 export function createProgress(runtime: Runtime, options: ProgressOptions): Progress {
   if (options.quiet) return new SilentProgress()
   // Some pseudo-terminals have no size; ora would count their lines forever.
   const animate = runtime.stderr.isTTY && (runtime.stderr.columns ?? 0) > 0 && runtime.env.TERM !== 'dumb'
-  return animate ? new TerminalProgress(runtime) : new ScriptProgress(runtime, options.verbose)
+  return animate && !options.hasOwnLog ? new TerminalProgress(runtime) : new ScriptProgress(runtime, options)
 }
 
 function writeNote({stderr}: Runtime, text: string): void {
@@ -43,24 +52,32 @@ class SilentProgress implements Progress {
   stop(): void {}
 }
 
-/** Progress in logs and pipes: notes always, steps with `--verbose`, percentages never. */
+/** Progress in logs and pipes: one line for each step, and no percentages. Steps are held back while the command may still be quick. */
 class ScriptProgress implements Progress {
-  #current = ''
+  /** Parallel tasks report their steps in turns, so comparing with the last step is not enough. */
+  readonly #seen = new Set<string>()
+  readonly #held: string[] = []
+  readonly #dueMs: number
+  #timer: NodeJS.Timeout | undefined
 
   constructor(
     private readonly runtime: Runtime,
-    private readonly verbose: boolean,
-  ) {}
+    private readonly options: ProgressOptions,
+  ) {
+    this.#dueMs = runtime.now() + Number(runtime.env['HOMELAB_STEP_DELAY_MS'] ?? QUICK_COMMAND_MS)
+  }
 
   start(text: string): void {
-    this.#current = text
-    this.#step(text)
+    this.update(text)
   }
 
   update(text: string): void {
-    if (text === this.#current) return
-    this.#current = text
-    this.#step(text)
+    if (this.#seen.has(text) || this.options.hasOwnLog) return
+    this.#seen.add(text)
+    this.#held.push(text)
+    // A long step may be the last one, so its line cannot wait for the next update.
+    this.#timer ??= setInterval(() => this.#printIfDue(), 1000).unref()
+    this.#printIfDue()
   }
 
   details(): void {}
@@ -69,10 +86,16 @@ class ScriptProgress implements Progress {
     writeNote(this.runtime, text)
   }
 
-  stop(): void {}
+  stop(): void {
+    clearInterval(this.#timer)
+    this.#timer = undefined
+    this.#seen.clear()
+    this.#held.length = 0
+  }
 
-  #step(text: string): void {
-    if (this.verbose) writeNote(this.runtime, text)
+  #printIfDue(): void {
+    if (!this.options.verbose && this.runtime.now() < this.#dueMs) return
+    for (const text of this.#held.splice(0)) writeNote(this.runtime, printable(text))
   }
 }
 
@@ -94,8 +117,8 @@ class TerminalProgress implements Progress {
     else this.#load()
   }
 
-  update(step: string, fraction?: number): void {
-    const text = printable(step)
+  update(step: string, fraction?: number, detail?: string): void {
+    const text = printable(detail === undefined ? step : `${step}: ${detail}`)
     this.#text = fraction === undefined ? text : `${text} ${Math.floor(fraction * 100)}%`
     if (!this.#spinner) this.#load()
     else if (this.#spinner.isSpinning) this.#spinner.text = this.#frame()

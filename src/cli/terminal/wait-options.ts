@@ -34,8 +34,8 @@ export function waitOptionsFrom(
     ...(flags['poll-interval'] !== undefined && {pollIntervalMs: flags['poll-interval']}),
     signal: interruption.signal,
     onCritical: (left) => interruption.enterCritical(left),
-    // Without a terminal there is no progress display, and the task log is not read.
-    ...(runtime.stderr.isTTY && {onStep: ({text, fraction}) => progress.update(text, fraction)}),
+    onStep: ({text, fraction, detail}) => progress.update(text, fraction, detail),
+    stepsOnly: !runtime.stderr.isTTY,
     onWarning,
     onAnswer: (wait, lost) => connection.notify(wait, lost),
     onTask(upid) {

@@ -40,6 +40,7 @@ export default class AutopilotServe extends CredentialCommand {
   protected override readonly memoryFallbackNote =
     'backups and checks continue, but updates wait and old backups are kept'
 
+  protected override readonly hasOwnLog = true
   private readonly daemonLog = new DaemonLog(
     () => this.runtime.now(),
     (problem) => void super.warning(problem),
@@ -67,7 +68,6 @@ export default class AutopilotServe extends CredentialCommand {
     const log = (text: string): void => {
       this.daemonLog.write(text)
       this.note(text)
-      this.progress.stop()
     }
     const daemon = new Daemon(autopilot, log, async () => {
       const next = await watch.next()

@@ -265,7 +265,8 @@ function progressOf({name, sizeBytes}: Upload, {onStep}: ApplyOptions, clock: Cl
     reported = now
     const rate = now > started ? `, ${formatSize(Math.round((bytes / (now - started)) * 1000))}/s` : ''
     onStep({
-      text: `upload ${name}: ${formatSize(bytes)} of ${formatSize(sizeBytes)}${rate}`,
+      text: `upload ${name}`,
+      detail: `${formatSize(bytes)} of ${formatSize(sizeBytes)}${rate}`,
       fraction: bytes / sizeBytes,
     })
   }

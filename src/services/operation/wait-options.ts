@@ -9,6 +9,8 @@ export interface Step {
   readonly text: string
   /** Progress from 0 to 1. */
   readonly fraction?: number
+  /** Text that changes during the step, such as a byte count. Logs omit it. */
+  readonly detail?: string
 }
 
 export interface WaitOptions {
@@ -24,6 +26,8 @@ export interface WaitOptions {
    */
   readonly onCritical?: (left: string) => () => void
   readonly onStep?: (step: Step) => void
+  /** True if no percentages are shown. Each task is then one step, and its log is not read for progress. */
+  readonly stepsOnly?: boolean
   /** Called periodically with the new log lines of a long task. */
   readonly onLog?: (lines: readonly string[]) => void
   /** Called with the UPID of each task, and with undefined when it has ended. */

@@ -34,7 +34,7 @@ export type StoppedTask = StopPreview & TaskResult
 
 /** Without a terminal, the log is read only once per this many polls, to save requests. */
 const POLLS_PER_LOG = 8
-/** On a terminal, the log is read at most this often. */
+/** On a terminal, the log is read at most this often, unless the user sets the poll interval. */
 const LOG_INTERVAL_MS = 1000
 
 /** Hooks that customize the wait for one kind of task. */
@@ -159,7 +159,9 @@ export class TaskService extends Service {
     const started = this.clock.now()
     const lines: string[] = []
     let logReadMs = Number.NEGATIVE_INFINITY
+    const showsPercent = waitOptions.onStep !== undefined && waitOptions.stepsOnly !== true
     waitOptions.onTask?.(upidText)
+    if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
     for (let attempt = 0; ; attempt++) {
       const left = Math.max(0, waitOptions.deadline - this.clock.now())
       await this.clock.sleep(Math.min(this.pauseMs(waitOptions, attempt, started), left), waitOptions.signal)
@@ -182,7 +184,7 @@ export class TaskService extends Service {
 
       if (waitFailure !== undefined) return err(waitFailure)
       const isLogDue = waitOptions.onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
-      const isStepDue = waitOptions.onStep !== undefined && this.clock.now() - logReadMs >= LOG_INTERVAL_MS
+      const isStepDue = showsPercent && this.clock.now() - logReadMs >= (waitOptions.pollIntervalMs ?? LOG_INTERVAL_MS)
       if (!isStepDue && !isLogDue) continue
       logReadMs = this.clock.now()
       const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])

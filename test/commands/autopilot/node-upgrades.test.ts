@@ -129,11 +129,11 @@ dpkg: error processing package pve-manager (--configure):
   })
 
   it('prints each upgrade step without a terminal, and lists the steps afterwards', async () => {
-    const {stderr, stdout} = await lab.start('upgrade-nodes', 'pve2', '--without-backups')
+    const {stderr, stdout} = await lab.start('upgrade-nodes', 'pve2', '--without-backups', '--verbose')
     expect(stderr.split('\n')).to.include.members([
-      'pve2: install updates',
-      'pve2: restart',
-      'pve2: migrate guests back',
+      'upgrade nodes: 0 of 1 (pve2: install updates)',
+      'upgrade nodes: 0 of 1 (pve2: restart)',
+      'upgrade nodes: 0 of 1 (pve2: migrate guests back)',
     ])
     const table = (await lab.start('runs', JSON.parse(stdout).run, '-o', 'table')).stdout.split('\n')
     expect(table[1]).to.match(/^node pve2 +ok /)

@@ -55,11 +55,11 @@ describe('waiting for a task', () => {
     expect(options({timeout: 0, 'poll-interval': 5}).wait).to.include({deadline: 1000, pollIntervalMs: 5})
   })
 
-  it('task progress is shown only in human output', () => {
+  it('steps are always reported, but percentages only on a terminal', () => {
     const {said, wait} = options({}, true)
-    wait.onStep?.({text: 'copy', fraction: 0.5})
-    expect(said).to.deep.equal(['copy 0.5'])
-    expect(options({}).wait.onStep).to.equal(undefined)
+    wait.onStep?.({text: 'copy', fraction: 0.5, detail: '1 GiB'})
+    expect(said).to.deep.equal(['copy 0.5 1 GiB'])
+    expect([wait.stepsOnly, options({}).wait.stepsOnly]).to.deep.equal([false, true])
   })
 
   it('an interruption names the running task', () => {

@@ -248,7 +248,7 @@ describe('untrusted text from servers and guests', () => {
   it('untrusted text is escaped in errors, warnings, progress and prompts', async () => {
     const written: string[] = []
     const stream = {isTTY: false, write: (text: Uint8Array | string) => void written.push(String(text))}
-    const runtime = {env: {}, stderr: stream, stdout: stream} as unknown as Runtime
+    const runtime = {env: {}, now: () => 0, stderr: stream, stdout: stream} as unknown as Runtime
     const failed = failure('not-found', hostile, {hint: hostile, upid: hostile, taskLog: [hostile], details: {hostile}})
     await reportFailure(failed, runtime, false)
     await reportFailure(failed, runtime, true)

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import sinon from 'sinon'
 
 import {createProgress} from '../../../src/cli/terminal/progress.js'
 import {createPrompt} from '../../../src/cli/terminal/prompt.js'
@@ -36,7 +37,7 @@ describe('progress', () => {
     return written.join('')
   }
 
-  it('progress prints only notes without a terminal', () => {
+  it('a quick command prints only notes without a terminal', () => {
     expect(everything(false, false, {isTTY: false})).to.equal('on pve1\n')
   })
 
@@ -53,6 +54,51 @@ describe('progress', () => {
       expect(everything(false, false, {isTTY: true, ...(columns !== undefined && {columns})})).to.equal('on pve1\n')
     }
   })
+})
+
+describe('progress of long work without a terminal', () => {
+  let clock: sinon.SinonFakeTimers
+
+  beforeEach(() => {
+    clock = sinon.useFakeTimers({toFake: ['setInterval', 'clearInterval']})
+  })
+
+  afterEach(() => clock.restore())
+
+  function setUp(options: object = {}) {
+    const {runtime, written} = fakeRuntime({isTTY: false})
+    const progress = createProgress({...runtime, now: () => clock.now}, {quiet: false, verbose: false, ...options})
+    return {progress, written}
+  }
+
+  it('the steps so far are printed after five seconds, and later steps at once', () => {
+    const {progress, written} = setUp()
+    progress.start('test')
+    progress.update('restore')
+    clock.tick(4000)
+    expect(written).to.deep.equal([])
+    clock.tick(1000)
+    expect(written).to.deep.equal(['test\n', 'restore\n'])
+    progress.update('boot')
+    expect(written.at(-1)).to.equal('boot\n')
+  })
+
+  it('parallel steps are printed once each, without percentages or byte counts', () => {
+    const {progress, written} = setUp()
+    clock.tick(5000)
+    for (const bytes of [1, 2, 3])
+      for (const name of ['a', 'b']) progress.update(`upload ${name}`, bytes / 3, `${bytes} B`)
+    expect(written).to.deep.equal(['upload a\n', 'upload b\n'])
+  })
+
+  for (const option of ['quiet', 'hasOwnLog']) {
+    it(`long work prints no steps with ${option}`, () => {
+      const {progress, written} = setUp({[option]: true})
+      progress.start('restore')
+      clock.tick(60_000)
+      expect(written).to.deep.equal([])
+    })
+  }
 })
 
 describe('progress on a terminal', () => {

@@ -106,6 +106,14 @@ describe('waiting for a task', () => {
     expect(tasks.log.getCalls().map(({args}) => args[1])).to.deep.equal([0, 3, 3])
   })
 
+  it('without percentages, a task is one step and its log is not read', async () => {
+    const {service, tasks} = setUp(running, running, ended())
+    const steps: unknown[] = []
+    await service.wait(UPID, 'clone', {deadline: 1e9, stepsOnly: true, onStep: (step) => steps.push(step)})
+    expect(steps).to.deep.equal([{text: 'clone'}])
+    expect(tasks.log.callCount).to.equal(0)
+  })
+
   it('task warnings count as success, and are returned', async () => {
     const {service, tasks} = setUp(ended('WARNINGS: 1'))
     tasks.log.callsFake(() => okAsync(['WARN: old machine', 'TASK WARNINGS: 1']))

@@ -158,7 +158,7 @@ describe('uploading a file', () => {
   it('upload progress is reported at most ten times a second, and at the end', async () => {
     const steps: string[] = []
     await upload({
-      onStep: ({fraction, text}) => void steps.push(`${fraction} ${text}`),
+      onStep: ({detail, fraction, text}) => void steps.push(`${fraction} ${text}: ${detail}`),
       pieces: [
         [0, 1],
         [99, 2],

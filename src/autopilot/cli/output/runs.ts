@@ -92,7 +92,6 @@ export const UPGRADES: RunTexts<UpgradedNode> = {
   done: (upgraded) => `${upgraded.node}: ${upgradedText(upgraded)}`,
   nothing: 'nothing to upgrade',
   stopsAtFailure: true,
-  isLong: true,
 }
 
 /** Describes a planned backup for `backup run --dry-run`. */

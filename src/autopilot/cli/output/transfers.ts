@@ -26,6 +26,11 @@ export function transferLines(transfers: readonly TransferStatus[], columns: num
   return transfers.length > MAX_LINES ? [...lines, `  and ${transfers.length - MAX_LINES} more`] : lines
 }
 
+/** Describes a transfer for a log, without its changing numbers: `photos: backing up`. */
+export function transferStep({action, name}: TransferStatus): string {
+  return `${displayName(name)}: ${action}`
+}
+
 /**
  * Shows the internal service `_cluster` as "recovery bundle". The internal name would confuse users who have no
  * cluster.

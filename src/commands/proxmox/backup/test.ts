@@ -100,7 +100,9 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
         // Each result is saved at once, so that a killed run does not lose hours of tests.
         const problem = recordTests(this.environment, endpoints, [test])
         if (problem !== undefined) void this.warning(problem)
-        if (this.runtime.stderr.isTTY) this.note(`${guestLabel(test)}: ${test.result}`)
+        const result = `${guestLabel(test)}: ${test.result}`
+        if (this.runtime.stderr.isTTY) this.note(result)
+        else this.progress.update(result)
       },
     })
   }

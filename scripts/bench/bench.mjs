@@ -5,6 +5,7 @@
  *     npm run bench -- client            start-up, requests, placement, the simulator and uploads
  *     npm run bench -- diff              the requests of `export` and `diff` for 200 guests
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
+ *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
  *     npm run bench -- pause             the pause of a container with a 200 MB and a 2 GB mount (only if named; needs root)
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 10 minutes)
@@ -31,6 +32,7 @@ import {benchChanges} from './changes.mjs'
 import {benchPause} from './pause.mjs'
 import {benchPlacement} from './placement.mjs'
 import {benchSimulator} from './simulator.mjs'
+import {benchTasks, TASK_TARGETS} from './tasks.mjs'
 import {benchUpload} from './upload.mjs'
 import {benchBackups, SCENARIO_NAMES} from './backups.mjs'
 import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
@@ -52,7 +54,14 @@ const runs = Number(options.runs)
 
 const GUESTS = 10_000
 const NODES = 50
-const TARGETS = {'10,000 guests': 2.5, 'as one file': 0.6, '--version': 3.2, 'vm list --json': 4.5, ...AUDIT_TARGETS}
+const TARGETS = {
+  '10,000 guests': 2.5,
+  'as one file': 0.6,
+  '--version': 3.2,
+  'vm list --json': 4.5,
+  ...AUDIT_TARGETS,
+  ...TASK_TARGETS,
+}
 
 /** A minimal client, which gives the lower bound for the cost of listing guests. */
 const BARE = `
@@ -300,6 +309,12 @@ async function auditCosts() {
   console.log(`\nAudit of 200 guests on 3 nodes, with 30 backups each\n\n${table(rows)}`)
 }
 
+async function taskWaits() {
+  const measured = await benchTasks({environment, homelab, root, scratch})
+  const rows = measured.map(([name, value]) => [name, Number(value.toFixed(2)), verdict(name, value)])
+  console.log(`\nThe wait after a task has ended, for tasks of 5 to 40 seconds\n\n${table(rows)}`)
+}
+
 async function benchClient() {
   spawnSync(process.execPath, [path.join(root, 'scripts/release/standalone.mjs')], {stdio: 'inherit'})
   const python = findProxmoxer()
@@ -364,17 +379,19 @@ async function benchClient() {
 }
 
 async function main() {
-  const known = ['client', 'diff', 'audit', 'changes', 'pause', 'backups', ...SCENARIO_NAMES]
+  const known = ['client', 'diff', 'audit', 'tasks', 'changes', 'pause', 'backups', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
   const scale = Number(options.scale)
   if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
 
-  const defaults = options.against === undefined ? ['client', 'diff', 'audit', 'changes', 'backups'] : ['client']
+  const defaults =
+    options.against === undefined ? ['client', 'diff', 'audit', 'tasks', 'changes', 'backups'] : ['client']
   const chosen = positionals.length > 0 ? positionals : defaults
   if (chosen.includes('client')) await benchClient()
   if (chosen.includes('diff')) await diffRequests()
   if (chosen.includes('audit')) await auditCosts()
+  if (chosen.includes('tasks')) await taskWaits()
   if (chosen.includes('changes'))
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
   if (chosen.includes('pause')) {

@@ -8,24 +8,26 @@ const LATENCY_MS = 10
 /**
  * Starts a simulator of three nodes that counts its requests: `all`, and the `peak` at one time.
  * @param changes the parts of the fixture to replace
+ * @param options the simulator's `speed`, and `onAnswer`, which gets each request as its answer is sent
  */
-export async function startCountedCluster({environment, root}, changes) {
+export async function startCountedCluster({environment, root}, changes, {onAnswer, speed = 'instant'} = {}) {
   const {startSimulator} = await import(pathToFileURL(path.join(root, 'dist/simulator/index.js')).href)
   const counts = {all: 0, open: 0, peak: 0}
-  const holdAnswer = async () => {
+  const holdAnswer = async (request) => {
     await new Promise((resolve) => setTimeout(resolve, LATENCY_MS))
     counts.open--
+    onAnswer?.(request)
   }
-  const before = () => {
+  const before = (request) => {
     counts.all++
     counts.peak = Math.max(counts.peak, ++counts.open)
-    return {holdAnswer}
+    return {holdAnswer: () => holdAnswer(request)}
   }
 
   const odd = JSON.parse(fs.readFileSync(path.join(root, 'test/fixtures/odd-guests.json'), 'utf8'))
   const simulator = await startSimulator({
     fixture: {...odd, pools: [], ...changes},
-    speed: 'instant',
+    speed,
     interference: {before},
   })
   const env = {

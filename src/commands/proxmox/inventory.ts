@@ -22,7 +22,7 @@ export default class Inventory extends HostsCommand {
   }
 
   /** The normal output is YAML already, and `-o yaml` must also print an inventory. */
-  protected override get format(): OutputFormat {
+  override get format(): OutputFormat {
     return super.format === 'yaml' ? 'table' : super.format
   }
 

@@ -144,10 +144,7 @@ export class BackupInventoryService extends Service {
       if (owner.isErr()) return errAsync(owner.error)
       const desired = owner.value === undefined ? undefined : [owner.value]
       return new ResultAsync(this.collect(resources, places, desired)).andThen(({backups, unseen}) => {
-        const candidates =
-          owner.value === undefined
-            ? backups.filter(({notes}) => notes?.split('\n')[0]?.trim() === reference.guest)
-            : backups
+        const candidates = owner.value === undefined ? namedInNotes(backups, reference.guest) : backups
         const owned = sameOwner(candidates, reference.guest)
         if (owned.isErr()) return err(owned.error)
         if (candidates.length === 0 && unseen.length > 0)
@@ -155,10 +152,28 @@ export class BackupInventoryService extends Service {
         // Guests of an offline node may be listed without their names.
         const mayBeNameless = owner.value === undefined && resources.guests.some(({name}) => name === undefined)
         const isDefinite = unseen.length === 0 && !mayBeNameless
-        return pickBackup(candidates, reference).mapErr((failed) =>
+        const picked = pickBackup(candidates, reference).mapErr((failed) =>
           failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
         )
+        if (picked.isOk() || owner.value === undefined || candidates.length > 0) return picked
+        return new ResultAsync(this.withPredecessor(picked.error, reference.guest, resources, places))
       })
+    })
+  }
+
+  /** Points to the backups of a deleted guest with the same name, which a rebuilt guest hides. */
+  private async withPredecessor(
+    missing: Failure,
+    name: string,
+    resources: ClusterResources,
+    places: BackupPlaces,
+  ): Promise<Result<never, Failure>> {
+    const all = (await this.collect(resources, places, undefined)).map(({backups}) => backups).unwrapOr([])
+    const [newest] = namedInNotes(all, name)
+    if (newest === undefined) return err(missing)
+    return err({
+      ...missing,
+      hint: `An earlier guest with this name had VMID ${newest.vmid}. Its newest backup: ${newest.volume}`,
     })
   }
 
@@ -346,4 +361,9 @@ function notFoundInListed(what: string, unseen: readonly UnlistedStorage[]): Fai
     `${what} not found, but these storages could not be listed: ${unseen.map(({node, reason, storage}) => `${storage} on ${node} (${reason})`).join('; ')}`,
     {hint: 'To see the state of the nodes: homelab proxmox cluster status', details: {unseen}},
   )
+}
+
+/** The backups whose notes start with a guest's name, as the default notes of a job do. */
+function namedInNotes(backups: readonly Backup[], name: string): Backup[] {
+  return backups.filter(({notes}) => notes?.split('\n')[0]?.trim() === name)
 }

@@ -102,9 +102,9 @@ export class RestorePreparation extends Service {
       async (node) => ({
         ...plan.reach,
         ...(request.recovery !== undefined && {snippets: []}),
-        storages: plan.storages,
+        // `overflow` checks the data that is written, so larger disks are only a warning on thin storage.
+        storages: overcommit ? plan.storages.map((need) => ({...need, writtenBytes: 0})) : plan.storages,
         starts: settings.starts,
-        overcommit,
         obstacle: (await this.overflow(node, base))?.message,
       }),
       new Map(),
@@ -194,6 +194,13 @@ function withTarget(
   if (request.inPlace || request.name !== undefined || request.vmid !== undefined) return ok(request)
   const holder = guests.find((guest) => guest.vmid === vmid)
   if (holder === undefined) return ok({...request, vmid})
+  const name = otherName(request, holder)
+  if (name !== undefined) {
+    return fail('usage', `missing restore target: VMID ${vmid} now belongs to ${guestLabel(holder)}`, {
+      hint: `To restore it with a free VMID, add: --as ${shellWord(name)} --keep-network --keep-mounts`,
+    })
+  }
+
   return fail('usage', `missing restore target: ${guestLabel(holder)} exists`, {
     hint: 'Use --as NAME or --vmid N for a copy, or --in-place to overwrite the original',
   })
@@ -247,15 +254,21 @@ function kindOf(
  * Refuses to overwrite a guest with another name. The name of a deleted guest still finds its backups, but its VMID may
  * have been reused.
  */
-function otherGuest({backup: text}: RestoreRequest, {volume}: Backup, guest: Guest): Failure | undefined {
-  const address = parseBackupAddress(text)
-  if (address.isErr() || 'volume' in address.value) return undefined
-  const {guest: name} = address.value
-  if (findGuestsByName([guest], name).length > 0) return undefined
+function otherGuest(request: RestoreRequest, {volume}: Backup, guest: Guest): Failure | undefined {
+  const name = otherName(request, guest)
+  if (name === undefined) return undefined
   return failure('conflict', `cannot overwrite ${guestLabel(guest)}: it is not called "${name}"`, {
     hint: `Restore a copy: --as NAME. To overwrite it: homelab proxmox backup restore ${shellWord(volume)} --in-place`,
     details: {vmid: guest.vmid, node: guest.node, reason: 'other-guest'},
   })
+}
+
+/** The name by which the backup was found, unless it is the name or VMID of this guest. */
+function otherName({backup}: RestoreRequest, guest: Guest): string | undefined {
+  const address = parseBackupAddress(backup)
+  if (address.isErr() || 'volume' in address.value) return undefined
+  const {guest: name} = address.value
+  return findGuestsByName([guest], name).length > 0 ? undefined : name
 }
 
 function withOptions(plan: RestorePlan, {bandwidthKib, live, pool}: RestoreRequest): RestorePlan {

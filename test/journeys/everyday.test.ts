@@ -79,11 +79,28 @@ describe('everyday work on an overcommitted mini-PC', () => {
     expect(await value('lxc show unifi --jq [.vmid,.status]|@csv')).to.equal('209,"running"')
   })
 
+  it('says how to reach the backups of a deleted guest whose name or VMID is in use again', async () => {
+    await run('lxc stop mqtt gitea --yes')
+    await run('lxc delete mqtt gitea --yes')
+    await run('lxc create gitea debian-12')
+    await run('lxc create other debian-12 --vmid 210')
+    const rebuilt = await cluster.run(['backup', 'restore', 'gitea'])
+    expect(rebuilt.stderr).to.contain('VMID 208. Its newest backup: nas:backup/vzdump-lxc-208-')
+    const taken = await cluster.run(['backup', 'restore', 'mqtt'])
+    await run(`backup restore mqtt ${/add: (.*)/.exec(taken.stderr)?.[1]}`)
+  })
+
   it('refuses only the start of a VM that would push running guests out of memory', async () => {
     const started = await cluster.run(['vm', 'create', 'big', 'ubuntu-22.04', '--memory', '12GiB', '--start'])
     expect(started.exitCode).to.equal(8)
     await run('vm create big ubuntu-22.04 --memory 12GiB')
     await run('lxc create worker debian-12 --memory 12GiB --count 2 --start')
+  })
+
+  it('uses the only bridge of a node, whatever its name', async () => {
+    cluster.simulator.world.store.of('network').delete('pve/vmbr0')
+    await run('lxc create lonely debian-12 --start')
+    expect(await value('lxc config show lonely --jq .config.net0')).to.contain('bridge=vmbr1')
   })
 })
 

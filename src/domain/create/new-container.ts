@@ -5,14 +5,13 @@ import type {CreationDefaults} from './defaults.js'
 import {diskValue, type DiskSpec} from '../device/disk-spec.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {StorageNeed} from '../placement/new-guest.js'
-import {netValue, type NetSpec} from '../device/net-spec.js'
+import {DEFAULT_BRIDGE, netValue, type NetSpec} from '../device/net-spec.js'
 import type {Secret} from '../text/secret.js'
 
 /** The defaults of Proxmox VE for a container. */
 export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB
 /** The default disk size in Proxmox VE's wizard. The API's default of 4 GiB fills up after the first updates. */
 export const DEFAULT_DISK_BYTES = 8 * 2 ** 30
-const DEFAULT_BRIDGE = 'vmbr0'
 
 /** Everything that determines a new container on a certain node. */
 export interface NewContainerInput {

@@ -5,7 +5,7 @@ import type {CreationDefaults} from './defaults.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import {fail, type Failure} from '../failure.js'
 import type {StorageNeed} from '../placement/new-guest.js'
-import type {NetSpec} from '../device/net-spec.js'
+import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {plainOptions} from './memory.js'
 import {formatPropertyString} from '../text/property-string.js'
 import {bootOrder, cdromSlot, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
@@ -19,7 +19,6 @@ import {
   type VmHardware,
 } from './vm-hardware.js'
 
-const DEFAULT_BRIDGE = 'vmbr0'
 /** Size reserved for a TPM state, an EFI disk or a cloud-init drive. Proxmox VE decides the real size, a few MiB at most. */
 const SMALL_BYTES = 4 * MIB
 

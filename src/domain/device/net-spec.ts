@@ -137,3 +137,6 @@ export function netValue(net: NetSpec, type: GuestType): string {
   const {macaddr, model = 'virtio', ...rest} = Object.fromEntries(parts)
   return formatPropertyString([macaddr === undefined ? ['', model] : [model, macaddr], ...Object.entries(rest)])
 }
+
+/** The bridge that the installer of Proxmox VE creates. */
+export const DEFAULT_BRIDGE = 'vmbr0'

@@ -2,6 +2,7 @@ import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {ImageRef} from '../../domain/file/image.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {shellLine} from '../../domain/text/shell-words.js'
 import {formatSize} from '../../domain/text/size.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
@@ -103,8 +104,14 @@ export function importStorage(
       hint:
         names.length > 0
           ? `Suitable storages: ${names.join(', ')}`
-          : 'Enable the content type "import" for a directory storage: Datacenter, Storage, Edit',
+          : enableImport(storages.find((entry) => entry.node === node && entry.type === 'dir')),
       details: {node},
     },
   )
+}
+
+function enableImport(directory: NodeStorage | undefined): string {
+  if (directory === undefined) return 'Add a directory storage with the content type "import"'
+  const content = [...directory.content, 'import'].join(',')
+  return `To enable it: ${shellLine(['homelab', 'proxmox', 'storage', 'set', directory.storage, '--content', content])}`
 }

@@ -1,5 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
-import {creationOn} from '../../domain/create/defaults.js'
+import {creationOn, type CreationDefaults} from '../../domain/create/defaults.js'
 import {
   containerBridges,
   containerStorageNeeds,
@@ -73,7 +73,7 @@ class PreparedContainers implements PreparedGuests {
   ) {}
 
   place(guest: NamedGuest, resources: ClusterResources): ResultAsync<PlacedGuest, Failure> {
-    const {layers, node: named, setup} = this.request
+    const {node: named, setup} = this.request
     const requirements = {
       ...requirementsOf(this.request, guest.name),
       ...(named !== undefined && {node: named}),
@@ -83,8 +83,8 @@ class PreparedContainers implements PreparedGuests {
     const placed = this.pve.service(ReachCheck).placeWith(
       (refused) => this.pve.service(NewGuestService).place(requirements, resources, refused),
       (place) => place.node,
-      (node) => ({
-        bridges: containerBridges({creation: creationOn(node, layers), setup}),
+      async (node) => ({
+        bridges: containerBridges({creation: await this.creationFor(node), setup}),
         devices: [],
         starts: this.request.start,
         storages: [...this.volumesOn(node, resources), ...reservedSpaceOn(node, resources)],
@@ -93,8 +93,8 @@ class PreparedContainers implements PreparedGuests {
       new Map(),
     )
     return new ResultAsync(placed).andThen((place) =>
-      this.storageOn(place.node, resources).andThen((storage) =>
-        this.settle(guest, place, storage, requirements.memoryBytes, this.volumesOn(place.node, resources)),
+      ResultAsync.fromSafePromise(this.creationFor(place.node)).andThen((creation) =>
+        this.settle(guest, place, creation, requirements.memoryBytes, resources),
       ),
     )
   }
@@ -102,15 +102,17 @@ class PreparedContainers implements PreparedGuests {
   private settle(
     guest: NamedGuest,
     {warnings, ...place}: WithWarnings<GuestPlace>,
-    {choice, storage}: DiskStorage,
+    creation: CreationDefaults,
     memoryBytes: number,
-    storages: readonly StorageNeed[],
+    resources: ClusterResources,
   ): Result<PlacedGuest, Failure> {
-    const {layers, password, rootLogin, setup} = this.request
+    const {password, rootLogin, setup} = this.request
     const {name, vmid} = guest
     const {node} = place
     const volume = volumeOn(this.found, node).unwrapOr('')
-    const creation = creationOn(node, layers)
+    const disks = this.storageOn(node, resources)
+    if (disks.isErr()) return err(disks.error)
+    const {choice, storage} = disks.value
     const secret = password === undefined ? {} : {password}
     const parameters = newContainerOptions({name, volume, setup, creation, storage, ...secret})
     const {ostemplate: _, ...options} = parameters
@@ -126,7 +128,7 @@ class PreparedContainers implements PreparedGuests {
         ...placed,
         source: reportSource(this.request.source, volume),
         memoryBytes,
-        storages,
+        storages: this.volumesOn(node, resources),
         before: isMissing ? [`fetch ${volume}`] : [],
         making: `create from ${volume}`,
         after: describeStartSteps(this.request),
@@ -174,6 +176,12 @@ class PreparedContainers implements PreparedGuests {
     if (storage.isErr()) return storage.error.message
     const {layers, setup} = this.request
     return containerStorageNeeds({creation: creationOn(node, layers), setup, storage: storage.value.storage})
+  }
+
+  /** The values of the new guest on a node, with a bridge that the node has. */
+  private async creationFor(node: string): Promise<CreationDefaults> {
+    const creation = creationOn(node, this.request.layers)
+    return {...creation, bridge: creation.bridge ?? (await this.pve.service(ReachCheck).defaultBridge(node))}
   }
 
   private volumesOn(node: string, resources: ClusterResources): readonly StorageNeed[] {

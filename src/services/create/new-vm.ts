@@ -1,4 +1,4 @@
-import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {creationOn, type CreationDefaults} from '../../domain/create/defaults.js'
 import {
   checkNewVm,
@@ -140,7 +140,7 @@ class PreparedNewVms implements PreparedGuests {
   ) {}
 
   place(vm: NamedGuest, resources: ClusterResources): ResultAsync<PlacedGuest, Failure> {
-    const {hardware, layers, node: named, source} = this.request
+    const {hardware, node: named} = this.request
     const usualMemory = flavourOf(hardware).memoryBytes
     const {devices, snippets = []} = guestNeeds('qemu', {...this.cloudInit, ...hardware.options})
     const requirements = {
@@ -152,8 +152,8 @@ class PreparedNewVms implements PreparedGuests {
     const placed = this.pve.service(ReachCheck).placeWith(
       (refused) => this.pve.service(NewGuestService).place(requirements, resources, refused),
       (place) => place.node,
-      (node) => ({
-        bridges: newVmBridges({creation: creationOn(node, layers), hardware}),
+      async (node) => ({
+        bridges: newVmBridges({creation: await this.creationFor(node), hardware}),
         devices,
         snippets,
         starts: this.request.start,
@@ -162,29 +162,27 @@ class PreparedNewVms implements PreparedGuests {
       }),
       new Map(this.volumes.refused),
     )
-    return new ResultAsync(placed).andThen((place) => {
-      const storage = this.storageOn(place.node, resources)
-      if (storage.isErr()) return errAsync(storage.error)
-      return new ResultAsync(this.fileFor(source, place.node, resources)).andThen((file) =>
-        ResultAsync.fromSafePromise(this.hardwareOn(place.node, resources)).andThen((complete) =>
-          this.settle(vm, place, storage.value, file, complete, requirements.memoryBytes, resources),
-        ),
-      )
-    })
+    return new ResultAsync(placed).andThen(
+      (place) => new ResultAsync(this.settle(vm, place, requirements.memoryBytes, resources)),
+    )
   }
 
-  private settle(
+  private async settle(
     vm: NamedGuest,
     {warnings, ...place}: WithWarnings<GuestPlace>,
-    {choice, storage}: DiskStorage,
-    file: ImageFile | undefined,
-    hardware: VmHardware,
     memoryBytes: number,
     resources: ClusterResources,
-  ): Result<PlacedGuest, Failure> {
-    const {layers, rootLogin, source} = this.request
+  ): Promise<Result<PlacedGuest, Failure>> {
+    const {rootLogin, source} = this.request
     const {node} = place
-    const creation = creationOn(node, layers)
+    const disks = this.storageOn(node, resources)
+    if (disks.isErr()) return err(disks.error)
+    const {choice, storage} = disks.value
+    const found = await this.fileFor(source, node, resources)
+    if (found.isErr()) return err(found.error)
+    const file = found.value
+    const hardware = await this.hardwareOn(node, resources)
+    const creation = await this.creationFor(node)
     const options = newVmOptions({
       name: vm.name,
       source: sourceOn(source, file),
@@ -290,9 +288,15 @@ class PreparedNewVms implements PreparedGuests {
     if (source.kind !== 'image' || source.image.kind !== 'url')
       return storageNeeds({...question, source: sourceOn(source, undefined)})
     const target = importStorage(node, resources.storages, source.imageStorage)
-    if (target.isErr()) return target.error.message
+    if (target.isErr()) return `${target.error.message}. ${target.error.hint}`
     const from = `${target.value.storage}:import/${source.image.file}`
     return storageNeeds({...question, source: {kind: 'image', from}})
+  }
+
+  /** The values of the new guest on a node, with a bridge that the node has. */
+  private async creationFor(node: string): Promise<CreationDefaults> {
+    const creation = creationOn(node, this.request.layers)
+    return {...creation, bridge: creation.bridge ?? (await this.pve.service(ReachCheck).defaultBridge(node))}
   }
 
   private volumesOn(node: string, resources: ClusterResources): readonly StorageNeed[] {

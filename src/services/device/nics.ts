@@ -13,7 +13,7 @@ import {
   type GuestNic,
 } from '../../domain/device/nics.js'
 import {guestLabel, type GuestType} from '../../domain/guest.js'
-import {netValue, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
+import {DEFAULT_BRIDGE, netValue, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {closest} from '../../domain/text/suggest.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
@@ -22,9 +22,6 @@ import {Service} from '../service.js'
 
 /** Options of a NIC to change, by their names in Proxmox VE; undefined removes an option. */
 export type NicChanges = Readonly<Record<string, string | undefined>>
-
-/** The bridge that the installer of Proxmox VE creates. */
-const DEFAULT_BRIDGE = 'vmbr0'
 
 /** Manages the NICs of VMs and containers. */
 export class NicService extends Service {

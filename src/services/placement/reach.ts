@@ -1,5 +1,6 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import {DEFAULT_BRIDGE} from '../../domain/device/net-spec.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {mappingId, type DeviceNeed, type GuestNeeds} from '../../domain/placement/facts.js'
 import type {VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
@@ -146,6 +147,12 @@ export class ReachCheck extends Service {
     const own = (await this.access.permissions(path)).unwrapOr<Record<string, unknown>>({})[path]
     const seesAll = typeof own === 'object' && own !== null && 'Datastore.Allocate' in own
     return seesAll ? `file ${volume} not found` : undefined
+  }
+
+  /** The bridge for a new guest that names none: the node's only bridge, or else `DEFAULT_BRIDGE`. */
+  async defaultBridge(node: string): Promise<string> {
+    const [only, another] = (await this.bridgesOf(node)).unwrapOr<string[]>([])
+    return only !== undefined && another === undefined ? only : DEFAULT_BRIDGE
   }
 
   private bridgesOf(node: string): ResultAsync<string[], Failure> {

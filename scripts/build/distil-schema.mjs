@@ -6,13 +6,14 @@
  *
  * INPUT_FOLDER holds `schema-<version>.json.gz` (path -> method -> description) for each version below and `formats.json` (format name -> the
  * properties of a property string, or "code" for a format that only a program can check). Only structure is kept; results are reduced to their
- * type. The output is sorted, so the same input gives the same bytes.
+ * type. The output is sorted, so the same input gives the same bytes. Without a full description of a version,
+ * `schema-<version>-changes.json` is merged into the version before it.
  */
-import {readFileSync, writeFileSync} from 'node:fs'
+import {existsSync, readFileSync, writeFileSync} from 'node:fs'
 import {join} from 'node:path'
 import {gunzipSync, gzipSync} from 'node:zlib'
 
-const VERSIONS = ['7.4', '8.4', '9.2']
+const VERSIONS = ['7.4', '8.4', '9.2', '9.3']
 const METHODS = ['GET', 'POST', 'PUT', 'DELETE']
 
 const PROPERTY_KEYS = new Set([
@@ -156,8 +157,24 @@ function write(name, value) {
   writeFileSync(target, gzipSync(JSON.stringify(value), {level: 9}))
 }
 
+const isObject = (value) => typeof value === 'object' && value !== null && !Array.isArray(value)
+
+/** Objects merge, and all other values replace. */
+function merged(base, changes) {
+  if (!isObject(base) || !isObject(changes)) return changes
+  const changed = Object.entries(changes).map(([key, value]) => [key, merged(base[key], value)])
+  return {...base, ...Object.fromEntries(changed)}
+}
+
+function description(version) {
+  const full = join(input, `schema-${version}.json.gz`)
+  if (existsSync(full)) return JSON.parse(gunzipSync(readFileSync(full)).toString('utf8'))
+  const changes = JSON.parse(readFileSync(join(input, `schema-${version}-changes.json`), 'utf8'))
+  return merged(description(VERSIONS[VERSIONS.indexOf(version) - 1]), changes)
+}
+
 for (const version of VERSIONS) {
-  const source = JSON.parse(gunzipSync(readFileSync(join(input, `schema-${version}.json.gz`))).toString('utf8'))
+  const source = description(version)
   write(
     `pve-${version}`,
     sorted({...ROOT, ...source}, (methods, path) =>

@@ -1,4 +1,5 @@
 import {err, okAsync, ResultAsync} from 'neverthrow'
+import {PVE_VERSIONS} from '../schema/release.js'
 import {failAsync, type Failure} from '../domain/failure.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import type {Connection} from '../proxmox/connection.js'
@@ -118,7 +119,7 @@ export async function describePath(path: string): Promise<ApiMethodDescription[]
 }
 
 async function newestSchema() {
-  const {loadSchema, PVE_VERSIONS} = await import('../schema/schema.js')
+  const {loadSchema} = await import('../schema/schema.js')
   return loadSchema(PVE_VERSIONS.at(-1)!)
 }
 

@@ -1,8 +1,9 @@
+import {PVE_VERSIONS} from '../schema/release.js'
 import {dictionary} from '../domain/dictionary.js'
 import {errorsByParameter} from '../proxmox/reply.js'
 
 import type {Method} from '../proxmox/request-error.js'
-import type {PveVersion} from '../schema/schema.js'
+import type {PveVersion} from '../schema/release.js'
 
 const TYPES = dictionary<string>({boolean: 'yes or no', integer: 'a whole number', number: 'a number'})
 
@@ -40,7 +41,7 @@ export async function parameterType(method: ApiMethod, name: string): Promise<st
 
 async function describedMethod({method, path, release}: ApiMethod) {
   // Load the API schemas lazily, because they are several megabytes and only needed for changes.
-  const {loadSchema, PVE_VERSIONS} = await import('../schema/schema.js')
+  const {loadSchema} = await import('../schema/schema.js')
   const version = schemaVersionFor(release, PVE_VERSIONS)
   return version === undefined
     ? undefined

@@ -1,4 +1,4 @@
-import type {PveVersion} from './schema.js'
+import type {PveVersion} from './release.js'
 
 /** Context of a format check: the Proxmox VE release and its custom CPU models. */
 export interface FormatContext {

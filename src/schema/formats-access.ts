@@ -1,3 +1,4 @@
+import {isAtLeast} from './release.js'
 import {type FormatCheck, type FormatTable, matching, oneOf} from './format-check.js'
 
 const USER_NAME = String.raw`[^\s:/]+`
@@ -84,7 +85,7 @@ const poolId: FormatCheck = (value, {version}) => {
 export const ACCESS_FORMATS: FormatTable = {
   'pve-groupid': matching(/^[A-Za-z0-9.\-_]+$/, "group name '$VALUE' contains invalid characters"),
   'pve-poolid': poolId,
-  'pve-priv': (value, context) => (context.version === '9.2' ? isNewPrivilege : isOldPrivilege)(value, context),
+  'pve-priv': (value, context) => (isAtLeast(context.version, '9.2') ? isNewPrivilege : isOldPrivilege)(value, context),
   'pve-realm': matching(new RegExp(`^${REALM}$`), 'value does not look like a valid realm'),
   'pve-roleid': matching(/^[A-Za-z0-9.\-_]+$/, "role name '$VALUE' contains invalid characters"),
   'pve-tokenid': matching(

@@ -1,3 +1,4 @@
+import {isAtLeast} from './release.js'
 import {type FormatCheck, type FormatTable, matching, oneOf} from './format-check.js'
 
 const STORAGE_ID = String.raw`[a-z][a-z0-9\-_.]*[a-z0-9]`
@@ -35,14 +36,14 @@ const directoryOverride: FormatCheck = (value, context) => {
 
 export const STORAGE_FORMATS: FormatTable = {
   'disk-size': (value, {version}) => {
-    const pattern = version === '9.2' ? /^\d+(?:\.\d+)?(?:[KMGT](?:iB)?)?$/ : /^\d+(?:\.\d+)?[KMGT]?$/
+    const pattern = isAtLeast(version, '9.2') ? /^\d+(?:\.\d+)?(?:[KMGT](?:iB)?)?$/ : /^\d+(?:\.\d+)?[KMGT]?$/
     return pattern.test(value) ? undefined : `value does not look like a valid disk size: ${value}\n`
   },
   'pve-dir-override': directoryOverride,
   'pve-storage-content': storageContent,
   'pve-storage-format': oneOf(['raw', 'qcow2', 'vmdk', 'subvol'], "invalid format '$VALUE'"),
   'pve-storage-id': (value, context) =>
-    context.version === '9.2' && value.length < 2
+    isAtLeast(context.version, '9.2') && value.length < 2
       ? `storage ID '${value}' cannot be shorter than 2 characters\n`
       : isStorageId(value, context),
   'pve-storage-options': matching(/^\S+$/, "invalid options '$VALUE'"),

@@ -1,5 +1,5 @@
+import {isAtLeast, type PveVersion} from './release.js'
 import {normalBoolean, splitPropertyString} from '../domain/text/property-string.js'
-import type {PveVersion} from './schema.js'
 import type {CompiledProperties, CompiledProperty, PropertyStringFormat} from './compiled-properties.js'
 import type {FormatContext} from './format-check.js'
 import {addError, hasErrors, MISSING, newErrors, type ParameterErrors, UNKNOWN} from './parameter-errors.js'
@@ -159,7 +159,7 @@ function propertyStringProblem(
 }
 
 function requiresText(version: PveVersion, path: string): string {
-  return version === '9.2'
+  return isAtLeast(version, '9.2')
     ? `missing property required by '${path}'`
     : `missing property - '${path}' requires this property`
 }

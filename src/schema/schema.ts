@@ -1,10 +1,7 @@
 import {existsSync, readFileSync} from 'node:fs'
 import {gunzipSync} from 'node:zlib'
 import {memoize} from '../domain/memoize.js'
-
-/** A Proxmox VE release whose API description is built in. */
-export type PveVersion = '7.4' | '8.4' | '9.2'
-export const PVE_VERSIONS: readonly PveVersion[] = ['7.4', '8.4', '9.2']
+import type {PveVersion} from './release.js'
 
 export type HttpMethod = 'GET' | 'POST' | 'PUT' | 'DELETE'
 

@@ -1,6 +1,7 @@
 import {join} from 'node:path'
 
-import {loadSchema, type PveVersion} from '../schema/schema.js'
+import type {PveVersion} from '../schema/release.js'
+import {loadSchema} from '../schema/schema.js'
 import {routes} from './api/routes.js'
 import {startBackupScheduler} from './backup/scheduler.js'
 import {Faults} from './faults/faults.js'
@@ -24,7 +25,7 @@ export interface SimulatorOptions {
   readonly name?: string
   /** `demo`, `demo-backups`, `home`, `recorded`, `recorded-offline-nodes`, `recorded-cluster`, `empty`, a JSON file, or the data itself. */
   readonly fixture?: Fixture | string
-  readonly pveVersion?: '8.4' | '9.2'
+  readonly pveVersion?: '8.4' | '9.2' | '9.3'
   /** Virtual seconds per real second, `instant`, or `stepped` (time only passes with `advance`). Default 1. */
   readonly speed?: number | 'instant' | 'stepped'
   /** Port of the first node; 0 picks a free one. */

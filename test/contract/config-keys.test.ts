@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {configKeys, configKind} from '../../src/domain/guest-config/keys.js'
-import {loadSchema, PVE_VERSIONS, type PropertySchema} from '../../src/schema/schema.js'
+import {PVE_VERSIONS} from '../../src/schema/release.js'
+import {loadSchema, type PropertySchema} from '../../src/schema/schema.js'
 
 /** Parameters of the call that are no options of a guest. */
 const NOT_KEYS = new Set(['delete', 'digest', 'force', 'node', 'revert', 'skiplock', 'vmid'])

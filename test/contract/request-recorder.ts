@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import {proxmoxApi} from 'proxmox-api'
-import type {PveVersion} from '../../src/schema/schema.js'
+import type {PveVersion} from '../../src/schema/release.js'
 import {requestProblems} from './request-validity.js'
 
 export interface SentRequest {

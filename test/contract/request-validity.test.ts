@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {PVE_VERSIONS} from '../../src/schema/schema.js'
+import {PVE_VERSIONS} from '../../src/schema/release.js'
 import {assertValidRequest, requestProblems} from './request-validity.js'
 
 describe('assertValidRequest', () => {

@@ -1,4 +1,5 @@
-import {loadSchema, type PveVersion} from '../../src/schema/schema.js'
+import type {PveVersion} from '../../src/schema/release.js'
+import {loadSchema} from '../../src/schema/schema.js'
 import {type RawParams, validateParameters} from '../../src/schema/validate.js'
 
 /** A request as it goes out: the path below `/api2/json`, still URL-encoded, without its query. */

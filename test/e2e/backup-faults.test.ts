@@ -14,7 +14,7 @@ import {GuestService} from '../../src/services/lookup/guests.js'
 
 import type {Interruption} from '../../src/simulator/http/server.js'
 import type {FailureKind} from '../../src/domain/failure.js'
-import type {PveVersion} from '../../src/schema/schema.js'
+import type {PveVersion} from '../../src/schema/release.js'
 
 /** Both on pve2, which shares the storages with pve1; the others are busy with something else. */
 const GUESTS = {qemu: {vmid: 101, other: 103}, lxc: {vmid: 201, other: 103}} as const

@@ -5,7 +5,8 @@ import {PveError} from '../../src/simulator/kernel/pve-error.js'
 import {Router} from '../../src/simulator/kernel/router.js'
 import {quorumGate, ringDelay} from '../../src/simulator/quorum/gate.js'
 import {openWorld, type World} from '../../src/simulator/kernel/world.js'
-import {loadSchema, type PveVersion} from '../../src/schema/schema.js'
+import type {PveVersion} from '../../src/schema/release.js'
+import {loadSchema} from '../../src/schema/schema.js'
 
 export type Answer = ReturnType<typeof JSON.parse>
 

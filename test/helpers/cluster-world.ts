@@ -6,7 +6,8 @@ import {PveError} from '../../src/simulator/kernel/pve-error.js'
 import {ProxyError, Router} from '../../src/simulator/kernel/router.js'
 import {openWorld, type World} from '../../src/simulator/kernel/world.js'
 import {quorumGate, ringDelay} from '../../src/simulator/quorum/gate.js'
-import {loadSchema, type PveVersion} from '../../src/schema/schema.js'
+import type {PveVersion} from '../../src/schema/release.js'
+import {loadSchema} from '../../src/schema/schema.js'
 
 import type {Answer} from './api-world.js'
 

@@ -28,7 +28,7 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
         'Predefined cluster to load: demo (three nodes with guests), demo-backups (with a week of backups), home (one overcommitted mini-PC), empty, recorded, recorded-offline-nodes, recorded-cluster, or the path of a JSON file. Default: demo.',
       helpValue: 'NAME|FILE',
     }),
-    'pve-version': Flags.option({options: ['8.4', '9.2'] as const})({
+    'pve-version': Flags.option({options: ['8.4', '9.2', '9.3'] as const})({
       description: 'Proxmox VE version to simulate. Default: 8.4.',
     }),
     speed: speedFlag({

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {sameText, sha256} from './secrets.js'
 import {isCsrfToken, ticketUser} from './tickets.js'
 
@@ -75,7 +76,7 @@ function masked(world: World, check: () => string): string {
   try {
     return check()
   } catch (error) {
-    if (error instanceof AuthenticationError && world.release === '9.2')
+    if (error instanceof AuthenticationError && isAtLeast(world.release, '9.2'))
       throw new AuthenticationError('Authentication failed!')
     throw error
   }

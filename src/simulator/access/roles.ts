@@ -1,7 +1,8 @@
+import {isAtLeast, type PveVersion} from '../../schema/release.js'
 import type {RoleRecord} from '../kernel/state.js'
 
 /** Privileges and built-in roles depend on the release: 9.0 replaced `VM.Monitor` by `VM.GuestAgent.*`. */
-export type Release = '7.4' | '8.4' | '9.2'
+export type Release = PveVersion
 
 const VM_CONFIG = ['CPU', 'Disk', 'HWType', 'Memory', 'Network', 'Options'].map((name) => `VM.Config.${name}`)
 const VM_ADMIN = [...VM_CONFIG, 'VM.Allocate', 'VM.Clone', 'VM.Migrate', 'VM.Snapshot', 'VM.Snapshot.Rollback']
@@ -21,7 +22,7 @@ const ROOT_ONLY = [
 
 /** The built-in roles of a release, name -> privileges. */
 export function builtinRoles(release: Release): ReadonlyMap<string, readonly string[]> {
-  const nine = release === '9.2'
+  const nine = isAtLeast(release, '9.2')
   const mapping = release === '7.4' ? [] : MAPPING
   const sdnUse = release === '7.4' ? [] : ['SDN.Use']
   const vmAudit = nine ? ['VM.Audit', 'VM.GuestAgent.Audit'] : ['VM.Audit']

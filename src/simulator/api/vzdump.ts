@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {checkReadable} from '../backup/damage.js'
 import {configText} from '../backup/config-text.js'
 import {checkOptionRights, checkSelection, jobOptions} from '../backup/job-options.js'
@@ -39,7 +40,7 @@ export const vzdumpRoutes: Routes = {
     call.checkAny(`/storage/${id}`, 'Datastore.Audit', 'Datastore.AllocateSpace')
     return {
       ...DEFAULTS,
-      ...(call.world.release !== '9.2' && {'notification-policy': 'always'}),
+      ...(!isAtLeast(call.world.release, '9.2') && {'notification-policy': 'always'}),
       'prune-backups': storage.config['prune-backups'] ?? 'keep-all=1',
       storage: id,
       ...(storage.type !== 'pbs' && {dumpdir: contentDirectory(storage, 'backup')}),

@@ -1,5 +1,6 @@
 import {createHmac} from 'node:crypto'
 
+import {isAtLeast} from '../../schema/release.js'
 import {die, PveError, type Json} from '../kernel/pve-error.js'
 import {asCommand, serveTerminal, type Seat} from './term-proxy.js'
 import {isConsoleTicket, makeConsoleTicket} from './ticket.js'
@@ -121,14 +122,14 @@ export function vncAnswer(call: Call, answer: ConsoleAnswer): Json {
     port: String(answer.port),
     cert: call.world.fingerprints.get(call.node) ?? '',
     ...(password !== undefined && {password}),
-    ...(call.world.release === '9.2' && {ticket: `${password}:${answer.ticket}`}),
+    ...(isAtLeast(call.world.release, '9.2') && {ticket: `${password}:${answer.ticket}`}),
   }
 }
 
 /** Older releases generate a VNC password only on request (docs/proxmox/api.md, "Screens"). */
 function generatedPassword(call: Call, {ticket}: ConsoleAnswer): string | undefined {
   const {meta, release} = call.world
-  if (release !== '9.2' && !call.flag('generate-password')) return undefined
+  if (!isAtLeast(release, '9.2') && !call.flag('generate-password')) return undefined
   return createHmac('sha256', meta.authKey).update(ticket).digest('base64url').slice(0, 8)
 }
 

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {userRefusal} from '../access/authenticate.js'
 import {splitAuthuser} from '../access/privileges.js'
 import {die} from '../kernel/pve-error.js'
@@ -114,7 +115,7 @@ function checkTicket(line: string, {path, port, privilege, world}: TermProxy): v
   if (at === -1) throw new Error('failed reading ticket: authentication data is invalid')
   const user = line.slice(0, at)
   const {tokenid, userid} = {tokenid: undefined, ...splitAuthuser(user)}
-  const isKnown = tokenid === undefined || world.release === '9.2'
+  const isKnown = tokenid === undefined || isAtLeast(world.release, '9.2')
   if (
     !isKnown ||
     userRefusal(world, userid) !== undefined ||

@@ -1,5 +1,6 @@
 import {createHmac} from 'node:crypto'
 
+import {isAtLeast} from '../../schema/release.js'
 import {sameText} from '../access/secrets.js'
 
 import type {World} from '../kernel/world.js'
@@ -33,6 +34,6 @@ export function isConsoleTicket(world: World, claim: ConsoleClaim, ticket: strin
 
 /** Since 9.x tickets are valid for one port; before, for all consoles of a path. */
 function signature(world: World, plain: string, {path, port, user}: ConsoleClaim): string {
-  const what = world.release === '9.2' ? `${user}:${path}:${port}` : `${user}:${path}`
+  const what = isAtLeast(world.release, '9.2') ? `${user}:${path}:${port}` : `${user}:${path}`
   return createHmac('sha512', world.meta.authKey).update(`${plain}:${what}`).digest('base64')
 }

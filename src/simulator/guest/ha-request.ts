@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import type {Call} from '../kernel/call.js'
 import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -32,7 +33,7 @@ export function haStatus(world: World, type: GuestType, vmid: number): PropertyR
   if (!resource) return {managed: 0}
   const {group} = resource
   const service = world.store.of('haManager').get('manager')?.services[haId(type, vmid)]
-  return {managed: 1, state: service?.state ?? null, ...(world.release !== '9.2' && {group: group ?? null})}
+  return {managed: 1, state: service?.state ?? null, ...(!isAtLeast(world.release, '9.2') && {group: group ?? null})}
 }
 
 /** Asks HA to start or stop a guest. The task only queues the request, so it succeeds at once. */

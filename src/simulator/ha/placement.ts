@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {readNodePriorities} from '../../domain/placement/ha-rules.js'
 import type {Resource} from './resources.js'
 import type {ServiceRecord} from './records.js'
@@ -12,7 +13,7 @@ interface Wish {
 
 /** True if the cluster has HA rules: since 9.0, after all groups of older versions have been migrated. */
 export function hasRules({release, store}: World): boolean {
-  return release === '9.2' && store.of('haGroups').size === 0
+  return isAtLeast(release, '9.2') && store.of('haGroups').size === 0
 }
 
 /** The preferred nodes of a service: from its group, or since 9.0 from its node affinity rule. */

@@ -5,7 +5,7 @@ import {Download} from '../kernel/call.js'
 import {errorText, PveError, type Json} from '../kernel/pve-error.js'
 import {HttpError} from './body.js'
 
-import type {PveVersion} from '../../schema/schema.js'
+import type {PveVersion} from '../../schema/release.js'
 
 /** An HTTP response, independent of its connection. */
 export interface Answer {

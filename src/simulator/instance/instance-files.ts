@@ -5,7 +5,7 @@ import {join} from 'node:path'
 export interface InstanceOptions {
   /** Name of a fixture, or the absolute path of a JSON file. */
   readonly fixture: string
-  readonly pveVersion: '8.4' | '9.2'
+  readonly pveVersion: '8.4' | '9.2' | '9.3'
   readonly speed: number | 'instant' | 'stepped'
   /** Port of the first node; 0 chooses the port of the last run, or a free one. */
   readonly port: number

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {
   checkLock,
@@ -105,7 +106,7 @@ function makePlan(call: Call, newid: number, target: string | undefined): Plan {
     if (full) {
       if (source.run && snapname === undefined) {
         die(
-          world.release === '9.2'
+          isAtLeast(world.release, '9.2')
             ? 'Full clone of a running container is only possible from a snapshot'
             : 'Cannot do full clones on a running container without snapshots',
         )

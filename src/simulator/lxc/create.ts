@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {GIB} from '../../domain/units.js'
 import {checkReadable} from '../backup/damage.js'
 import {addToPool} from '../guest/references.js'
@@ -85,7 +86,7 @@ function checkRequest(call: Call): Plan {
   const restore = call.flag('restore') ?? false
   const force = call.flag('force') ?? false
   let unprivileged = call.flag('unprivileged')
-  if (!restore && world.release === '9.2') {
+  if (!restore && isAtLeast(world.release, '9.2')) {
     unprivileged ??= true
     if (!unprivileged) call.check('/', 'Sys.Modify')
   }
@@ -298,7 +299,7 @@ function recover(call: Call, task: Task, plan: Plan): Recovered {
   const isUnprivileged = plan.unprivileged ?? Number(contents.config['unprivileged'] ?? 0) === 1
   const wasPrivileged =
     plan.replaces && Number(guestOn(world, 'lxc', node, plan.vmid)?.config['unprivileged'] ?? 0) === 0
-  if (world.release === '9.2' && !isUnprivileged && !wasPrivileged) call.check('/', 'Sys.Modify')
+  if (isAtLeast(world.release, '9.2') && !isUnprivileged && !wasPrivileged) call.check('/', 'Sys.Modify')
   const skipped = call.isRootPam ? [] : rawLxcLines(contents.config)
   if (skipped.length > 0) task.warn('skipping custom lxc options, restore manually as root:')
   for (const line of skipped) task.log(line)
@@ -373,7 +374,7 @@ function finishConfig(
     arch,
     ostype,
     ...mounts,
-    ...(world.release === '9.2' && contents.oci && ociOptions(base, contents.oci)),
+    ...(isAtLeast(world.release, '9.2') && contents.oci && ociOptions(base, contents.oci)),
   }
 }
 

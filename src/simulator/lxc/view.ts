@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {MIB} from '../../domain/units.js'
 import {haStatus} from '../guest/ha-request.js'
@@ -39,7 +40,7 @@ export function listEntry(world: World, guest: GuestRecord): Entry {
     ...(config['tags'] !== undefined && config['tags'] !== '' && {tags: config['tags']}),
     ...(config['lock'] !== undefined && {lock: config['lock']}),
     ...(isTemplate(guest) && {template: 1}),
-    ...(run && world.release === '9.2' && Object.fromEntries(PRESSURES.map((name) => [name, '0.00']))),
+    ...(run && isAtLeast(world.release, '9.2') && Object.fromEntries(PRESSURES.map((name) => [name, '0.00']))),
   }
 }
 
@@ -77,7 +78,7 @@ function interfaceEntry(world: World, name: string, hwaddr: string, inet?: strin
     hwaddr,
     ...(inet !== undefined && {inet}),
     ...(inet6 !== undefined && {inet6}),
-    ...(world.release === '9.2' && {
+    ...(isAtLeast(world.release, '9.2') && {
       'hardware-address': hwaddr,
       'ip-addresses': addresses.map((address) => {
         const [ip = '', prefix = ''] = address.split('/')

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {checkLock} from '../guest/guests.js'
 import {findVolume} from '../storage/volumes.js'
 import {parseDiskSize} from '../views/disks.js'
@@ -82,7 +83,7 @@ export function vmPrecondition(call: Call): Json {
     ],
     'mapped-resources': mapped.map(([key]) => key),
     'mapped-resource-info': Object.fromEntries(mapped.map(([key, name]) => [key, {name}])),
-    ...(world.release === '9.2' && {
+    ...(isAtLeast(world.release, '9.2') && {
       'has-dbus-vmstate': 1,
       ...(world.store.of('haResources').has(`vm:${vmid}`) && {'dependent-ha-resources': []}),
     }),
@@ -112,7 +113,7 @@ function localDisks(world: World, {config, node}: GuestRecord): readonly Json[] 
     shared: 0,
     cdrom: 0,
     replicate: 1,
-    ...(world.release === '9.2' && {is_cloudinit: 0}),
+    ...(isAtLeast(world.release, '9.2') && {is_cloudinit: 0}),
   }
   const unused = unusedOf(config)
     .filter(([, file]) => isLocal(file))
@@ -142,7 +143,7 @@ function localDisks(world: World, {config, node}: GuestRecord): readonly Json[] 
         is_unused: 0,
         is_attached: 1,
         cdrom: isCdrom(drive) ? 1 : 0,
-        ...(world.release === '9.2' && {is_cloudinit: isCloudInit(drive) ? 1 : 0}),
+        ...(isAtLeast(world.release, '9.2') && {is_cloudinit: isCloudInit(drive) ? 1 : 0}),
         is_tpmstate: key === 'tpmstate0' ? 1 : 0,
         replicate: drive.properties.get('replicate') === '0' ? 0 : 1,
         ...(size !== undefined && {size}),

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {normalBoolean} from '../../domain/text/property-string.js'
 import {MIB} from '../../domain/units.js'
 import {haStatus} from '../guest/ha-request.js'
@@ -78,10 +79,10 @@ export function listEntry(world: World, guest: GuestRecord, full: boolean): Entr
     netout: usage.netout,
   }
   // since 9.0 these values come from QEMU only
-  if (world.release !== '9.2' || (full && run))
+  if (!isAtLeast(world.release, '9.2') || (full && run))
     Object.assign(entry, {diskread: usage.diskread, diskwrite: usage.diskwrite})
   if (run) entry['pid'] = run.pid
-  if (world.release === '9.2') {
+  if (isAtLeast(world.release, '9.2')) {
     entry['memhost'] = run ? Math.floor(usage.mem * 1.1) : 0
     if (run) for (const name of PRESSURES) entry[name] = 0
   }
@@ -110,7 +111,7 @@ function fullEntry(world: World, guest: GuestRecord): Entry {
   const chipset = machine.includes('q35') ? 'pc-q35' : 'pc-i440fx'
   const versioned = /\d/.test(machine.replace('q35', '').replace('i440fx', ''))
   const usage = guestUsage(guest, world.clock.nowMs())
-  const isNine = world.release === '9.2'
+  const isNine = isAtLeast(world.release, '9.2')
   const {maxmem} = guestLimits(guest)
   const nets = Object.keys(config).filter((key) => /^net\d+$/.test(key))
   const blocks = drivesOf(config)

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../schema/release.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {guestLimits, guestUsage} from './guest-figures.js'
 import {PRESSURES} from './guest-status.js'
@@ -33,7 +34,7 @@ export function rrdPoints(
   timeframe: string,
   values: (time: number) => Readonly<Record<string, number>> | undefined,
 ): Json[] {
-  const [step, count] = (world.release === '9.2' ? FRAMES_9 : FRAMES_8)[timeframe] ?? [60, 70]
+  const [step, count] = (isAtLeast(world.release, '9.2') ? FRAMES_9 : FRAMES_8)[timeframe] ?? [60, 70]
   const last = Math.floor(world.clock.now() / step) * step
   return Array.from({length: count}, (_, index) => {
     const time = last - (count - 1 - index) * step
@@ -62,7 +63,7 @@ export function guestPoints(world: World, timeframe: string, guest: GuestRecord 
       netout: 16,
       diskread: 0,
       diskwrite: 128,
-      ...(world.release === '9.2' && {
+      ...(isAtLeast(world.release, '9.2') && {
         ...(guest.type === 'qemu' && {memhost: Math.floor(mem * 1.1)}),
         ...Object.fromEntries(PRESSURES.map((name) => [name, 0])),
       }),

@@ -1,5 +1,6 @@
 import {expect} from 'chai'
-import {loadSchema, PVE_VERSIONS, type PropertySchema, type PveVersion} from '../../../src/schema/schema.js'
+import {PVE_VERSIONS, type PveVersion} from '../../../src/schema/release.js'
+import {loadSchema, type PropertySchema} from '../../../src/schema/schema.js'
 import {findFormat} from '../../../src/schema/formats.js'
 
 function problem(format: string, value: string, version: PveVersion = '9.2'): string | undefined {

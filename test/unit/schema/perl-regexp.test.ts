@@ -1,5 +1,6 @@
 import {expect} from 'chai'
-import {loadSchema, PVE_VERSIONS} from '../../../src/schema/schema.js'
+import {PVE_VERSIONS} from '../../../src/schema/release.js'
+import {loadSchema} from '../../../src/schema/schema.js'
 import {schemaPattern} from '../../../src/schema/perl-regexp.js'
 
 describe('schemaPattern', () => {

@@ -1,8 +1,9 @@
 import {expect} from 'chai'
-import {loadSchema, type MethodSchema, PVE_VERSIONS, type PveVersion} from '../../../src/schema/schema.js'
+import {PVE_VERSIONS, type PveVersion} from '../../../src/schema/release.js'
+import {loadSchema, type MethodSchema} from '../../../src/schema/schema.js'
 
 describe('loadSchema', () => {
-  const counts: Readonly<Record<PveVersion, number>> = {'7.4': 541, '8.4': 606, '9.2': 662}
+  const counts: Readonly<Record<PveVersion, number>> = {'7.4': 541, '8.4': 606, '9.2': 662, '9.3': 663}
 
   for (const version of PVE_VERSIONS) {
     it(`has every method of ${version}, each found by its own path`, () => {

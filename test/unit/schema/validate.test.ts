@@ -1,8 +1,9 @@
 import {expect} from 'chai'
-import {loadSchema, type PveVersion} from '../../../src/schema/schema.js'
+import type {PveVersion} from '../../../src/schema/release.js'
+import {loadSchema} from '../../../src/schema/schema.js'
 import {type RawParams, validateParameters} from '../../../src/schema/validate.js'
 
-const schemas = {'7.4': loadSchema('7.4'), '8.4': loadSchema('8.4'), '9.2': loadSchema('9.2')}
+const schemas = {'7.4': loadSchema('7.4'), '8.4': loadSchema('8.4'), '9.2': loadSchema('9.2'), '9.3': loadSchema('9.3')}
 
 function validate(version: PveVersion, method: string, template: string, raw: RawParams) {
   const found = schemas[version].find(method, template)

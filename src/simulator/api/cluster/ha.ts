@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {listItems} from '../../../domain/text/lines.js'
 import {assertDigest, changed, digestOf, sectionValues, underLock} from '../../config/sections.js'
 import {hasRules} from '../../ha/placement.js'
@@ -73,7 +74,7 @@ export const clusterHaRoutes: Routes = {
     const {sid} = parseSid(call.world, call.required('sid'))
     if (!store.of('haResources').delete(sid)) die(`cannot delete service '${sid}', not HA managed!`)
     // 9.x: also remove the resource from rules, and delete rules without resources
-    if (call.flag('purge') ?? call.world.release === '9.2') forgetInRules(call.world, sid)
+    if (call.flag('purge') ?? isAtLeast(call.world.release, '9.2')) forgetInRules(call.world, sid)
     return null
   },
 
@@ -178,7 +179,7 @@ function request(call: Call, verb: 'migrate' | 'relocate'): Json {
   checkState(call, sid)
   const node = call.required('node')
   queueCommand(call.world, `${verb} ${sid} ${node}`)
-  return call.world.release === '9.2' ? {sid, 'requested-node': node} : null
+  return isAtLeast(call.world.release, '9.2') ? {sid, 'requested-node': node} : null
 }
 
 function forgetInRules({store}: World, sid: string): void {
@@ -256,7 +257,7 @@ function currentStatus(call: Call): Json {
     entries.push({id: 'master', type: 'master', node: masterNode, status, timestamp})
   }
 
-  if (world.release === '9.2') entries.push(fencing)
+  if (isAtLeast(world.release, '9.2')) entries.push(fencing)
   if (manager) {
     for (const name of Object.keys(manager.nodes).sort()) {
       const hasServices = Object.values(manager.services).some(
@@ -284,7 +285,7 @@ function lrmEntry(world: World, node: string, now: number, hasServices: boolean)
   const text = lrm.mode === 'maintenance' ? 'maintenance mode' : age === 'active' ? state : age
   const holdsLock = lrm.state === 'active' || lrm.state === 'maintenance'
   const watchdog = `watchdog ${age === 'active' && holdsLock ? 'active' : 'standby'}`
-  const details = [text, ...(world.release === '9.2' ? [watchdog] : []), perlTime(lrm.timestamp)]
+  const details = [text, ...(isAtLeast(world.release, '9.2') ? [watchdog] : []), perlTime(lrm.timestamp)]
   return {...base, status: `${node} (${details.join(', ')})`, timestamp: lrm.timestamp}
 }
 
@@ -311,7 +312,7 @@ function serviceEntry(
       max_relocate: resource.maxRelocate,
       ...(resource.group !== undefined && {group: resource.group}),
       ...(resource.config['comment'] !== undefined && {comment: resource.config['comment']}),
-      ...(release === '9.2' && {failback: resource.failback ? 1 : 0}),
+      ...(isAtLeast(release, '9.2') && {failback: resource.failback ? 1 : 0}),
     }),
   }
 }

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {isActiveOn} from '../../storage/activation.js'
 import {Figures, isEnabledOn, isShared} from '../../views/node-figures.js'
 import {runningObjects} from '../../network/sdn-state.js'
@@ -60,7 +61,7 @@ export function guestEntry(call: Call, guest: GuestRecord, node: NodeRecord | un
     {maxcpu: maxcpu || node.sockets * node.cores},
     usage,
     {
-      ...(world.release === '9.2' && {memhost: sent.guest.run ? Math.floor(usage.mem * 1.1) : 0}),
+      ...(isAtLeast(world.release, '9.2') && {memhost: sent.guest.run ? Math.floor(usage.mem * 1.1) : 0}),
     },
   )
 }
@@ -91,7 +92,7 @@ function guestEntries(call: Call, pools: ReadonlyMap<number, string>, reading: n
     if (!call.has(`/vms/${guest.vmid}`, 'VM.Audit')) continue
     const entry = guestEntry(call, guest, nodes.get(guest.node), reading)
     const {lock} = guest.config
-    const sent = world.release === '9.2' ? world.broadcasts.guest(guest, reading) : undefined
+    const sent = isAtLeast(world.release, '9.2') ? world.broadcasts.guest(guest, reading) : undefined
     const {tags} = sent?.isOther === true ? sent.guest.config : guest.config
     if (lock !== undefined) entry['lock'] = lock
     if (tags !== undefined && tags !== '') entry['tags'] = tags
@@ -143,7 +144,7 @@ function storageEntries(call: Call, figures: Figures): readonly Entry[] {
  */
 function sdnEntries(call: Call, type: string | undefined): readonly Entry[] {
   const {release} = call.world
-  if (release === '9.2' && type !== undefined) return []
+  if (isAtLeast(release, '9.2') && type !== undefined) return []
   const zones = runningObjects(call.world, 'zones')
   return call.world.members().flatMap((member) => {
     const {node} = member
@@ -153,7 +154,7 @@ function sdnEntries(call: Call, type: string | undefined): readonly Entry[] {
       .filter((zone) => call.hasAny(`/sdn/zones/${zone}`, 'SDN.Audit', 'SDN.Allocate'))
       .map((zone) => {
         const status = zone === 'localnetwork' ? 'ok' : 'available'
-        if (release !== '9.2') return {id: `sdn/${node}/${zone}`, type: 'sdn', sdn: zone, node, status}
+        if (!isAtLeast(release, '9.2')) return {id: `sdn/${node}/${zone}`, type: 'sdn', sdn: zone, node, status}
         const kind = zones.get(zone)?.['type']
         return {
           id: `network/${node}/zone/${zone}`,

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import type {Json} from '../../kernel/pve-error.js'
 import type {Call, Routes} from '../../kernel/call.js'
 
@@ -26,13 +27,14 @@ const SECTIONS = [
 const SECTIONS_9 = ['bulk-action', 'qemu']
 
 export const clusterIndexRoutes: Routes = {
-  'GET /cluster': ({world}) => [...SECTIONS, ...(world.release === '9.2' ? SECTIONS_9 : [])].map((name) => ({name})),
+  'GET /cluster': ({world}) =>
+    [...SECTIONS, ...(isAtLeast(world.release, '9.2') ? SECTIONS_9 : [])].map((name) => ({name})),
   'GET /cluster/acme': () => names('account', 'tos', 'meta', 'directories', 'plugins', 'challenge-schema'),
   'GET /cluster/bulk-action': () => names('guest'),
   'GET /cluster/bulk-action/guest': () => names('start', 'shutdown', 'migrate', 'suspend'),
   'GET /cluster/ceph': () => names('metadata', 'status', 'flags'),
   'GET /cluster/ha': ({world}) =>
-    ['status', 'resources', world.release === '9.2' ? 'rules' : 'groups', 'groups']
+    ['status', 'resources', isAtLeast(world.release, '9.2') ? 'rules' : 'groups', 'groups']
       .filter((id, index, all) => all.indexOf(id) === index)
       .map((id) => ({id})),
   'GET /cluster/ha/status': () => names('current', 'manager_status'),

@@ -1,5 +1,6 @@
 import {createHash} from 'node:crypto'
 
+import {isAtLeast} from '../../../schema/release.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {assertDigest} from '../../config/sections.js'
 import {die, type Json} from '../../kernel/pve-error.js'
@@ -8,8 +9,8 @@ import type {Call, Routes} from '../../kernel/call.js'
 import type {World} from '../../kernel/world.js'
 
 const PATH = '/nodes/{node}/apt'
-const CODENAMES = {'7.4': 'bullseye', '8.4': 'bookworm', '9.2': 'trixie'} as const
-const KERNELS = {'7.4': '5.15.143-1-pve', '8.4': '6.8.12-9-pve', '9.2': '6.17.4-1-pve'} as const
+const CODENAMES = {'7.4': 'bullseye', '8.4': 'bookworm', '9.2': 'trixie', '9.3': 'trixie'} as const
+const KERNELS = {'7.4': '5.15.143-1-pve', '8.4': '6.8.12-9-pve', '9.2': '6.17.4-1-pve', '9.3': '6.17.4-1-pve'} as const
 
 interface Repository {
   readonly handle: string
@@ -48,7 +49,7 @@ const PVE: readonly Repository[] = [
   },
 ]
 /** The Ceph releases that each Proxmox VE release offers repositories for. Since version 8, the installer configures the first. */
-const CEPH_RELEASES = {'7.4': [], '8.4': ['quincy', 'reef', 'squid'], '9.2': ['squid']} as const
+const CEPH_RELEASES = {'7.4': [], '8.4': ['quincy', 'reef', 'squid'], '9.2': ['squid'], '9.3': ['squid']} as const
 
 function standard({release}: World): readonly Repository[] {
   const ceph = CEPH_RELEASES[release].flatMap((codename) =>
@@ -151,7 +152,7 @@ export const nodeAptRoutes: Routes = {
  * are in the main list.
  */
 function pathOf({release}: World, {handle, list}: Repository): string {
-  if (release === '9.2') return `/etc/apt/sources.list.d/${list}.sources`
+  if (isAtLeast(release, '9.2')) return `/etc/apt/sources.list.d/${list}.sources`
   return handle === 'enterprise' || list === 'ceph' ? `/etc/apt/sources.list.d/${list}.list` : '/etc/apt/sources.list'
 }
 
@@ -179,7 +180,7 @@ const digest = (call: Call): string =>
 function repositories(call: Call): Json {
   const state = states(call)
   const {world} = call
-  const format = world.release === '9.2' ? 'sources' : 'list'
+  const format = isAtLeast(world.release, '9.2') ? 'sources' : 'list'
   const paths = [...new Set(configured(call).map((repository) => pathOf(world, repository)))]
   const entry = ({handle, uri, component}: Repository): Json => ({
     Enabled: state[handle] ?? 0,

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {Figures} from '../../views/node-figures.js'
 import {guestUsage} from '../../views/guest-figures.js'
 import {rrdPoints} from '../../views/rrd.js'
@@ -33,7 +34,7 @@ export const nodeFiguresRoutes: Routes = {
         rootused: disk,
         netin: 1000,
         netout: 500,
-        ...(world.release === '9.2' && {
+        ...(isAtLeast(world.release, '9.2') && {
           memavailable: maxmem - mem,
           arcsize: 0,
           pressurecpusome: 0,
@@ -69,7 +70,7 @@ export const nodeFiguresRoutes: Routes = {
 function graph(name: (call: Call) => readonly [kind: string, id: string]): Handler {
   return (call) => {
     const [kind, id] = name(call)
-    const directory = call.world.release === '9.2' ? `pve-${kind}-9.0` : `pve2-${kind}`
+    const directory = isAtLeast(call.world.release, '9.2') ? `pve-${kind}-9.0` : `pve2-${kind}`
     return {filename: `${RRD_ROOT}/${directory}/${id}_${call.list('ds').join('_')}.png`}
   }
 }

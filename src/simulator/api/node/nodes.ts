@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {Figures} from '../../views/node-figures.js'
 
@@ -10,6 +11,7 @@ const KERNELS = dictionary<string>({
   '7.4': '5.15.143-1-pve',
   '8.4': '6.8.12-9-pve',
   '9.2': '6.17.4-1-pve',
+  '9.3': '6.17.4-1-pve',
 })
 /** Share of the root file system that is reserved for root. */
 const RESERVED_FRACTION = 0.05
@@ -78,7 +80,7 @@ function nodeStatus({world}: Call, node: NodeRecord): Json {
       model: 'AMD EPYC',
       mhz: '2596.148',
       hvm: '',
-      ...(world.release === '9.2' && {vendor: 'AuthenticAMD', family: '25'}),
+      ...(isAtLeast(world.release, '9.2') && {vendor: 'AuthenticAMD', family: '25'}),
       user_hz: 100,
       flags:
         'fpu vme de pse tsc msr pae mce cx8 apic sep mtrr pge mca cmov pat mmx fxsr sse sse2 ht syscall nx lm aes avx avx2',
@@ -88,7 +90,12 @@ function nodeStatus({world}: Call, node: NodeRecord): Json {
     idle: 0,
     uptime,
     loadavg: [load, load * 0.9, load * 0.8].map((value) => value.toFixed(2)),
-    memory: {total: maxmem, used: mem, free: maxmem - mem, ...(world.release === '9.2' && {available: maxmem - mem})},
+    memory: {
+      total: maxmem,
+      used: mem,
+      free: maxmem - mem,
+      ...(isAtLeast(world.release, '9.2') && {available: maxmem - mem}),
+    },
     swap: {total: node.swapBytes, used: 0, free: node.swapBytes},
     rootfs: {total: maxdisk, used: disk, free, avail: Math.max(0, Math.floor(free - maxdisk * RESERVED_FRACTION))},
     ksm: {shared: 0},

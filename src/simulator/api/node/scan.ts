@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {die} from '../../kernel/pve-error.js'
 import {ordered} from '../../storage/config.js'
 import {isEnabledOn} from '../../views/node-figures.js'
@@ -14,7 +15,7 @@ const METHODS = ['cifs', 'glusterfs', 'iscsi', 'lvm', 'lvmthin', 'nfs', 'pbs', '
  */
 export const nodeScanRoutes: Routes = {
   [`GET ${BASE}`]: ({world}) =>
-    METHODS.filter((method) => method !== 'glusterfs' || world.release !== '9.2').map((method) => ({method})),
+    METHODS.filter((method) => method !== 'glusterfs' || !isAtLeast(world.release, '9.2')).map((method) => ({method})),
 
   [`GET ${BASE}/lvm`]: (call) =>
     [...new Set([...here(call, 'lvm'), ...here(call, 'lvmthin')].map(({config}) => String(config['vgname'])))].map(

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {interfacesOf} from '../../network/interfaces.js'
 import {runningObjects, runningVnets} from '../../network/sdn-state.js'
@@ -11,13 +12,13 @@ const LOCAL = 'localnetwork'
 /** The applied SDN configuration of a node. */
 export const nodeSdnRoutes: Routes = {
   [`GET ${PATH}`]: ({world}) =>
-    ['zones', ...(world.release === '9.2' ? ['fabrics', 'vnets'] : [])].map((name) => ({name})),
+    ['zones', ...(isAtLeast(world.release, '9.2') ? ['fabrics', 'vnets'] : [])].map((name) => ({name})),
   [`GET ${PATH}/zones`]: (call) =>
     [LOCAL, ...zonesOn(call)]
       .filter((zone) => call.hasAny(`/sdn/zones/${zone}`, 'SDN.Audit', 'SDN.Allocate'))
       .map((zone) => ({zone, status: 'available'})),
   [`GET ${PATH}/zones/{zone}`]: ({world}) =>
-    ['content', ...(world.release === '9.2' ? ['bridges', 'ip-vrf'] : [])].map((subdir) => ({subdir})),
+    ['content', ...(isAtLeast(world.release, '9.2') ? ['bridges', 'ip-vrf'] : [])].map((subdir) => ({subdir})),
   [`GET ${PATH}/zones/{zone}/content`]: (call) =>
     bridgesIn(call).map((vnet) => ({vnet, status: 'available', statusmsg: ''})),
   [`GET ${PATH}/zones/{zone}/bridges`]: (call) =>

@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {backupContents} from '../../guest/backup-contents.js'
 import {importMetadata} from '../../import/sources.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
@@ -71,7 +72,7 @@ export const nodeStorageRoutes: Routes = {
   },
 
   'GET /nodes/{node}/storage/{storage}': (call) =>
-    (call.world.release === '9.2' ? SUBDIRS_9 : SUBDIRS).map((subdir) => ({subdir})),
+    (isAtLeast(call.world.release, '9.2') ? SUBDIRS_9 : SUBDIRS).map((subdir) => ({subdir})),
 
   'GET /nodes/{node}/storage/{storage}/status'(call) {
     const storage = call.world.store.of('storages').get(call.required('storage'))
@@ -159,6 +160,6 @@ function storageInfo({world, node}: Call, figures: Figures, storage: StorageReco
 function formats({world}: Call, storage: StorageRecord): Entry {
   const known = validFormats(storage)
   if (known.length === 0) return {}
-  if (world.release === '9.2') return {formats: {supported: known, default: known[0]!}}
+  if (isAtLeast(world.release, '9.2')) return {formats: {supported: known, default: known[0]!}}
   return {format: [Object.fromEntries(known.map((format) => [format, 1])), known[0]!]}
 }

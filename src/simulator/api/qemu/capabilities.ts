@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {qemuVersion} from '../../qemu/config/identity.js'
 
@@ -56,9 +57,9 @@ export const qemuCapabilitiesRoutes: Routes = {
   [`GET ${BASE}`]: (call) =>
     [
       'cpu',
-      ...(call.world.release === '9.2' ? ['cpu-flags'] : []),
+      ...(isAtLeast(call.world.release, '9.2') ? ['cpu-flags'] : []),
       'machines',
-      ...(call.world.release === '9.2' ? ['migration'] : []),
+      ...(isAtLeast(call.world.release, '9.2') ? ['migration'] : []),
     ].map((name) => ({name})),
   [`GET ${BASE}/cpu`]: (call) => cpuModels(call.world),
   [`GET ${BASE}/machines`]: (call) => machines(call.world),
@@ -72,7 +73,7 @@ function cpuModels(world: World): Json {
   return [...models.map(String), ...LEVELS].map((name) => ({
     name,
     custom: 0,
-    ...(world.release === '9.2' && LEVELS.includes(name) && {abstract: 1}),
+    ...(isAtLeast(world.release, '9.2') && LEVELS.includes(name) && {abstract: 1}),
     vendor: VENDORS.find(([pattern]) => pattern.test(name))?.[1] ?? 'GenuineIntel',
   }))
 }

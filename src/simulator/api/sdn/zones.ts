@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {assertDigest, changed, digestOf} from '../../config/sections.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {acquireSdnLock, releaseSdnLock, withSdnLock} from '../../network/sdn-lock.js'
@@ -40,9 +41,11 @@ const NOUNS: readonly Noun[] = [
 /** Software defined network. Changes take effect when they are applied. */
 export const sdnRoutes: Routes = {
   [`GET ${PATH}`]: ({world}) =>
-    ['vnets', 'zones', 'controllers', 'ipams', 'dns', ...(world.release === '9.2' ? ['fabrics'] : [])].map((id) => ({
-      id,
-    })),
+    ['vnets', 'zones', 'controllers', 'ipams', 'dns', ...(isAtLeast(world.release, '9.2') ? ['fabrics'] : [])].map(
+      (id) => ({
+        id,
+      }),
+    ),
 
   [`PUT ${PATH}`](call) {
     const token = call.text('lock-token')

@@ -6,7 +6,7 @@ import {parseProperties, printProperties} from './property-string.js'
 import type {World} from '../../kernel/world.js'
 
 /** QEMU version of each release. */
-const QEMU = dictionary<string>({'7.4': '7.2.0', '8.4': '9.2.0', '9.2': '10.1.2'})
+const QEMU = dictionary<string>({'7.4': '7.2.0', '8.4': '9.2.0', '9.2': '10.1.2', '9.3': '10.1.2'})
 
 export const newUuid = (): string => randomUUID()
 

@@ -73,7 +73,7 @@ export const jobFlags = {
   }),
   'notification-mode': Flags.string({
     description:
-      'Choose whether the backup job reports by direct email or through the Proxmox VE notification system. --notification-mode requires Proxmox VE 8.2 or later.',
+      'Choose whether the backup job reports by direct email or through the Proxmox VE notification system. --notification-mode requires Proxmox VE 8.2 or later. The mode none turns notifications off, and requires Proxmox VE 9.3.',
     helpGroup: 'Notification',
     options: [...NOTIFICATION_MODES],
   }),

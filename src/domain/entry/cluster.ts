@@ -228,6 +228,11 @@ export const NOTIFICATION_MATCHER: EntryKind = {
       flag: 'Invert the notification matcher, so that it routes only notifications that fail its conditions.',
       isMinor: true,
     },
+    expression: {
+      api: 'expression',
+      flag: 'Match notifications by a JSON expression instead of the other conditions, e.g. {"not":{"match":{"type":"severity","severities":["info"]}}}. Requires Proxmox VE 9.3.',
+      isMinor: true,
+    },
     enabled: {api: 'disable', type: 'inverse', flag: 'Enable the notification matcher.'},
     origin: {api: 'origin', isMinor: true},
     comment,

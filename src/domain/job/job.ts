@@ -7,7 +7,7 @@ import {listItems} from '../text/lines.js'
 export const BACKUP_MODES = ['snapshot', 'suspend', 'stop'] as const
 export type BackupMode = (typeof BACKUP_MODES)[number]
 export const MAIL_NOTIFICATION_MODES = ['always', 'failure'] as const
-export const NOTIFICATION_MODES = ['auto', 'legacy-sendmail', 'notification-system'] as const
+export const NOTIFICATION_MODES = ['auto', 'legacy-sendmail', 'notification-system', 'none'] as const
 
 /** The guests of a backup job: a list, all, or those of a pool. */
 export interface JobSelection {

@@ -1,8 +1,12 @@
-import type {BackupJob} from './job.js'
+import {NOTIFICATION_MODES, type BackupJob} from './job.js'
+import {allOf, anyOf, matchExpression, not, type Match, type NotificationFields} from './matcher-expression.js'
 
 /** A rule that routes notifications to targets. */
 export interface Matcher {
-  readonly mode: 'all' | 'any'
+  /** JSON text that replaces the mode and all conditions. */
+  readonly expression?: string | undefined
+  /** `all` or `any`. */
+  readonly mode: string
   readonly isInverted: boolean
   /** Each entry is one condition, e.g. `warning,error`. */
   readonly severities: readonly string[]
@@ -30,36 +34,53 @@ export function usesLegacyMail({mailTo = [], notificationMode = 'auto'}: BackupJ
   return notificationMode === 'legacy-sendmail' || (notificationMode === 'auto' && mailTo.length > 0)
 }
 
+/** False for a notification mode of a newer release. */
+export function hasKnownMode({notificationMode = 'auto'}: BackupJob): boolean {
+  return NOTIFICATION_MODES.some((mode) => mode === notificationMode)
+}
+
 /**
- * True if a failure of the job on this node may be sent to someone. The API cannot tell whether it arrives.
+ * True if a failure of the job on this node may be sent to someone, and `unknown` if that depends on a setting that is
+ * not understood. The API cannot tell whether it arrives.
  * The rules are those of the chapter "Notifications" in the Proxmox VE Administration Guide.
  */
-export function reportsFailures(job: BackupJob, node: string, {matchers, targets}: NotificationSetup): boolean {
+export function reportsFailures(
+  job: BackupJob,
+  node: string,
+  {matchers, targets}: NotificationSetup,
+): 'unknown' | boolean {
+  if (!hasKnownMode(job)) return 'unknown'
+  if (job.notificationMode === 'none') return false
   if (usesLegacyMail(job)) return job.mailTo?.some(isRealAddress) === true
   const fields = new Map([
     ['type', 'vzdump'],
     ['hostname', node],
     ['job-id', job.id],
   ])
-  return matchers.some((matcher) => matcher.targets.some((target) => targets.has(target)) && mayMatch(matcher, fields))
+  const matches = matchers
+    .filter((matcher) => matcher.targets.some((target) => targets.has(target)))
+    .map((matcher) => matchOf(matcher, fields))
+  // A schedule or a regular expression counts in favor of a notification.
+  if (matches.includes(true) || matches.includes('maybe')) return true
+  return matches.includes('unknown') ? 'unknown' : false
 }
 
-function mayMatch(matcher: Matcher, fields: ReadonlyMap<string, string>): boolean {
-  const conditions = [
+function matchOf(matcher: Matcher, fields: NotificationFields): Match {
+  if (matcher.expression !== undefined) return matchExpression(matcher.expression, fields)
+  if (matcher.mode !== 'all' && matcher.mode !== 'any') return 'unknown'
+  const conditions: Match[] = [
     ...matcher.severities.map((list) => listOf(list).includes('error')),
-    ...matcher.fields.map((condition) => matchesField(condition, fields)),
-    ...(matcher.hasCalendar ? [undefined] : []),
+    ...matcher.fields.map((condition) => matchField(condition, fields)),
+    ...(matcher.hasCalendar ? ['maybe' as const] : []),
   ]
-  // A condition that cannot be evaluated counts in favor of a notification.
-  const results = conditions.map((result) => result ?? !matcher.isInverted)
-  const matches = matcher.mode === 'any' && results.length > 0 ? results.includes(true) : !results.includes(false)
-  return matches !== matcher.isInverted
+  const match = matcher.mode === 'any' && conditions.length > 0 ? anyOf(conditions) : allOf(conditions)
+  return matcher.isInverted ? not(match) : match
 }
 
-/** Undefined for a regular expression, because one from a server could take forever. */
-function matchesField(condition: string, fields: ReadonlyMap<string, string>): boolean | undefined {
+function matchField(condition: string, fields: NotificationFields): Match {
+  if (condition.startsWith('regex:')) return 'maybe'
   const [, name, values = ''] = /^exact:([^=]+)=(.*)$/.exec(condition) ?? []
-  return name === undefined ? undefined : listOf(values).some((value) => value === fields.get(name))
+  return name === undefined ? 'unknown' : listOf(values).some((value) => value === fields.get(name))
 }
 
 function listOf(text: string): string[] {

@@ -42,7 +42,8 @@ function hasRecipient(target: Fields, users: readonly Fields[]): boolean {
 
 function matcherFrom(row: Fields): Matcher {
   return {
-    mode: row.mode === 'any' ? 'any' : 'all',
+    expression: asText(row.expression),
+    mode: asText(row.mode) ?? 'all',
     isInverted: asFlag(row['invert-match']),
     severities: textsOf(row['match-severity']),
     fields: textsOf(row['match-field']),

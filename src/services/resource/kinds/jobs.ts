@@ -37,7 +37,7 @@ const BACKUP_JOB: EntryKind = {
     repeatMissed: {api: 'repeat-missed', type: 'flag', flag: 'Run a missed backup as soon as possible.'},
     mailto: {api: 'mailto', type: 'list', flag: 'Addresses or users to send emails to.'},
     mailNotification: {api: 'mailnotification', flag: 'When to send an email: always or failure.'},
-    notificationMode: {api: 'notification-mode', flag: 'auto, legacy-sendmail or notification-system.'},
+    notificationMode: {api: 'notification-mode', flag: 'auto, legacy-sendmail, notification-system or none.'},
     comment: {api: 'comment', flag: 'Description of the backup job.'},
   },
   loss: 'Its guests are no longer backed up by this job. Existing backups are kept.',

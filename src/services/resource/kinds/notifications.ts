@@ -5,6 +5,7 @@ import type {Value} from '../../../domain/resource/settings.js'
 import type {ResourceKind} from '../kind.js'
 import {named, plannedFor, refuse, refuseDeletion, refuseIfUsed, stillUses} from './checks.js'
 import {ConfigResource, listOnly} from './config-resource.js'
+import {compactExpression} from '../../../domain/job/matcher-expression.js'
 
 /** Deleting a built-in target or matcher only resets it. */
 const isBuiltIn = ({origin}: Values): boolean => origin === 'builtin' || origin === 'modified-builtin'
@@ -68,6 +69,7 @@ export const NOTIFICATION_TARGET_KIND: ResourceKind = new ConfigResource(
 export const NOTIFICATION_MATCHER_KIND: ResourceKind = new ConfigResource(NOTIFICATION_MATCHER, {
   kind: 'notification-matcher',
   defaults: {'invert-match': '0'},
+  normalize: {expression: compactExpression},
   references: (_id, settings) => named('notification-target', settings, 'target'),
   assess: (change, _context, row) => (isBuiltIn(row) ? refuseDeletion(change) : {}),
 })

@@ -60,6 +60,7 @@ export const clusterNotificationsRoutes: Routes = {
     const name = call.required('name')
     ensureUnique(call.world, name)
     ensureTargets(call)
+    ensureExpression(call)
     call.world.store.of('notifications').put(`matcher/${name}`, sectionValues(call.params, 'name'))
     return null
   },
@@ -71,6 +72,7 @@ export const clusterNotificationsRoutes: Routes = {
   'PUT /cluster/notifications/matchers/{name}'(call) {
     single(call, 'matcher', 'matcher')
     ensureTargets(call)
+    ensureExpression(call)
     return update(call, 'matcher', [])
   },
 
@@ -199,6 +201,14 @@ function ensureUnique(world: World, name: string): void {
 function ensureTargets(call: Call): void {
   const known = new Set(targets(call.world).map(({name}) => name))
   for (const name of call.list('target')) if (!known.has(name)) missing(`endpoint '${name}' not found`)
+}
+
+function ensureExpression(call: Call): void {
+  try {
+    JSON.parse(call.text('expression') ?? '{}')
+  } catch {
+    throw new PveError(400, 'could not parse the matcher expression')
+  }
 }
 
 /** Targets for mail need at least one recipient. */

@@ -16,8 +16,10 @@ const isContent7 = oneOf(
   ['images', 'rootdir', 'vztmpl', 'iso', 'backup', 'snippets', 'none'],
   "invalid content type '$VALUE'",
 )
-export const storageContent: FormatCheck = (value, context) =>
-  (context.version === '7.4' ? isContent7 : isContent)(value, context)
+export const storageContent: FormatCheck = (value, context) => {
+  if (isAtLeast(context.version, '9.3') && ['vm-vol', 'vm-state', 'ct-vol'].includes(value)) return undefined
+  return (context.version === '7.4' ? isContent7 : isContent)(value, context)
+}
 
 const pathOr =
   (words: readonly string[]): FormatCheck =>

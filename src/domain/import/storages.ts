@@ -6,6 +6,7 @@ import type {NodeStorage} from '../storage/storage.js'
 import type {PlannedDevices} from './devices.js'
 import type {SourceVm} from './metadata.js'
 import type {ImportSource} from './source.js'
+import {allowsContent} from '../storage/content.js'
 
 /** An import whose target node has not been chosen yet. */
 export interface PlannedImport {
@@ -70,7 +71,7 @@ function workingStorage(
   const freeBytes = ({totalBytes = 0, usedBytes = 0}: NodeStorage): number => totalBytes - usedBytes
   const suitable = storages
     .filter((storage) => storage.node === node && storage.available)
-    .filter(({content, type}) => content.includes('images') && FILE_BASED.has(type))
+    .filter(({content, type}) => allowsContent(content, 'images') && FILE_BASED.has(type))
     .toSorted((a, b) => freeBytes(b) - freeBytes(a))
     .map(({storage}) => storage)
   const chosen = suitable.find((storage) => (named ?? storage) === storage)

@@ -2,6 +2,7 @@ import type {ClusterResources} from '../cluster/resources.js'
 import {rankNodes, type NodeCandidate, type NodeRequirements, type Placement} from './placement.js'
 import type {NodeStorage} from '../storage/storage.js'
 import {GIB} from '../units.js'
+import {allowsContent} from '../storage/content.js'
 
 /** New volumes on a storage. `bytes` is absent if their size is unknown, or if no volume is created. */
 export interface VolumeSpaceNeed {
@@ -45,7 +46,7 @@ export function missing(needs: readonly StorageNeed[], seen: readonly NodeStorag
     const there = seen.find((entry) => entry.storage === storage)
     if (there === undefined) return `storage ${storage} not available`
     if (!there.available) return `storage ${storage} not active`
-    if (!there.content.includes(content)) return `storage ${storage} does not allow ${CONTENT_WORDS[content]}`
+    if (!allowsContent(there.content, content)) return `storage ${storage} does not allow ${CONTENT_WORDS[content]}`
   }
 
   return undefined

@@ -9,6 +9,7 @@ import {
   type PlacementNode,
 } from './facts.js'
 import type {NodeStorage} from '../storage/storage.js'
+import {allowsContent} from '../storage/content.js'
 
 /** How guests may be moved, and how full nodes may get. */
 export interface PlacementPolicy {
@@ -174,7 +175,7 @@ function lackOf(
     if (storage === undefined) return `storage ${target} not available`
     if (!storage.available) return `storage ${target} not active`
     const content = type === 'qemu' ? 'images' : 'rootdir'
-    if (copied.has(disk.key) && !storage.content.includes(content))
+    if (copied.has(disk.key) && !allowsContent(storage.content, content))
       return `storage ${target} does not allow ${type === 'qemu' ? 'disk images' : 'container disks'}`
   }
 

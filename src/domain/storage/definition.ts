@@ -7,7 +7,7 @@ export type StorageOptions = Readonly<Record<string, number | string>>
 export interface StorageDefinition {
   readonly storage: string
   readonly type: string
-  /** Allowed content types: `images`, `rootdir`, `iso`, `vztmpl`, `backup`, `snippets` or `import`. */
+  /** Content types as written, e.g. `images`, `vm-vol` or `backup`. For guest disks, ask `allowsContent`. */
   readonly content: readonly string[]
   /** True if all nodes see the same content. */
   readonly shared: boolean

@@ -6,6 +6,7 @@ import {listItems} from '../text/lines.js'
 import type {StorageDefinition} from './definition.js'
 import {BOOLEAN_OPTIONS, storageTypeOf, type StorageType, type StorageTypeName} from './types.js'
 import {closest} from '../text/suggest.js'
+import {broadContentType} from './content.js'
 
 /** Options by the names of the API; lists are written with commas. */
 export type StorageValues = Readonly<Record<string, boolean | number | string>>
@@ -178,7 +179,7 @@ function contentProblem(
   desired: readonly string[],
 ): Failure | undefined {
   const able = ALLOWS_NO_CONTENT.has(name) ? [...content, 'none'] : content
-  const wrong = desired.find((kind) => !able.includes(kind))
+  const wrong = desired.find((kind) => !able.includes(broadContentType(kind)))
   if (wrong !== undefined) {
     const near = closest(wrong, able)
     return failure('usage', `invalid content type "${wrong}" for ${name}`, {

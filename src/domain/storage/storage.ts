@@ -1,3 +1,5 @@
+import {allowsContent} from './content.js'
+
 /** A storage on one node. */
 export interface NodeStorage {
   readonly storage: string
@@ -18,5 +20,5 @@ export function holdsFiles(storage: NodeStorage, content: string): boolean {
 }
 
 export function holdsDisksOf(storage: NodeStorage, type: 'lxc' | 'qemu'): boolean {
-  return storage.content.includes(type === 'qemu' ? 'images' : 'rootdir')
+  return allowsContent(storage.content, type === 'qemu' ? 'images' : 'rootdir')
 }

@@ -4,6 +4,7 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {VolumeApi} from './volume-api.js'
 import {asFlag, asGuestType, asNumber, asText, requestRows, type Fields} from '../reply.js'
+import {broadContentType} from '../../domain/storage/content.js'
 
 export interface StorageState extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   /** True if the storage is mounted or reachable. */
@@ -88,7 +89,7 @@ function stateFrom(row: Fields): StorageState {
 function volumeFrom(row: Fields): Volume {
   return defined({
     volume: asText(row.volid) ?? '',
-    content: asText(row.content) ?? '',
+    content: broadContentType(asText(row.content) ?? ''),
     format: asText(row.format),
     sizeBytes: asNumber(row.size),
     usedBytes: asNumber(row.used),

@@ -24,6 +24,7 @@ import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {until} from '../../domain/time/until.js'
+import {hasGuestVolumes} from '../../domain/storage/content.js'
 
 const BACKUP_POLL_MS = 1000
 
@@ -212,7 +213,7 @@ export class DeleteService extends Service {
     const states = (await storages.list(guest.node)).unwrapOr([])
     const found: DeletedVolume[] = []
     for (const {active, content, enabled, storage} of states) {
-      if (!active || !enabled || !content.some((kind) => kind === 'images' || kind === 'rootdir')) continue
+      if (!active || !enabled || !hasGuestVolumes(content)) continue
       const volumes = (await storages.volumes(guest.node, storage, {vmid: guest.vmid})).unwrapOr([])
       for (const {sizeBytes, volume} of volumes) {
         if (ownerOf(volume) !== guest.vmid || known.has(volume)) continue

@@ -10,6 +10,7 @@ import type {NodeStorage} from '../../domain/storage/storage.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import {Service} from '../service.js'
+import {allowsContent} from '../../domain/storage/content.js'
 
 /** The requirements that a new volume has of a storage. */
 export interface SpaceNeed {
@@ -127,7 +128,7 @@ function fits(
     })
   }
 
-  if (content !== undefined && !state.content.includes(content)) {
+  if (content !== undefined && !allowsContent(state.content, content)) {
     const what = CONTENT_NOUNS[content] ?? content
     return fail('refused', `storage "${storage}" cannot hold ${what}, only ${state.content.join(', ') || 'nothing'}`, {
       hint: alternatives(states, content, node),
@@ -179,7 +180,7 @@ function alternatives(
       (storageState) =>
         storageState.enabled &&
         storageState.active &&
-        (content === undefined || storageState.content.includes(content)),
+        (content === undefined || allowsContent(storageState.content, content)),
     )
     .sort((a, b) => naturalOrder(a.storage, b.storage))
     .map(({freeBytes, ...storageState}) => ({

@@ -9,6 +9,7 @@ import {storageType} from './types.js'
 import type {Params} from '../kernel/call.js'
 import type {PropertyRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {broadContentType} from '../../domain/storage/content.js'
 
 const BOOLEANS = new Set([
   'create-base-path',
@@ -184,7 +185,7 @@ function checked(type: string, option: string, value: string): string {
   const {content, formats, noun} = storageType(type)
   if (option === 'content') {
     const wanted = listItems(value)
-    const known = wanted.filter((item) => content.includes(item))
+    const known = wanted.filter((item) => content.includes(broadContentType(item)))
     if (known.includes('none') && known.length > 1) die("unable to combine 'none' with other content types")
     if (known.length === 0 && !content.includes('none'))
       die(`storage does not support content type '${wanted[0] ?? ''}'`)

@@ -9,6 +9,7 @@ import type {Call} from '../kernel/call.js'
 import type {Json} from '../kernel/pve-error.js'
 import type {StorageRecord, VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {broadContentType} from '../../domain/storage/content.js'
 
 type Entry = {[key: string]: Json}
 
@@ -45,7 +46,9 @@ export function listContent(
     }))
   }
 
-  const enabled = String(storage.config['content'] ?? '').split(',')
+  const enabled = String(storage.config['content'] ?? '')
+    .split(',')
+    .map(broadContentType)
   return volumesOn(call.world, storage, call.node)
     .map((volume) => ({volume, kind: contentOf(call.world, volume)}))
     .filter(({kind}) => enabled.includes(kind) && (content === undefined || kind === content))

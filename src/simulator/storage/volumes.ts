@@ -5,6 +5,7 @@ import {Figures, isEnabledOn, isShared, type StorageUsage} from '../views/node-f
 import {type Feature, storageType, supports as typeSupports, type VolumeState} from './types.js'
 
 import type {World} from '../kernel/world.js'
+import {allowsContent} from '../../domain/storage/content.js'
 
 /**
  * A storage by its id, whether or not a node can use it.
@@ -27,9 +28,7 @@ export function storageOnNode(world: World, storageId: string, node: string): St
 
 /** True if a storage is configured for a content type. */
 export function hasContent(storage: StorageRecord, content: string): boolean {
-  return String(storage.config['content'] ?? '')
-    .split(',')
-    .includes(content)
+  return allowsContent(String(storage.config['content'] ?? '').split(','), content)
 }
 
 /** Image formats that a storage supports, with the default first. */

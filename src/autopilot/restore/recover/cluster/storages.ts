@@ -6,6 +6,7 @@ import {CHOSEN, distinct, type NodeMap} from './mapping.js'
 import {ofKind, patched, settingsOf, textOf, type SavedResource} from './saved.js'
 import type {PathProbe, Target, TargetNode} from './target.js'
 import type {NameMapping, Note} from './types.js'
+import {allowsContent} from '../../../../domain/storage/content.js'
 
 export interface StoragePlan {
   /**
@@ -112,7 +113,7 @@ export async function planStorages(
     if (planned === undefined || planned['disable'] === '1') return false
     const isOnNode = splitList(planned['nodes'] ?? node.name).includes(node.name)
     const hasPool = !POOL_TYPES.has(textOf(planned, 'type')) || node.pools.includes(poolOf(planned))
-    return isOnNode && hasPool && splitList(planned['content']).includes(content)
+    return isOnNode && hasPool && allowsContent(splitList(planned['content']), content)
   }
 
   // Chooses a replacement for a storage that is not usable on the new node. A resumed recovery must make the same
@@ -141,7 +142,7 @@ export async function planStorages(
   function rename(old: string): string | undefined {
     if (exists(old) || settingsOf(resources, 'storage', old) !== undefined) return old
     const settings = settingsOf(saved, 'storage', old)
-    const content = splitList(settings?.['content']).find((type) => type === 'images' || type === 'rootdir')
+    const content = ['images', 'rootdir'].find((type) => allowsContent(splitList(settings?.['content']), type))
     const node = nodes.of(splitList(settings?.['nodes'])[0] ?? '')
     return chosen.get(old) ?? (content === undefined ? undefined : place(old, node, content)?.to)
   }
@@ -152,7 +153,7 @@ export async function planStorages(
 const isRoot = ({storage}: StorageState): boolean => storage === 'local'
 
 const accepts = (state: StorageState, content: string): boolean =>
-  state.active && state.enabled && state.content.includes(content)
+  state.active && state.enabled && allowsContent(state.content, content)
 
 function obstacleOf({settings}: SavedResource): string | undefined {
   const type = textOf(settings, 'type')

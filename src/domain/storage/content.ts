@@ -1,0 +1,24 @@
+/** Since Proxmox VE 9.3, a storage can allow a part of `images` or `rootdir`. `vm-state` is the saved memory of VMs. */
+const PARENTS: ReadonlyMap<string, string> = new Map([
+  ['vm-vol', 'images'],
+  ['vm-state', 'images'],
+  ['ct-vol', 'rootdir'],
+])
+
+/** The content type that this one is a part of, e.g. `images` for `vm-vol`. Any other type is returned unchanged. */
+export function broadContentType(type: string): string {
+  return PARENTS.get(type) ?? type
+}
+
+/**
+ * True if a storage accepts new volumes of a content type. `images` and `rootdir` stand for the disks of guests.
+ * @param content the storage's content types, as written in its configuration
+ */
+export function allowsContent(content: readonly string[], wanted: string): boolean {
+  return content.some((type) => type === wanted || (type !== 'vm-state' && broadContentType(type) === wanted))
+}
+
+/** True if a storage with these content types can have disks or saved memory of guests. */
+export function hasGuestVolumes(content: readonly string[]): boolean {
+  return content.some((type) => ['images', 'rootdir'].includes(broadContentType(type)))
+}

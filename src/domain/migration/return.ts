@@ -14,7 +14,7 @@ import {PlaceIndex, type PlacementPolicy} from '../placement/reach.js'
 import {nodeObstacle} from '../node/node.js'
 import {guestLabel, guestRef, type GuestRef} from '../guest.js'
 import {startMemory, takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
-import {haObstacle} from '../placement/ha-rules.js'
+import {haObstacle, unknownRuleOf} from '../placement/ha-rules.js'
 
 /** The original node of a guest, from the journal of a drain. */
 export interface GuestOrigin {
@@ -137,7 +137,9 @@ export function haReturns(
   node: string,
 ): {readonly back: ReadonlySet<number>; readonly elsewhere: ReadonlySet<number>} {
   const {usable} = new PlaceIndex(facts)
-  const away = facts.guests.filter((guest) => guest.ha !== undefined && guest.node !== node && takesMemory(guest))
+  const away = facts.guests
+    .filter((guest) => guest.ha !== undefined && guest.node !== node && takesMemory(guest))
+    .filter(({vmid}) => unknownRuleOf(vmid, facts.rules) === undefined)
   const kept = ({ha, vmid}: PlacementGuest): boolean =>
     haObstacle(vmid, ha?.failback === true, node, facts.rules, usable) !== undefined
   return {

@@ -5,6 +5,8 @@ import {naturalOrder} from '../text/natural-order.js'
 export interface HaRules {
   readonly nodeAffinities: readonly NodeAffinity[]
   readonly resourceAffinities: readonly ResourceAffinity[]
+  /** Rules with a type or an affinity of a newer release. */
+  readonly unknown?: readonly {readonly name: string; readonly vmids: ReadonlySet<number>}[]
 }
 
 /** Guests and the nodes that HA prefers for them. */
@@ -15,6 +17,8 @@ export interface NodeAffinity {
   readonly nodes: ReadonlyMap<string, number>
   /** If true, the guests never run on other nodes; otherwise only while none of these nodes is online. */
   readonly strict: boolean
+  /** True if the rule means all nodes except `nodes`. Placement needs `withPositiveAffinities` first. */
+  readonly isNegative?: boolean
 }
 
 /** Guests that HA keeps together (`positive`) or apart (`negative`). */
@@ -49,6 +53,24 @@ export function readHaResources(text: string): Set<number> {
   )
 }
 
+/** The priorities that a negative node affinity stands for: all other nodes, equally preferred. */
+export function otherNodes(avoided: ReadonlyMap<string, number>, all: readonly string[]): Map<string, number> {
+  return new Map(all.filter((node) => !avoided.has(node)).map((node) => [node, 0]))
+}
+
+/** Replaces each negative node affinity with the positive one that has the same effect on these nodes. */
+export function withPositiveAffinities(rules: HaRules, nodes: readonly string[]): HaRules {
+  const nodeAffinities = rules.nodeAffinities.map(({isNegative, ...rule}) =>
+    isNegative === true ? {...rule, nodes: otherNodes(rule.nodes, nodes)} : rule,
+  )
+  return {...rules, nodeAffinities}
+}
+
+/** The name of a rule for this guest that is not understood; undefined if there is none. */
+export function unknownRuleOf(vmid: number, {unknown = []}: HaRules): string | undefined {
+  return unknown.find(({vmids}) => vmids.has(vmid))?.name
+}
+
 export function nodeAffinityOf(vmid: number, {nodeAffinities}: HaRules): NodeAffinity | undefined {
   return nodeAffinities.find(({vmids}) => vmids.has(vmid))
 }
@@ -65,6 +87,8 @@ export function haObstacle(
   rules: HaRules,
   usable: (node: string) => boolean,
 ): string | undefined {
+  const unknown = unknownRuleOf(vmid, rules)
+  if (unknown !== undefined) return `cannot tell which nodes HA rule ${unknown} allows`
   const rule = nodeAffinityOf(vmid, rules)
   if (rule === undefined) return undefined
   const names = [...rule.nodes.keys()].sort(naturalOrder)

@@ -41,10 +41,10 @@ export interface HaSettings {
   readonly comment?: string
 }
 
-/** A new rule about where guests run: on certain nodes, together or apart. */
+/** A new rule about where guests run: on certain nodes, away from them, together or apart. */
 export interface NewHaRule {
   readonly name: string
-  readonly kind: 'apart' | 'nodes' | 'together'
+  readonly kind: 'apart' | 'avoid' | 'nodes' | 'together'
   readonly guests: readonly Pick<Guest, 'type' | 'vmid'>[]
   /** Nodes with an optional priority: `pve1:2`, or `pve1`. */
   readonly nodes: readonly string[]
@@ -108,9 +108,12 @@ export class HaRepository extends Repository {
   rules(): ResultAsync<HaRules, Failure> {
     return requestRows('list the HA rules', () => this.rulesPath().$get()).map((rows) => {
       const inForce = rows.filter((row) => !asFlag(row['disable']))
+      const known = inForce.filter(isKnownRule)
+      const unknown = inForce.filter((row) => !isKnownRule(row)).map(subjectOf)
       return {
-        nodeAffinities: inForce.filter((row) => row['type'] === 'node-affinity').map(nodeAffinityFrom),
-        resourceAffinities: inForce.filter((row) => row['type'] === 'resource-affinity').map(resourceAffinityFrom),
+        ...(unknown.length > 0 && {unknown}),
+        nodeAffinities: known.filter((row) => row['type'] === 'node-affinity').map(nodeAffinityFrom),
+        resourceAffinities: known.filter((row) => row['type'] === 'resource-affinity').map(resourceAffinityFrom),
       }
     })
   }
@@ -121,8 +124,8 @@ export class HaRepository extends Repository {
     const sids = guests.map(sidOf)
     if (hasRules) {
       const own =
-        kind === 'nodes'
-          ? {type: 'node-affinity', nodes: nodes.join(','), strict}
+        kind === 'nodes' || kind === 'avoid'
+          ? {type: 'node-affinity', nodes: nodes.join(','), strict, ...(kind === 'avoid' && {affinity: 'negative'})}
           : {type: 'resource-affinity', affinity: kind === 'together' ? 'positive' : 'negative'}
       return requestChange(what, () => this.rulesPath().$post({rule: name, resources: sids.join(','), ...own}))
     }
@@ -174,19 +177,24 @@ function memberFrom(row: Fields): HaMember | undefined {
   }
 }
 
+function isKnownRule({affinity = 'positive', type}: Fields): boolean {
+  const isKnownType = type === 'node-affinity' || type === 'resource-affinity'
+  return isKnownType && (affinity === 'positive' || affinity === 'negative')
+}
+
+function subjectOf(row: Fields): Pick<NodeAffinity, 'name' | 'vmids'> {
+  return {name: asText(row['rule']) ?? '', vmids: readHaResources(asText(row['resources']) ?? '')}
+}
+
 function nodeAffinityFrom(row: Fields): NodeAffinity {
   return {
-    name: asText(row['rule']) ?? '',
-    vmids: readHaResources(asText(row['resources']) ?? ''),
+    ...subjectOf(row),
     nodes: readNodePriorities(asText(row['nodes']) ?? ''),
     strict: asFlag(row['strict']),
+    ...(row['affinity'] === 'negative' && {isNegative: true}),
   }
 }
 
 function resourceAffinityFrom(row: Fields): ResourceAffinity {
-  return {
-    name: asText(row['rule']) ?? '',
-    affinity: row['affinity'] === 'negative' ? 'negative' : 'positive',
-    vmids: readHaResources(asText(row['resources']) ?? ''),
-  }
+  return {...subjectOf(row), affinity: row['affinity'] === 'negative' ? 'negative' : 'positive'}
 }

@@ -11,7 +11,7 @@ import {Service} from '../service.js'
 
 export interface HaRule {
   readonly name: string
-  readonly kind: NewHaRule['kind']
+  readonly kind: NewHaRule['kind'] | 'unknown'
   /** Guest names, or VMIDs for unnamed guests. */
   readonly guests: readonly string[]
   /** Nodes with optional priorities: `pve1:2`. */
@@ -35,10 +35,10 @@ export class HaRuleService extends Service {
         const nodes = (priorities: ReadonlyMap<string, number>) =>
           [...priorities].map(([node, priority]) => (priority === 0 ? node : `${node}:${priority}`))
         const all = hasRules
-          ? this.ha.rules().map(({nodeAffinities, resourceAffinities}): HaRule[] => [
+          ? this.ha.rules().map(({nodeAffinities, resourceAffinities, unknown = []}): HaRule[] => [
               ...nodeAffinities.map((rule) => ({
                 name: rule.name,
-                kind: 'nodes' as const,
+                kind: rule.isNegative === true ? ('avoid' as const) : ('nodes' as const),
                 guests: names(rule.vmids),
                 nodes: nodes(rule.nodes),
                 strict: rule.strict,
@@ -49,6 +49,13 @@ export class HaRuleService extends Service {
                 guests: names(vmids),
                 nodes: [],
                 strict: true,
+              })),
+              ...unknown.map(({name, vmids}) => ({
+                name,
+                kind: 'unknown' as const,
+                guests: names(vmids),
+                nodes: [],
+                strict: false,
               })),
             ])
           : ResultAsync.combine([this.ha.groups(), this.ha.members()] as const).map(([groups, members]) =>
@@ -65,10 +72,12 @@ export class HaRuleService extends Service {
     )
   }
 
-  planCreate(request: HaRule): ResultAsync<Plan<HaRuleChange, HaRuleChange>, Failure> {
+  planCreate(request: HaRule & Pick<NewHaRule, 'kind'>): ResultAsync<Plan<HaRuleChange, HaRuleChange>, Failure> {
     const {kind, name} = request
     const targets = {names: request.guests, selectors: [], all: false}
-    const gate = kind === 'nodes' ? okAsync(undefined) : this.releases.require(`Keeping guests ${kind}`, '9.0')
+    // An HA group can only prefer nodes.
+    const feature = kind === 'avoid' ? 'An HA rule that avoids nodes' : `Keeping guests ${kind}`
+    const gate = kind === 'nodes' ? okAsync(undefined) : this.releases.require(feature, '9.0')
     return gate
       .andThen(() => this.list())
       .andThen((rules) =>

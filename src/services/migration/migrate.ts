@@ -318,7 +318,9 @@ export class MigrateService extends Service {
       .map((facts) => {
         const ha = facts.guests.find(({vmid}) => vmid === guest.vmid)?.ha
         const {usable} = new PlaceIndex(facts)
-        const reason = ha && haObstacle(guest.vmid, ha.failback, target, facts.rules, usable)
+        // The user has chosen the node, so a rule that is not understood is left to HA.
+        const rules = {...facts.rules, unknown: []}
+        const reason = ha && haObstacle(guest.vmid, ha.failback, target, rules, usable)
         const remedy = 'Change the rule first; see: homelab proxmox ha rule list'
         return reason === undefined ? undefined : cannotMove(guest, target, {reason, remedy})
       })

@@ -4,7 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
 import type {Guest} from '../../domain/guest.js'
 import {groupOf} from '../../domain/migration/groups.js'
-import {NO_HA_RULES, type HaRules} from '../../domain/placement/ha-rules.js'
+import {NO_HA_RULES, withPositiveAffinities, type HaRules} from '../../domain/placement/ha-rules.js'
 import {
   mappingId,
   type DeviceNeed,
@@ -66,7 +66,8 @@ export class PlacementFactsService extends Service {
     )
   }
 
-  private haFacts({guests}: ClusterResources): ResultAsync<HaFacts, Failure> {
+  private haFacts({guests, nodes}: ClusterResources): ResultAsync<HaFacts, Failure> {
+    const nodeNames = nodes.map(({node}) => node)
     const members = this.ha
       .members()
       // Missing permissions for HA only matter if HA manages a guest.
@@ -81,7 +82,10 @@ export class PlacementFactsService extends Service {
         compareReleases(release, '9.0') >= 0
           ? this.ha
               .rules()
-              .map((rules): HaFacts => ({rules, members: managedResources(known)}))
+              .map((rules): HaFacts => ({
+                rules: withPositiveAffinities(rules, nodeNames),
+                members: managedResources(known),
+              }))
               .orElse((failed) => (hasHaGroups(failed) ? this.groupFacts(known) : errAsync(failed)))
           : this.groupFacts(known),
       )

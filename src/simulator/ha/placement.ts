@@ -1,5 +1,5 @@
 import {isAtLeast} from '../../schema/release.js'
-import {readNodePriorities} from '../../domain/placement/ha-rules.js'
+import {otherNodes, readNodePriorities} from '../../domain/placement/ha-rules.js'
 import type {Resource} from './resources.js'
 import type {ServiceRecord} from './records.js'
 import type {World} from '../kernel/world.js'
@@ -28,13 +28,14 @@ function wishOf(world: World, resource: Resource): Wish | undefined {
   }
 
   const rule = rulesOf(world, resource.sid).find(({type}) => type === 'node-affinity')
-  return rule
-    ? {
-        priorities: readNodePriorities(String(rule['nodes'] ?? '')),
-        strict: rule['strict'] === 1,
-        failback: resource.failback,
-      }
-    : undefined
+  if (rule === undefined) return undefined
+  const listed = readNodePriorities(String(rule['nodes'] ?? ''))
+  const members = world.members().map(({node}) => node)
+  return {
+    priorities: rule['affinity'] === 'negative' ? otherNodes(listed, members) : listed,
+    strict: rule['strict'] === 1,
+    failback: resource.failback,
+  }
 }
 
 /** The enabled rules that include a service. */

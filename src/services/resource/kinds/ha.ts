@@ -67,7 +67,10 @@ const HA_RULE: EntryKind = {
     resources: {api: 'resources', type: 'list', flag: 'HA resources of the rule, e.g. vm:100.', isRequired: true},
     nodes,
     strict: {api: 'strict', type: 'flag', flag: 'Run the guests only on the listed nodes.'},
-    affinity: {api: 'affinity', flag: 'positive keeps the guests together, and negative keeps them apart.'},
+    affinity: {
+      api: 'affinity',
+      flag: 'positive keeps the guests together, and negative keeps them apart. In a node-affinity rule, negative means all nodes except the listed ones.',
+    },
     enabled: {api: 'disable', type: 'inverse', flag: 'Enable the rule.'},
     comment,
   },
@@ -138,9 +141,17 @@ const HA_RESOURCE_KIND = new ConfigResource(HA_RESOURCE, {
   assess: assessResource,
 })
 
+/** Older servers refuse `affinity` in a node affinity rule, but an export of a newer one has it. */
+function withoutDefaultAffinity(change: Change): Change {
+  const {affinity, type} = change.settings
+  const isDefault = change.action === 'create' && type === 'node-affinity' && affinity === 'positive'
+  return isDefault ? without(change, 'affinity') : change
+}
+
 const HA_RULE_KIND = new ConfigResource(HA_RULE, {
   kind: 'ha-rule',
   readOnly: ['order', 'errors'],
+  defaults: {affinity: 'positive'},
   normalize,
   touchedAlso: [...GUEST_DELETION, 'DELETE /cluster/ha/resources/{sid}'],
   references: (_id, settings) => [
@@ -148,7 +159,7 @@ const HA_RULE_KIND = new ConfigResource(HA_RULE, {
     ...splitList(settings['nodes']).map((node) => ({kind: 'node', id: node.replace(/:.*/, ''), key: 'nodes'})),
   ],
   // The server ignores `disable=0`: only deleting the key enables a rule.
-  toSend: (change) => (change.settings['disable'] === '0' ? without(change, 'disable') : change),
+  toSend: (change) => withoutDefaultAffinity(change.settings['disable'] === '0' ? without(change, 'disable') : change),
   assess: ({action, keys}) => (action !== 'delete' && keys.some((key) => key !== 'comment') ? MAY_MOVE : {}),
 })
 

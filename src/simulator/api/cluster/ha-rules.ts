@@ -1,5 +1,6 @@
 import {readNodePriorities} from '../../../domain/placement/ha-rules.js'
 import {listItems} from '../../../domain/text/lines.js'
+import {isAtLeast} from '../../../schema/release.js'
 import {assertDigest, changed, digestOf, sectionValues, underLock} from '../../config/sections.js'
 import {hasRules} from '../../ha/placement.js'
 import {die, PveError, type Json} from '../../kernel/pve-error.js'
@@ -96,6 +97,7 @@ function answer(world: World, id: string, rule: PropertyRecord): {[key: string]:
   const problems = feasibility(world, id, rule)
   const order = [...world.store.of('haRules').keys()].indexOf(id) + 1
   return {
+    ...(isAtLeast(world.release, '9.3') && {affinity: 'positive'}),
     ...rule,
     ...(rule['type'] === 'node-affinity' && {strict: rule['strict'] ?? 0}),
     rule: id,

@@ -29,6 +29,11 @@ export default class HaRuleCreate extends BaseCommand {
       ...ONE,
     }),
     strict: Flags.boolean({description: 'Run the guests only on the nodes listed in --nodes.', dependsOn: ['nodes']}),
+    avoid: Flags.boolean({
+      description:
+        'Prefer all nodes except those listed in --nodes. With --strict, the guests never run on the listed nodes. Requires Proxmox VE 9.3.',
+      dependsOn: ['nodes'],
+    }),
     together: Flags.boolean({
       description: 'Keep the guests on the same node. This type of HA rule requires Proxmox VE 9.',
     }),
@@ -42,8 +47,9 @@ export default class HaRuleCreate extends BaseCommand {
   async run() {
     const {argv, flags} = await this.parse(HaRuleCreate)
     const [name = '', ...guests] = argv as string[]
-    const {apart, nodes = '', strict, together} = flags
-    const kind = together ? 'together' : apart ? 'apart' : 'nodes'
+    const {apart, avoid, nodes = '', strict, together} = flags
+    const nodeKind = avoid ? 'avoid' : 'nodes'
+    const kind = together ? 'together' : apart ? 'apart' : nodeKind
     const rules = await this.use(HaRuleService)
     const request = {name, kind, guests, nodes: nodes.split(',').filter(Boolean), strict} as const
     const text = `HA rule ${name} for ${guests.join(', ')}`

@@ -75,6 +75,26 @@ const RULES: readonly Rule[] = [
     hint: "Widen the datacenter's next-id range, or choose a VMID with --vmid",
   },
 
+  // Policies of the datacenter.
+  {
+    pattern: /guest ID (?<vmid>\d+) is (?:below the lower|not below the upper) boundary/,
+    kind: 'refused',
+    reason: 'vmid-out-of-range',
+    hint: 'The datacenter enforces a range for new VMIDs. Choose a VMID in that range, or change the next-id option under Datacenter > Options',
+  },
+  {
+    pattern: /guest ID (?<vmid>\d+) was used before/,
+    kind: 'refused',
+    reason: 'vmid-used-before',
+    hint: 'The datacenter forbids reusing the VMID of a deleted guest. Choose another VMID (for a restore: --as NAME), or change the next-id option under Datacenter > Options',
+  },
+  {
+    pattern: /datacenter token policy/,
+    kind: 'refused',
+    reason: 'token-policy',
+    hint: 'The token must follow the token policy under Datacenter > Options. The policy can require privilege separation and an expiration date (--expires-at), and can limit the lifetime',
+  },
+
   // Locks on a guest, on its config file, or on the cluster file system.
   {
     pattern: /\b(?<holder>VM|CT) is locked \((?<lock>[^)]+)\)/,

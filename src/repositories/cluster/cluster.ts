@@ -2,7 +2,7 @@ import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import {parseVmidRange, type VmidRange} from '../../domain/guest/vmid.js'
-import {isVmidTaken} from '../failure.js'
+import {isVmidForbidden, isVmidTaken} from '../failure.js'
 import {guestFrom} from '../guest/guests.js'
 import {
   asFlag,
@@ -69,16 +69,37 @@ export class ClusterRepository extends Repository {
     return requestAndParse('get a free VMID', () => this.api.cluster.nextid.$get(), nextId).map(Number)
   }
 
-  /** True if no guest has this VMID, including guests that the login may not see; `GET /cluster/nextid`. */
+  /** Fails with the server's reason if a new guest cannot have this VMID; `GET /cluster/nextid`. */
+  checkNewVmid(vmid: number): ResultAsync<void, Failure> {
+    return requestAndParse(`check VMID ${vmid}`, () => this.api.cluster.nextid.$get({vmid}), nextId).map(
+      () => undefined,
+    )
+  }
+
+  /**
+   * True if no guest has this VMID, including guests that the login may not see. The datacenter may still forbid a new
+   * guest with it.
+   */
   isFree(vmid: number): ResultAsync<boolean, Failure> {
-    return requestAndParse(`check VMID ${vmid}`, () => this.api.cluster.nextid.$get({vmid}), nextId)
+    return this.checkNewVmid(vmid)
       .map(() => true)
-      .orElse((failed) => (isVmidTaken(failed) || failed.kind === 'invalid-parameter' ? ok(false) : err(failed)))
+      .orElse((failed) => {
+        if (isVmidForbidden(failed)) return ok(true)
+        return isVmidTaken(failed) || failed.kind === 'invalid-parameter' ? ok(false) : err(failed)
+      })
   }
 
   /** Options of the datacenter by their names in Proxmox VE; `GET /cluster/options` (needs Sys.Audit on `/`). */
   options(): ResultAsync<Fields, Failure> {
     return requestRecord('read the datacenter options', () => this.api.cluster.options.$get())
+  }
+
+  /** The longest lifetime of a new API token in seconds; undefined if the datacenter has no limit. */
+  maxTokenLifetime(): ResultAsync<number | undefined, Failure> {
+    return this.options().map((options) => {
+      const seconds = /(?:^|,)max-lifetime=([1-9]\d*)/.exec(asPropertyString(options['token-policy']) ?? '')?.[1]
+      return seconds === undefined ? undefined : Number(seconds)
+    })
   }
 
   /** The range that new VMIDs are chosen from. */

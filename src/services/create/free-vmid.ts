@@ -2,8 +2,12 @@ import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {chooseVmid, freeVmid, type VmidSpan} from '../../domain/guest/vmid.js'
 import type {Guest} from '../../domain/guest.js'
+import {isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
 import {Service} from '../service.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+
+/** Limits the requests that look for an unused VMID outside a configured range. */
+const MAX_SKIPPED = 100
 
 /** A new guest with a fixed VMID, or with a range to choose from. Without either, it gets the lowest free VMID. */
 export interface VmidRequest {
@@ -64,6 +68,16 @@ export class VmidPicker extends Service {
     if (range.isErr()) return suggested
     const used = resources.isOk() ? resources.value.guests.map(({vmid}) => vmid) : []
     return ok(this.choose(suggested.value, lost, used, range.value.upper))
+  }
+
+  /** Excludes a VMID that the datacenter does not reuse, and all unusable ones that directly follow it. */
+  async skipRetired(first: number, span?: VmidSpan): Promise<void> {
+    this.give(first)
+    for (let vmid = first + 1; vmid <= (span?.last ?? first + MAX_SKIPPED); vmid++) {
+      const checked = await this.cluster.checkNewVmid(vmid)
+      if (checked.isOk() || !(isVmidRetired(checked.error) || isVmidTaken(checked.error))) return
+      this.give(vmid)
+    }
   }
 
   private async pickFrom(span: VmidSpan, lost: ReadonlySet<number>): Promise<Result<number, Failure>> {

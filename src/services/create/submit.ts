@@ -3,7 +3,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {withOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {placeGuest, type GuestRequirements} from '../../domain/placement/new-guest.js'
-import {isDiskLock, isLockTimeout, isNotStarted, isVmidTaken} from '../../repositories/failure.js'
+import {isDiskLock, isLockTimeout, isNotStarted, isVmidRetired, isVmidTaken} from '../../repositories/failure.js'
 import {NewGuestRepository} from '../../repositories/guest/guests.js'
 import {chooseNode} from '../lookup/node.js'
 import {startTask, type ExpectedTask} from '../operation/repeat.js'
@@ -153,6 +153,9 @@ export class NewGuestService extends Service {
       if (guest.clonedContainer !== undefined && isDiskLock(failed)) {
         options.onStep?.({text: `waiting for another clone or disk change of ${guestLabel(guest.clonedContainer)}`})
         await this.clock.sleep(BUSY_POLL_MS * (0.5 + this.clock.random()), options.signal)
+      } else if (races < MAX_RACES && guest.vmid === undefined && isVmidRetired(failed)) {
+        races++
+        await this.vmids.skipRetired(vmid.value, guest.vmidsOn?.(guest.node))
       } else if (races < MAX_RACES && canRetry(guest, failed)) {
         lost.add(vmid.value)
         if (isNotStarted(failed) && failed.hint !== undefined) options.onWarning?.(failed.hint)

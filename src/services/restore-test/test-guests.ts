@@ -5,6 +5,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestRef, parseTags, type Guest, type GuestType} from '../../domain/guest.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
+import {isVmidForbidden} from '../../repositories/failure.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
 import {
@@ -182,7 +183,7 @@ export class TestGuests extends Service {
         const {details = {}} = done.error
         if (details['leftBehind'] === true)
           await this.deleteRemains(type, Number(details['vmid']), String(details['node']))
-        return err(done.error)
+        return err(isVmidForbidden(done.error) ? withRangeHint(done.error, vmids) : done.error)
       }
 
       const guest: Guest = {
@@ -319,4 +320,9 @@ export class TestGuests extends Service {
       .andThen((plan) => plan.apply(this.access.waitOptions()))
     return deleted.map(() => undefined)
   }
+}
+
+function withRangeHint(failed: Failure, {first, last}: VmidSpan): Failure {
+  const hint = `Test guests use the VMIDs ${first} to ${last}. Allow them in the next-id option under Datacenter > Options. The autopilot can use other VMIDs (vmid_range)`
+  return {...failed, hint}
 }

@@ -1,6 +1,7 @@
 import {createHash} from 'node:crypto'
 
 import {die} from '../kernel/pve-error.js'
+import {vmidRefusal} from './next-id.js'
 
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -44,6 +45,13 @@ export function loadGuest(world: World, type: GuestType, node: string, vmid: num
 export function checkVmidUnused(world: World, vmid: number): void {
   const taken = world.store.of('guests').get(vmid)
   if (taken) die(`${guestLabel(taken.type)} ${vmid} already exists on node '${taken.node}'`)
+  checkVmidAllowed(world, vmid)
+}
+
+/** @throws PveError 500 if the datacenter's `next-id` option forbids a new guest with this VMID */
+export function checkVmidAllowed(world: World, vmid: number): void {
+  const refusal = vmidRefusal(world, vmid)
+  if (refusal !== undefined) die(refusal)
 }
 
 /** @throws PveError 500 `CT is locked (backup)` */

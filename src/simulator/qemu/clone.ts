@@ -21,7 +21,7 @@ import {missingVolume} from './disk/disks.js'
 import {splitVolid} from '../storage/volume-name.js'
 import {type Drive, isCloudInit, isPlainCdrom, parseDrive, printDrive, withProperties} from './disk/drives.js'
 import {withConfigLock} from '../guest/config-lock.js'
-import {checkLock, checkWritable, isTemplate, withOptions} from '../guest/guests.js'
+import {checkVmidAllowed, checkLock, checkWritable, isTemplate, withOptions} from '../guest/guests.js'
 import {newUuid, renewSmbios} from './config/identity.js'
 import {renewMac} from './config/network.js'
 import {DRIVE_KEYS, isDriveKey} from './config/options.js'
@@ -123,6 +123,7 @@ function plan(call: Call, wishes: Wishes, wasRunning: boolean): Plan {
   // a configuration on another node is only noticed when the new file is written
   const other = world.store.of('guests').get(newid)
   if (other?.type === 'qemu' && other.node === node) die(`unable to create VM ${newid}: config file already exists`)
+  if (other === undefined) checkVmidAllowed(world, newid)
   return {source, ...clonedOptions(call, guest, source, full, wishes)}
 }
 

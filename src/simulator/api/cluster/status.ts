@@ -1,7 +1,6 @@
 import type {Routes} from '../../kernel/call.js'
-import {die, paramError, type Json} from '../../kernel/pve-error.js'
-
-const DEFAULT_RANGE = {lower: 100, upper: 1_000_000}
+import {die, paramError} from '../../kernel/pve-error.js'
+import {nextIdOption, vmidRefusal} from '../../guest/next-id.js'
 
 export const clusterStatusRoutes: Routes = {
   'GET /cluster/status'({world, via}) {
@@ -35,18 +34,12 @@ export const clusterStatusRoutes: Routes = {
     const wanted = call.text('vmid')
     if (wanted !== undefined) {
       if (guests.has(wanted)) paramError({vmid: `VM ${wanted} already exists`})
-      return wanted
+      const refusal = vmidRefusal(call.world, Number(wanted))
+      return refusal === undefined ? wanted : paramError({vmid: refusal})
     }
 
-    const {lower, upper} = range(call.world.store.of('datacenter').get('options')?.['next-id'])
-    for (let vmid = lower; vmid < upper; vmid++) if (!guests.has(vmid)) return String(vmid)
+    const {lower, retired, upper} = nextIdOption(call.world)
+    for (let vmid = lower; vmid < upper; vmid++) if (!guests.has(vmid) && !retired.has(vmid)) return String(vmid)
     return die(`unable to get any free VMID in range [${lower}, ${upper}]`)
   },
-}
-
-function range(option: Json | undefined): {lower: number; upper: number} {
-  const text = typeof option === 'string' ? option : ''
-  const part = (key: 'lower' | 'upper'): number =>
-    Number(new RegExp(`${key}=(\\d+)`).exec(text)?.[1] ?? DEFAULT_RANGE[key])
-  return {lower: part('lower'), upper: part('upper')}
 }

@@ -196,7 +196,8 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   protected async checkLogin(context: ContextSettings): Promise<CheckedLogin> {
     const started = this.runtime.now()
     const connection = await this.connectTo(context)
-    const {permittedPaths, version} = await this.unwrap(this.pveOf(connection).service(AccessService).check())
+    const access = this.pveOf(connection).service(AccessService)
+    const {permittedPaths, version} = await this.unwrap(access.check())
     const durationMs = this.runtime.now() - started
     if (permittedPaths === 0) {
       await this.warning('this login has no permissions; a token with privilege separation needs its own')
@@ -205,11 +206,13 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
     const learned = await connection.learnEndpoints()
     if (learned.isErr()) this.detail('cannot read the addresses of the other nodes; using only the configured ones')
     const {login} = context
+    const tokenExpiresAt = login?.kind === 'token' ? await access.tokenExpiry(login.id) : undefined
     return {
       context: context.name,
       endpoint: connection.endpoints.current?.url ?? context.endpoints[0] ?? '',
       version,
       ...(login?.kind === 'token' && {tokenId: login.id}),
+      ...(tokenExpiresAt !== undefined && {tokenExpiresAt}),
       ...(login?.kind === 'password' && {user: login.username}),
       permittedPaths,
       endpoints: connection.endpoints.list().map(({url}) => url),

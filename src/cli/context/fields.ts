@@ -120,6 +120,8 @@ export interface CheckedLogin {
   readonly endpoint: string
   readonly version: string
   readonly tokenId?: string
+  /** Absent if the token never expires, or may not list users. */
+  readonly tokenExpiresAt?: string
   readonly user?: string
   readonly permittedPaths: number
   /** All known addresses of the cluster. */
@@ -132,6 +134,7 @@ export const checkedLoginFields: readonly Column<CheckedLogin>[] = [
   {key: 'endpoint'},
   {key: 'version'},
   {key: 'tokenId', header: 'TOKEN'},
+  {key: 'tokenExpiresAt', header: 'TOKEN EXPIRES'},
   {key: 'user'},
   {key: 'permittedPaths', header: 'PERMITTED PATHS'},
   {key: 'endpoints'},

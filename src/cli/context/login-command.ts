@@ -4,7 +4,7 @@ import {errAsync} from 'neverthrow'
 
 import type {TrustSetting} from '../../config/configuration.js'
 import {checkWritable, putContext, type NewLogin} from '../../config/contexts.js'
-import type {FailureKind} from '../../domain/failure.js'
+import type {Failure, FailureKind} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {saveTicket} from '../connect.js'
@@ -21,6 +21,7 @@ export interface LoggedIn {
   readonly fingerprint?: string
   readonly version: string
   readonly tokenId?: string
+  readonly tokenExpiresAt?: string
   readonly tokenCreated: boolean
   readonly user?: string
   readonly file: string
@@ -80,6 +81,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     )
     const willPrompt = login.kind === 'password' && login.password === undefined
     if (willPrompt) await saveTicket(context, connection, {environment: this.environment, runtime})
+    const tokenExpiresAt = login.kind === 'token' ? await access.tokenExpiry(login.id) : undefined
     return {
       context: name,
       current: stored.current,
@@ -87,6 +89,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
       ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
       version,
       ...(login.kind === 'token' ? {tokenId: login.id} : {user: login.username}),
+      ...(tokenExpiresAt !== undefined && {tokenExpiresAt}),
       tokenCreated: token !== undefined,
       file: stored.file,
       ...(stored.secretFile !== undefined && {secretFile: stored.secretFile}),
@@ -96,10 +99,12 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   protected sentence(loggedIn: LoggedIn): string {
     const who = loggedIn.tokenId === undefined ? `user ${loggedIn.user ?? ''}` : `token ${loggedIn.tokenId}`
     const secret = loggedIn.secretFile === undefined ? '' : `; secret stored in ${loggedIn.secretFile}`
+    const expiry =
+      loggedIn.tokenExpiresAt === undefined ? '' : `\nthe token expires on ${loggedIn.tokenExpiresAt.slice(0, 10)}`
     const use = loggedIn.current
       ? ''
       : `\nto use it: -c ${loggedIn.context}, or: homelab context use ${loggedIn.context}`
-    return `logged in to ${loggedIn.url} (Proxmox VE ${loggedIn.version}) as ${who}${secret}\ncontext ${loggedIn.context} saved in ${loggedIn.file}${use}`
+    return `logged in to ${loggedIn.url} (Proxmox VE ${loggedIn.version}) as ${who}${secret}${expiry}\ncontext ${loggedIn.context} saved in ${loggedIn.file}${use}`
   }
 
   #checkFlags(flags: LoginCommandFlags): void {
@@ -166,16 +171,9 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
 
     this.unwrap(checkWritable(this.environment))
     const name = flags['token-name'] ?? 'homelab'
-    const created = access.createToken(username, name, flags.role).mapErr((failed) =>
-      failed.kind === 'already-exists'
-        ? {
-            ...failed,
-            hint: `choose another --token-name, or use the existing token: --token-id ${username}!${name}`,
-          }
-        : UNKNOWN_OUTCOME_KINDS.has(failed.kind)
-          ? {...failed, hint: leftToken(`${username}!${name}`)}
-          : failed,
-    )
+    const created = access
+      .createToken(username, name, flags.role)
+      .mapErr((failed) => withTokenHint(failed, `${username}!${name}`))
     const {id, secret} = await this.unwrap(created)
     return {kind: 'token', id, secret: {kind: 'value', value: secret}}
   }
@@ -201,6 +199,18 @@ const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
   'terminated',
   'timeout',
 ])
+
+function withTokenHint(failed: Failure, id: string): Failure {
+  if (failed.kind === 'already-exists')
+    return {...failed, hint: `choose another --token-name, or use the existing token: --token-id ${id}`}
+  if (failed.details?.['reason'] === 'token-policy') {
+    const hint =
+      'If the policy requires privilege separation, add --role ROLE, e.g. --role Administrator. Otherwise create a token in the web interface, and log in with --token-id'
+    return {...failed, hint}
+  }
+
+  return UNKNOWN_OUTCOME_KINDS.has(failed.kind) ? {...failed, hint: leftToken(id)} : failed
+}
 
 function leftToken(id: string): string {
   const [user = '', name = ''] = id.split('!')

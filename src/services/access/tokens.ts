@@ -5,7 +5,13 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {Secret} from '../../domain/text/secret.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
+import {violatesTokenPolicy} from '../../repositories/failure.js'
 import {Service} from '../service.js'
+
+/** The lifetime of a token if the datacenter requires an expiry, but sets no limit. */
+const DEFAULT_LIFETIME_SECONDS = 365 * 24 * 3600
+/** Keeps an expiry below the limit although the server's time is only estimated. */
+const CLOCK_MARGIN_SECONDS = 60
 
 export interface LoginCheck {
   readonly version: string
@@ -38,20 +44,44 @@ export class AccessService extends Service {
    */
   createToken(userid: string, name: string, role: string | undefined): ResultAsync<NewToken, Failure> {
     const comment = 'homelab command line'
-    return this.access
-      .createToken(userid, name, {comment, privilegeSeparation: role !== undefined})
-      .andThen((token): ResultAsync<NewToken, Failure> => {
-        if (role === undefined) return okAsync(token)
-        return this.grants
-          .change({path: '/', type: 'token', subject: token.id, role, propagates: true}, false)
-          .map(() => token)
-          .orElse((cause) =>
-            this.access
-              .deleteToken(userid, name)
-              .andThen((): ResultAsync<NewToken, Failure> => errAsync(cause))
-              .mapErr((last) => (last === cause ? cause : leftOver(token.id, cause))),
-          )
-      })
+    const privilegeSeparation = role !== undefined
+    return this.withRequiredExpiry((expire) =>
+      this.access.createToken(userid, name, {comment, expire, privilegeSeparation}),
+    ).andThen((token): ResultAsync<NewToken, Failure> => {
+      if (role === undefined) return okAsync(token)
+      return this.grants
+        .change({path: '/', type: 'token', subject: token.id, role, propagates: true}, false)
+        .map(() => token)
+        .orElse((cause) =>
+          this.access
+            .deleteToken(userid, name)
+            .andThen((): ResultAsync<NewToken, Failure> => errAsync(cause))
+            .mapErr((last) => (last === cause ? cause : leftOver(token.id, cause))),
+        )
+    })
+  }
+
+  /**
+   * Creates a token without an expiry. If the datacenter's token policy refuses it, tries once more with the longest
+   * lifetime that the policy allows, or else one year.
+   * @param create receives the expiry in epoch seconds
+   */
+  withRequiredExpiry<T>(create: (expire?: number) => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
+    return create().orElse((failed) => {
+      if (!violatesTokenPolicy(failed)) return errAsync(failed)
+      return this.cluster
+        .maxTokenLifetime()
+        .orElse(() => okAsync(undefined))
+        .andThen((lifetime = DEFAULT_LIFETIME_SECONDS) => {
+          const now = Math.floor(this.pve.serverClock.now() / 1000)
+          return create(now + Math.max(lifetime - CLOCK_MARGIN_SECONDS, Math.floor(lifetime / 2)))
+        })
+    })
+  }
+
+  /** When a token expires, in ISO 8601; undefined if it never does, or if that cannot be read. */
+  tokenExpiry(tokenId: string): Promise<string | undefined> {
+    return this.access.tokenExpiry(tokenId).unwrapOr(undefined)
   }
 
   /** Changes a user's password. Needs a password login, not an API token. */

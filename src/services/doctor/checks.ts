@@ -26,9 +26,11 @@ import {
 } from '../../domain/doctor/node-rules.js'
 import {replicationFindings} from '../../domain/doctor/replication-rules.js'
 import {fullStorages, unavailableStorages, type StorageOnNode} from '../../domain/doctor/storage-rules.js'
+import {tokenFindings} from '../../domain/doctor/token-rules.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {nameOf} from '../../domain/guest.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
+import {AccessRepository} from '../../repositories/access/access.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
@@ -181,8 +183,8 @@ export const CHECKS = {
   },
 
   permissions: (facts) =>
-    ResultAsync.combine([facts.permissions(), facts.onNode()] as const).map(([permissions, onNode]) =>
-      permissionFindings(facts.settings.login, permissions, onNode),
+    ResultAsync.combine([facts.permissions(), facts.onNode(), tokenExpiry(facts)] as const).map(
+      ([permissions, onNode, expiry]) => [...permissionFindings(facts.settings.login, permissions, onNode), ...expiry],
     ),
 
   disks: (facts) =>
@@ -300,6 +302,15 @@ function withContents(facts: Facts): ResultAsync<readonly StorageOnNode[], Failu
         ? facts.storages()
         : failAsync('permission', 'Datastore.Allocate on /storage is required to see all disks'),
     )
+}
+
+function tokenExpiry(facts: Facts): ResultAsync<Diagnosis[], Failure> {
+  const {pve, settings} = facts
+  if (!settings.login.includes('!')) return okAsync([])
+  return facts
+    .within(pve.repository(AccessRepository).tokenExpiry(settings.login), SEVERAL_REQUESTS)
+    .map((expiresAt) => tokenFindings(settings.login, expiresAt, pve.serverClock.now()))
+    .orElse((failed) => ok([notChecked('permissions', failed, settings.login)]))
 }
 
 function poolHealth(facts: Facts): ResultAsync<Diagnosis[], Failure> {

@@ -4,6 +4,7 @@ import {ok, safeTry} from 'neverthrow'
 import type {Grant} from '../../../domain/access/grant.js'
 import {POOL, ROLE, TOKEN, USER} from '../../../domain/entry/access.js'
 import {GrantRepository} from '../../../repositories/access/grants.js'
+import {AccessService} from '../../../services/access/tokens.js'
 import {EntryService} from '../../../services/entry/entries.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {Service} from '../../../services/service.js'
@@ -48,10 +49,23 @@ export class DeployedAccess extends Service {
    */
   newToken(container: string, options: WaitOptions): Async<string> {
     const parameters = {privsep: '1', comment: `Autopilot in the container ${container}`}
+    const create = (expire?: number) => {
+      const expiry = expire === undefined ? {} : {expire: String(expire)}
+      return ensureEntry(this.pve, TOKEN, tokenOf(container), {...parameters, ...expiry}, options)
+    }
+
+    const access = this.pve.service(AccessService)
     return ensureEntry(this.pve, USER, DEPLOYED_USER, {comment: 'Autopilot of homelab'}, options)
       .andThen(() => removeEntry(this.pve, TOKEN, tokenOf(container), options))
-      .andThen(() => ensureEntry(this.pve, TOKEN, tokenOf(container), parameters, options))
-      .map((secret = '') => secret)
+      .andThen(() => access.withRequiredExpiry(create))
+      .map(async (secret = '') => {
+        const expiresAt = await access.tokenExpiry(tokenOf(container))
+        if (expiresAt !== undefined)
+          options.onWarning?.(
+            `the datacenter's token policy makes the autopilot's API token expire on ${expiresAt.slice(0, 10)}`,
+          )
+        return secret
+      })
   }
 
   /**

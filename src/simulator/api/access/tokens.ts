@@ -4,6 +4,7 @@ import {sha256} from '../../access/secrets.js'
 import {existingUser, removeAcl, savedText} from '../../access/users.js'
 import {withClusterLock} from '../../config/cluster-lock.js'
 import {die, paramError, type Json} from '../../kernel/pve-error.js'
+import {checkTokenPolicy, defaultExpiry} from './token-policy.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
 import type {TokenRecord} from '../../kernel/state.js'
@@ -29,16 +30,19 @@ export const accessTokensRoutes: Routes = {
     if (world.store.of('tokens').has(id)) paramError({tokenid: 'Token already exists.'})
     const value = randomUUID()
     const comment = savedText(call.text('comment'))
+    const privsep = call.flag('privsep') ?? true
+    const expire = call.number('expire') ?? defaultExpiry(call)
     const add = (): Json => {
+      checkTokenPolicy(call, {expire, privsep})
       world.store.of('tokens').put(id, {
         userid,
         tokenid,
         secretHash: sha256(value),
-        privsep: call.flag('privsep') ?? true,
-        expire: call.number('expire') ?? 0,
+        privsep,
+        expire,
         ...(comment !== undefined && {comment}),
       })
-      return {info: {privsep: 1, ...echo(call)}, value, 'full-tokenid': id}
+      return {info: {privsep: 1, ...(expire !== 0 && {expire}), ...echo(call)}, value, 'full-tokenid': id}
     }
 
     return withClusterLock(call, LOCK, add, 'generating token failed')
@@ -64,7 +68,7 @@ function update(call: Call, id: string): Json {
   const removed = call.list('delete')
   // 9.1 and later: a new secret for the same token
   const value = call.flag('regenerate') ? randomUUID() : undefined
-  const record = call.world.store.of('tokens').update(id, {
+  const changes = {
     ...(privsep !== undefined && {privsep}),
     ...(expire !== undefined && {expire}),
     // An empty comment is ignored. One of spaces is saved, and is gone when user.cfg is read again.
@@ -73,7 +77,10 @@ function update(call: Call, id: string): Json {
     ...(removed.includes('expire') && {expire: 0}),
     ...(removed.includes('privsep') && {privsep: true}),
     ...(value !== undefined && {secretHash: sha256(value)}),
-  })
+  }
+  const before = existingToken(call)
+  checkTokenPolicy(call, {...before, ...changes}, before)
+  const record = call.world.store.of('tokens').update(id, changes)
   return {...info(record), ...echo(call), ...(value !== undefined && {value, 'full-tokenid': id})}
 }
 

@@ -16,6 +16,7 @@ const IN_PARTS: readonly string[] = [
   'notify',
   'replication',
   'tag-style',
+  'token-policy',
   'u2f',
   'user-tag-access',
   'webauthn',
@@ -49,6 +50,13 @@ export const clusterOptionsRoutes: Routes = {
 /** The options as they are stored in datacenter.cfg. */
 export function datacenterOptions({world}: Pick<Call, 'world'>): PropertyRecord {
   return world.store.of('datacenter').get('options') ?? {}
+}
+
+/** The option `token-policy`, with 0 or 1 for its flags; empty if it is not set. */
+export function tokenPolicy(call: Call): {[key: string]: Json} {
+  const format = call.world.schema.find('PUT', '/cluster/options')?.parameters.properties?.['token-policy']
+  const text = datacenterOptions(call)['token-policy']
+  return typeof text === 'string' ? parts(text, format) : {}
 }
 
 function readOptions(call: Call, stored: PropertyRecord): {[key: string]: Json} {

@@ -5,7 +5,7 @@ import {loadSchema} from '../schema/schema.js'
 import {routes} from './api/routes.js'
 import {startBackupScheduler} from './backup/scheduler.js'
 import {Faults} from './faults/faults.js'
-import {findFixture, loadFixture} from './fixtures/load.js'
+import {findFixture, loadFixture, upgradeWorld} from './fixtures/load.js'
 import {frontDoorChecks} from './front-door/checks.js'
 import {startHighAvailability} from './ha/start.js'
 import {startGuestsAtBoot} from './bulk/start-at-boot.js'
@@ -62,6 +62,8 @@ export interface Simulator {
   readonly faults: Faults
   /** Resets the cluster to a fixture (default: the one it started with), without faults. Address, certificate and process stay the same. */
   reset(fixture?: Fixture | string): Promise<void>
+  /** Upgrades a running 9.2 cluster. Its guests get their uids with their next change or backup. Throws for another release. */
+  upgrade(version: '9.3'): void
   /** Advances the time by virtual seconds. */
   advance(seconds: number): Promise<void>
   /**
@@ -175,6 +177,10 @@ class RunningSimulator implements Simulator {
     this.servers.set(main.node, main)
     for (const [node, server] of rest) this.servers.set(node, server)
     await this.openServers()
+  }
+
+  upgrade(version: '9.3'): void {
+    upgradeWorld(this.world, version)
   }
 
   advance(seconds: number): Promise<void> {

@@ -320,6 +320,7 @@ export function steady(text: string): string {
   // UUIDs come first, because a part of one may look like a date.
   return text
     .replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
+    .replaceAll(/rtime=\d+,uid=[a-z2-7]{20}/g, 'rtime=TIME,uid=UID')
     .replaceAll(/[▁▂▃▄▅▆▇█]+/g, '▁▂▃')
     .replaceAll(/(UPID:\w+:)\w+:\w+:\w+:/g, '$1…:')
     .replaceAll(/(PVE:\w+@\w+:)[^"]+/g, '$1…')

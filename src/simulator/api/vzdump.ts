@@ -20,7 +20,7 @@ export const vzdumpRoutes: Routes = {
     if (call.flag('stdout')) paramError({stdout: 'option is only allowed on the command line interface.'})
     checkOptionRights(call)
     const options = jobOptions(call.params, (option) => isNumeric(call, option))
-    checkSelection(options, {mustSelect: true})
+    checkSelection(call.world, options, {mustSelect: true})
     const pool = call.text('pool')
     if (pool !== undefined && !world.store.of('pools').has(pool)) die(`pool '${pool}' does not exist`)
     const storage = call.text('storage')

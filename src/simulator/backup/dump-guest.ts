@@ -11,6 +11,7 @@ import {type JobOptions, keepRules, notesOf, recordText} from './job-options.js'
 import {duration, logTime} from './local-time.js'
 import {backupOwner, checkLimits, pruneStorage, removeMarked} from './retention.js'
 import {restoreRun, saveDisks, saveFiles, totalsLine, type Backup, type Disk} from './save-disks.js'
+import {asWritten} from '../guest/identity.js'
 
 import type {World} from '../kernel/world.js'
 
@@ -56,12 +57,14 @@ export async function dumpGuest(dump: Dump): Promise<void> {
   if (!isRunning) prepare()
   const disks = included.map((volume) => measure(world, node, volume))
   setOptions(world, vmid, {lock: 'backup'})
+  // Writing the lock has given an older guest its uid.
+  const saved = {...guest, config: asWritten(world, vmid, guest.config)}
   let archive: VolumeRecord | undefined
   try {
     if (isRunning && mode === 'stop') await stopForBackup(dump, guest)
-    archive = await writeArchive(dump, guest, disks, mode, isRunning)
+    archive = await writeArchive(dump, saved, disks, mode, isRunning)
     if (isRunning && mode === 'stop' && guest.type === 'lxc') task.log('INFO: restarting vm')
-    finishArchive(dump, guest, archive)
+    finishArchive(dump, saved, archive)
     if (guest.type === 'lxc' && isRunning && mode === 'snapshot') task.log("INFO: cleanup temporary 'vzdump' snapshot")
   } catch (error) {
     if (archive) world.store.of('volumes').delete(volumeKey(archive))

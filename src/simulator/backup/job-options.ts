@@ -3,6 +3,7 @@ import {propertyObject} from '../config/sections.js'
 import {die, paramError, PveError} from '../kernel/pve-error.js'
 import {fromMaxfiles} from './retention.js'
 import {type KeepOptions, parseKeep} from './prune.js'
+import {hasIdentities, identityIn} from '../guest/identity.js'
 
 import type {Call, Params} from '../kernel/call.js'
 import type {GuestRecord, PropertyRecord, StorageRecord} from '../kernel/state.js'
@@ -40,7 +41,7 @@ export function checkOptionRights(call: Call): void {
  * Refuses contradictory selections of guests.
  * @throws PveError 400 with one error
  */
-export function checkSelection(options: JobOptions, {mustSelect}: {readonly mustSelect: boolean}): void {
+export function checkSelection(world: World, options: JobOptions, {mustSelect}: {readonly mustSelect: boolean}): void {
   const is = (option: string): boolean =>
     options[option] !== undefined && options[option] !== 0 && options[option] !== ''
   for (const option of ['all', 'exclude', 'pool'] as const) {
@@ -51,15 +52,15 @@ export function checkSelection(options: JobOptions, {mustSelect}: {readonly must
   if (is('prune-backups') && options['maxfiles'] !== undefined)
     paramError({'prune-backups': "option conflicts with option 'maxfiles'"})
   const template = options['notes-template']
-  if (typeof template === 'string') checkNotesTemplate(template)
+  if (typeof template === 'string') checkNotesTemplate(world, template)
   if (mustSelect && !is('all') && !is('exclude') && !is('pool') && !is('vmid') && !is('stop'))
     paramError({vmid: 'property is missing'})
 }
 
 /** Like `checkSelection`, but for errors while the file is locked: status 500 with the text of the 400. */
-export function checkSelectionLocked(options: JobOptions): void {
+export function checkSelectionLocked(world: World, options: JobOptions): void {
   try {
-    checkSelection(options, {mustSelect: true})
+    checkSelection(world, options, {mustSelect: true})
   } catch (error) {
     if (error instanceof PveError && error.errors) throw new PveError(500, lockedText(error.errors))
     throw error
@@ -177,17 +178,19 @@ export function notesOf(template: string, world: World, guest: GuestRecord): str
     cluster: world.meta.clusterName ?? 'standalone node',
     guestname: String(config['name'] ?? config['hostname'] ?? `${guest.type === 'lxc' ? 'CT' : 'VM'} ${vmid}`),
     node,
+    uid: identityIn(config)?.uid ?? '',
     vmid: String(vmid),
   }
   return unescape(template).replaceAll(/\{\{([^{}]+)\}\}/g, (all, name: string) => values[name] ?? all)
 }
 
-function checkNotesTemplate(template: string): void {
+function checkNotesTemplate(world: World, template: string): void {
   const problems: string[] = []
   const bad = /\\(?![n\\])./.exec(template.replaceAll('\\\\', ''))
   if (bad) problems.push(`unexpected escape character '${bad[0].slice(1)}'`)
   for (const [, name] of template.matchAll(/\{\{([^{}]+)\}\}/g)) {
-    if (!NOTE_VARIABLES.includes(name as never)) problems.push(`unexpected variable name '${name}'`)
+    const isKnown = NOTE_VARIABLES.includes(name as never) || (name === 'uid' && hasIdentities(world))
+    if (!isKnown) problems.push(`unexpected variable name '${name}'`)
   }
 
   if (problems.length > 0) paramError({'notes-template': problems[0]!})

@@ -25,6 +25,7 @@ import {createdLogLines, volumePath} from '../storage/volume-path.js'
 import {defaultFormat, findVolume, formatDiskSize, freeVolume, storageOnNode, validFormats} from '../storage/volumes.js'
 import {checkReadable, damageLine} from './damage.js'
 import {localTime} from './local-time.js'
+import {checkIdentity, withRestoredIdentity} from '../guest/identity.js'
 
 import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
@@ -149,11 +150,12 @@ async function restore(
   const contents = backupContents(archive)
   const path = volumePath(world, archive)
   if (contents?.type !== 'qemu') die(`ERROR: file '${path}' does not look like a QemuServer vzdump backup`)
+  checkIdentity(call, old, contents.config)
   // The saved devices are only checked in the task, so a refusal leaves the empty VM that reserved the VMID.
   checkSavedDevices(call, {...contents.config, ...overrides})
   checkBridgeAccess(call, {...contents.config, ...overrides})
   const volumes = await restoreDisks(call, task, {archive, path, contents, old})
-  const restored = restoredConfig(call, contents, volumes, overrides)
+  const restored = withRestoredIdentity(call, old.config, restoredConfig(call, contents, volumes, overrides))
   const kept = keptVolumes(call, old, contents)
   task.log('rescan volumes...')
   world.store.of('guests').update(vmid, {

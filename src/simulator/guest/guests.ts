@@ -2,6 +2,7 @@ import {createHash} from 'node:crypto'
 
 import {die} from '../kernel/pve-error.js'
 import {vmidRefusal} from './next-id.js'
+import {asWritten} from './identity.js'
 
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -104,5 +105,5 @@ export function withOptions(config: GuestConfig, changes: OptionChanges): GuestC
 /** Changes options of a guest; does nothing if it no longer exists. */
 export function setOptions(world: World, vmid: number, changes: OptionChanges): void {
   const guest = world.store.of('guests').get(vmid)
-  if (guest) world.store.of('guests').update(vmid, {config: withOptions(guest.config, changes)})
+  if (guest) world.store.of('guests').update(vmid, {config: asWritten(world, vmid, withOptions(guest.config, changes))})
 }

@@ -1,6 +1,7 @@
 import {die, type Json} from '../kernel/pve-error.js'
 import {DISK_KEY, volumeOf} from '../views/disks.js'
 import {checkLock, configDigest, guestLabel, isTemplate, withOptions} from './guests.js'
+import {keepingIdentity} from './identity.js'
 
 import type {GuestConfig, GuestRecord, SnapshotRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -124,7 +125,7 @@ export function rolledBack(guest: GuestRecord, name: string): GuestConfig {
   let config: GuestConfig = {...Object.fromEntries(kept), ...saved, parent: name}
   const used = new Set(volumesIn(config))
   for (const volid of volumesIn(guest.config)) if (!used.has(volid)) config = addUnused(config, volid)
-  return config
+  return keepingIdentity(guest.config, config) ?? config
 }
 
 function volumesIn(config: GuestConfig): readonly string[] {

@@ -64,7 +64,7 @@ export class World {
   constructor(
     readonly store: Store,
     readonly clock: Clock,
-    readonly schema: Schema,
+    public schema: Schema,
   ) {
     this.tasks = new Tasks(store, clock)
     this.access = new Access(store, schema.version)

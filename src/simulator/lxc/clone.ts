@@ -21,6 +21,7 @@ import {isShared} from '../views/node-figures.js'
 import {copyVolume} from './copy.js'
 import {mountPoints, printMountPoint, withNewAddress, type MountPoint} from './mount-points.js'
 import {volumeHas} from './volumes.js'
+import {withNewIdentity} from '../guest/identity.js'
 
 import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
@@ -60,7 +61,8 @@ export async function cloneContainer(call: Call): Promise<string> {
   let plan: Plan
   try {
     checkVmidUnused(world, newid)
-    plan = makePlan(call, newid, target)
+    const planned = makePlan(call, newid, target)
+    plan = {...planned, options: withNewIdentity(world, planned.options)}
   } catch (error) {
     setOptions(world, vmid, {lock: undefined})
     throw error

@@ -18,6 +18,7 @@ import {mountPoints, printMountPoint, printNetwork, withNewAddress} from './moun
 import {normalOption, optionsOf} from './options.js'
 import {startContainer} from './power.js'
 import {createVolumes, destroyVolumes, freeVolumes} from './volumes.js'
+import {checkIdentity, hasIdentities, withNewIdentity, withRestoredIdentity} from '../guest/identity.js'
 
 import type {Call} from '../kernel/call.js'
 import type {GuestConfig, VolumeRecord} from '../kernel/state.js'
@@ -227,6 +228,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
   let isOldGone = !replaces
   try {
     const recovered = plan.restore ? recover(call, task, plan) : undefined
+    if (old && recovered) checkIdentity(call, old, recovered.contents.config)
     const mounts = recovered?.mounts ?? (plan.mounts['rootfs'] === undefined ? defaultMounts(plan) : plan.mounts)
     for (const [, {volume}] of mountPoints(mounts)) await awaitStorageLock(world, task, volume.split(':', 1)[0]!)
     const sizes = (key: string): number =>
@@ -253,7 +255,7 @@ async function build(call: Call, task: Task, plan: Plan): Promise<void> {
       vmid,
       type: 'lxc',
       node,
-      config,
+      config: recovered ? withRestoredIdentity(call, old?.config ?? {}, config) : withNewIdentity(world, config),
       behaviour: {shutdownSeconds: SHUTDOWN_SECONDS, ...(system && {system})},
     })
     if (recovered?.contents.firewall) world.store.of('firewall').put(`lxc/${vmid}`, recovered.contents.firewall)
@@ -370,6 +372,7 @@ function finishConfig(
     memory: DEFAULT_MEMORY,
     swap: DEFAULT_SWAP,
     hostname: `CT${vmid}`,
+    ...(hasIdentities(world) && {meta: `ctime=${world.clock.now()}`}),
     ...base,
     arch,
     ostype,

@@ -13,6 +13,7 @@ import type {World} from '../kernel/world.js'
 
 /** Parameters for creating and changing containers that are not options. */
 const NOT_OPTIONS = new Set([
+  'allow-identity-mismatch',
   'bwlimit',
   'delete',
   'digest',

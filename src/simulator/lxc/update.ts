@@ -6,6 +6,7 @@ import {checkOptionAccess} from './access.js'
 import {mountPoints, NEW_DISK, parseMountPoint, printMountPoint, printNetwork} from './mount-points.js'
 import {normalOption, optionExists, optionsOf} from './options.js'
 import {createVolumes, destroyVolume, inSnapshots} from './volumes.js'
+import {asWritten, checkMetaUntouched} from '../guest/identity.js'
 
 import type {Call} from '../kernel/call.js'
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
@@ -34,6 +35,7 @@ export function updateContainer(call: Call): void {
   const remove = call.list('delete')
   const revert = call.list('revert')
   if (Object.keys(set).length + remove.length + revert.length === 0) die('no options specified')
+  checkMetaUntouched(call)
   checkNames(call, set, remove, revert)
 
   const guest = loadGuest(world, 'lxc', node, vmid)
@@ -51,7 +53,7 @@ export function updateContainer(call: Call): void {
   const {pending: _old, ...rest} = guest
   world.store.of('guests').put(vmid, {
     ...rest,
-    config: result.config,
+    config: asWritten(world, vmid, result.config),
     ...(Object.keys(result.pending).length > 0 && {pending: result.pending}),
   })
   if (Object.keys(result.errors).length > 0) paramError(result.errors)

@@ -5,6 +5,7 @@ import {haStatus} from '../guest/ha-request.js'
 import {isTemplate} from '../guest/guests.js'
 import {guestLimits, guestUsage} from '../views/guest-figures.js'
 import {PRESSURES} from '../views/guest-status.js'
+import {identityIn} from '../guest/identity.js'
 
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
@@ -46,7 +47,8 @@ export function listEntry(world: World, guest: GuestRecord): Entry {
 
 /** The reply to `…/status/current`. */
 export function currentStatus(world: World, guest: GuestRecord): Entry {
-  return {...listEntry(world, guest), ha: haStatus(world, 'lxc', guest.vmid)}
+  const uid = identityIn(guest.config)?.uid
+  return {...listEntry(world, guest), ...(uid !== undefined && {uid}), ha: haStatus(world, 'lxc', guest.vmid)}
 }
 
 /** Network interfaces of a running container; null if it is not running on this node. */

@@ -26,6 +26,7 @@ import {newUuid, renewSmbios} from './config/identity.js'
 import {renewMac} from './config/network.js'
 import {DRIVE_KEYS, isDriveKey} from './config/options.js'
 import {createVm, loadVm, requireVm} from './vm.js'
+import {withNewIdentity} from '../guest/identity.js'
 
 import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
@@ -217,7 +218,7 @@ async function copyVm(
   copyFirewall(world, 'qemu', vmid, newid)
   const made: VolumeRecord[] = []
   try {
-    let current: GuestConfig = {...config, lock: 'clone'}
+    let current: GuestConfig = {...withNewIdentity(world, config), lock: 'clone'}
     for (const [index, {key, drive, full}] of drives.entries()) {
       const copied = await copyDrive(
         call,

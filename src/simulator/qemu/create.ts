@@ -14,6 +14,7 @@ import {completeNet} from './config/network.js'
 import {isDriveKey, optionParams} from './config/options.js'
 import {startVm} from './power.js'
 import {createVm, loadVm, updateVm} from './vm.js'
+import {withNewIdentity} from '../guest/identity.js'
 
 import type {Call} from '../kernel/call.js'
 import type {Task} from '../kernel/tasks.js'
@@ -108,7 +109,7 @@ async function build(task: Task, {world, node, vmid, options, pool, defaultStora
   try {
     made = await createDisks(world, {node, vmid, options, config: options, defaultStorage}, task)
     await task.sleep(CREATE_SECONDS)
-    const config = withOptions({...options, ...made.options}, {meta})
+    const config = withNewIdentity(world, withOptions({...options, ...made.options}, {meta}))
     const complete = withDefaults(world, config)
     const guest = loadVm(world, node, vmid)
     updateVm(world, guest, {config: complete})

@@ -7,6 +7,7 @@ import {PRESSURES, qmpStatus} from '../views/guest-status.js'
 import {drivesOf, isPlainCdrom} from './disk/drives.js'
 import {qemuVersion} from './config/identity.js'
 import {parseProperties} from './config/property-string.js'
+import {identityIn} from '../guest/identity.js'
 
 import type {Json} from '../kernel/pve-error.js'
 import type {GuestRecord} from '../kernel/state.js'
@@ -87,6 +88,8 @@ export function listEntry(world: World, guest: GuestRecord, full: boolean): Entr
     if (run) for (const name of PRESSURES) entry[name] = 0
   }
 
+  const uid = identityIn(config)?.uid
+  if (uid !== undefined) entry['uid'] = uid
   if (template) entry['template'] = 1
   for (const key of ['lock', 'tags']) {
     const value = config[key]

@@ -10,6 +10,7 @@ import {
 import {die} from '../kernel/pve-error.js'
 import {parseDrive} from './disk/drives.js'
 import {isDriveKey} from './config/options.js'
+import {asWritten} from '../guest/identity.js'
 
 import type {GuestConfig, GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -56,7 +57,8 @@ export function updateVm(world: World, guest: GuestRecord, changes: Changes, upi
 
 /** Stores a changed configuration. A disk that is attached again is removed from the unused ones. */
 export function storeVm(world: World, {vmid}: GuestRecord, changes: Changes): GuestRecord {
-  const guest = world.store.of('guests').update(vmid, changes)
+  const written = asWritten(world, vmid, changes.config ?? world.store.of('guests').get(vmid)?.config ?? {})
+  const guest = world.store.of('guests').update(vmid, {...changes, config: written})
   const attached = new Set(
     [...Object.entries(guest.config), ...Object.entries(guest.pending ?? {})].flatMap(([key, value]) =>
       isDriveKey(key) && value !== null ? [parseDrive(value).file] : [],

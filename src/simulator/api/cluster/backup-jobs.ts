@@ -40,7 +40,7 @@ export const backupJobsRoutes: Routes = {
     return withClusterLock(call, 'file-jobs_cfg', () => {
       if (jobs.has(id)) die(`Job '${id}' already exists`)
       const options = {...readOptions(call), ...(schedule !== undefined && {schedule})}
-      checkSelectionLocked(options)
+      checkSelectionLocked(call.world, options)
       jobs.put(id, {enabled: 1, ...withObjects(options), id, type: 'vzdump'})
       call.world.store.of('backupJobsSince').put(id, call.world.clock.now())
       return null
@@ -58,7 +58,7 @@ export const backupJobsRoutes: Routes = {
       const old = jobs.get(id) ?? die('no such vzdump job')
       const changes = {...readOptions(call), ...(schedule !== undefined && {schedule})}
       const job = mergeJobOptions(old, withObjects(changes), call.list('delete'))
-      checkSelectionLocked(job)
+      checkSelectionLocked(call.world, job)
       jobs.put(id, job)
       if (schedule !== undefined) call.world.store.of('backupJobsSince').put(id, call.world.clock.now())
       return null

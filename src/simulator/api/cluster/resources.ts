@@ -4,6 +4,7 @@ import {Figures, isEnabledOn, isShared} from '../../views/node-figures.js'
 import {runningObjects} from '../../network/sdn-state.js'
 import {guestLimits, guestUsage} from '../../views/guest-figures.js'
 import {sentStatus} from '../../views/guest-status.js'
+import {identityIn} from '../../guest/identity.js'
 
 import type {} from '../../ha/records.js'
 import type {Call, Routes} from '../../kernel/call.js'
@@ -94,6 +95,7 @@ function guestEntries(call: Call, pools: ReadonlyMap<number, string>, reading: n
     const {lock} = guest.config
     const sent = isAtLeast(world.release, '9.2') ? world.broadcasts.guest(guest, reading) : undefined
     const {tags} = sent?.isOther === true ? sent.guest.config : guest.config
+    Object.assign(entry, identityIn(guest.config))
     if (lock !== undefined) entry['lock'] = lock
     if (tags !== undefined && tags !== '') entry['tags'] = tags
     const pool = pools.get(guest.vmid)

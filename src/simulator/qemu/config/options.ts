@@ -5,6 +5,7 @@ import type {World} from '../../kernel/world.js'
 
 /** Parameters for creating a VM that are not options. */
 const NOT_OPTIONS = new Set([
+  'allow-identity-mismatch',
   'archive',
   'bwlimit',
   'cdrom',

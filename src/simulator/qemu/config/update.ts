@@ -18,6 +18,7 @@ import {completeNet} from './network.js'
 import {isDriveKey, optionExists, optionParams} from './options.js'
 import {applyPending, registerUnused, type Pending} from './pending.js'
 import {checkDigest, loadVm, updateVm} from '../vm.js'
+import {checkMetaUntouched} from '../../guest/identity.js'
 
 import type {Call} from '../../kernel/call.js'
 import type {Task} from '../../kernel/tasks.js'
@@ -104,6 +105,7 @@ function prepare(call: Call): Change {
   const deletions = call.list('delete').map((key) => (key === 'cdrom' ? 'ide2' : key))
   const reverts = call.list('revert')
   if (deletions.length === 0 && reverts.length === 0 && Object.keys(options).length === 0) die('no options specified')
+  checkMetaUntouched(call)
   checkKeys(call, options, deletions, reverts)
   checkDriveOptions(options)
   normalise(call, options)

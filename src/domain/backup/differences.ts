@@ -5,6 +5,7 @@ import {naturalOrder} from '../text/natural-order.js'
 import {parsePropertyString} from '../text/property-string.js'
 import type {RestoreKind, RestorePlan} from './restore-plan.js'
 import {asSavedValues} from './root-settings.js'
+import {isGenerated} from '../guest-config/server-keys.js'
 
 /** A setting whose restored value differs from the backup. An absent value means that the setting is not set. */
 export interface Difference {
@@ -12,9 +13,6 @@ export interface Difference {
   readonly saved?: string
   readonly restored?: string
 }
-
-/** Keys that Proxmox VE generates or drops in every restore. It also adds the excluded disks to the description. */
-const GENERATED = /^(?:description|digest|lock|parent|vmgenid|vmstate|unused\d+)$/
 
 /**
  * Compares a restored configuration with the saved one. Changes that the plan asked for are not differences, and neither are the
@@ -29,12 +27,14 @@ export function restoreDifferences(
 ): Difference[] {
   const restored = asSavedValues(config)
   const isIntended = (key: string): boolean =>
+    // Proxmox VE adds the excluded disks to the description.
+    key === 'description' ||
     leftOut.some((mount) => mount.key === key) ||
     (Object.hasOwn(parameters, key) && !isDiskKey(type, key)) ||
     (kind === 'copy' && /^(?:smbios1|net\d+)$/.test(key))
   const [before, after] = [new Map(Object.entries(saved.values)), new Map(Object.entries(restored))]
   return [...new Set([...before.keys(), ...after.keys()])]
-    .filter((key) => !GENERATED.test(key) && !isIntended(key))
+    .filter((key) => !isGenerated(key) && !isIntended(key))
     .filter((key) => canonical(type, key, before.get(key)) !== canonical(type, key, after.get(key)))
     .sort(naturalOrder)
     .map((key) => ({

@@ -7,6 +7,7 @@ import {parseTags, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {isFalseWord, isTrueWord, parsePropertyString} from '../text/property-string.js'
 import {parseSize} from '../text/size.js'
+import {isServerKey} from './server-keys.js'
 
 export type ConfigValue = boolean | number | string
 /** A configuration in readable form: flags as booleans, numbers as numbers, SSH keys in plain text. */
@@ -17,8 +18,6 @@ export const MASK = '**********'
 
 /** Keys in the reply to `GET …/config` that describe the configuration file, not the guest. */
 const FILE_METADATA_KEYS = new Set(['digest', 'snapstate', 'snaptime'])
-/** Keys with values that are unique to each guest. */
-const UNIQUE = new Set(['meta', 'vmgenid'])
 
 /** Parses the reply to `GET …/config`, without the keys that describe the file. */
 export function readConfig(type: GuestType, fields: Readonly<Record<string, unknown>>): ConfigValues {
@@ -125,14 +124,14 @@ export function differenceLines(differences: readonly ConfigDifference[]): strin
 }
 
 /**
- * Removes everything that differs between any two guests: identifiers and, to compare two guests, also names, MAC addresses and
+ * Removes everything that differs between any two guests: state, identifiers and, to compare two guests, also names, MAC addresses and
  * the VMID in names of volumes.
  * @param vmid VMID of the guest if it is compared with another one
  */
 export function comparable(values: ConfigValues, vmid: number | undefined): ConfigValues {
   return Object.fromEntries(
     Object.entries(values).flatMap(([key, value]): [string, ConfigValue][] => {
-      if (UNIQUE.has(key)) return []
+      if (isServerKey(key) || key === 'vmgenid') return []
       if (vmid === undefined || typeof value !== 'string') return [[key, value]]
       if (key === 'name' || key === 'hostname') return []
       if (key === 'smbios1') {

@@ -3,24 +3,14 @@ import {isSecretKey} from './keys.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {plainValue, type ConfigValues} from './config.js'
 import {oneLine} from '../text/lines.js'
-
-/** Keys that are shown, but cannot be edited: only Proxmox VE itself, or root@pam on the node, sets them. */
-const READ_ONLY = new Set([
-  'lock',
-  'lxc',
-  'meta',
-  'parent',
-  'runningcpu',
-  'runningmachine',
-  'runningnetshostmtu',
-  'vmstate',
-])
+import {isServerKey} from './server-keys.js'
 
 const INDENT = '  '
 const LINE = /^([A-Za-z][\w-]*):(?:[ \t]+([^]*))?$/
 
+/** False for keys that are only shown. Raw LXC options can only be changed on the node. */
 export function isEditable(key: string): boolean {
-  return !isSecretKey(key) && !READ_ONLY.has(key)
+  return !isSecretKey(key) && !isServerKey(key) && key !== 'lxc'
 }
 
 /** A configuration as text for an editor: `key: value` lines, as in the file on the node. Further lines of a value are indented. */

@@ -3,25 +3,15 @@ import {bootDisk, readDisk} from '../device/disks.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {fail, type Failure} from '../failure.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
+import {isGenerated} from '../guest-config/server-keys.js'
 
 import type {GuestOptions} from '../guest-config/options.js'
 
 type Config = Readonly<Record<string, unknown>>
 
 /** Keys that are unique to each VM or describe its current state; a rebuilt template does not take them over. */
-const OWN: ReadonlySet<string> = new Set([
-  'boot',
-  'bootdisk',
-  'description',
-  'digest',
-  'lock',
-  'meta',
-  'name',
-  'parent',
-  'smbios1',
-  'template',
-  'vmgenid',
-])
+const isOwn = (key: string): boolean =>
+  isGenerated(key) || /^(?:boot|bootdisk|description|name|smbios1|template)$/.test(key)
 
 /** Parts of a disk's value that describe its volume. */
 const VOLUME_PROPERTIES: ReadonlySet<string> = new Set(['file', 'format', 'media', 'size', 'volume'])
@@ -65,7 +55,7 @@ export function checkRebuildable(old: Config): Result<void, Failure> {
  * @param fresh configuration of the new VM
  */
 export function carriedOver(old: Config, fresh: Config): GuestOptions {
-  const isPlain = (key: string): boolean => !OWN.has(key) && !(isDiskKey('qemu', key) && !isEmptyDrive(old[key]))
+  const isPlain = (key: string): boolean => !isOwn(key) && !(isDiskKey('qemu', key) && !isEmptyDrive(old[key]))
   const values: Record<string, string> = {}
   for (const [key, value] of Object.entries(old)) {
     if (!isPlain(key)) continue
@@ -78,7 +68,7 @@ export function carriedOver(old: Config, fresh: Config): GuestOptions {
   if (disk !== undefined) values[disk.key] = disk.value
   const boot = bootOrder(old, {...fresh, ...values})
   if (boot !== undefined && boot !== fresh['boot']) values['boot'] = boot
-  const gone = Object.keys(fresh).filter((key) => !OWN.has(key) && !isDiskKey('qemu', key) && old[key] === undefined)
+  const gone = Object.keys(fresh).filter((key) => !isOwn(key) && !isDiskKey('qemu', key) && old[key] === undefined)
   return {...values, ...(gone.length > 0 && {delete: gone.join(',')})}
 }
 

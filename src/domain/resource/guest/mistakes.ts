@@ -7,10 +7,7 @@ import {cloudInitMistakes} from './cloud-init.js'
 import {isSlot, parseDisk} from './disks.js'
 import {isNetKey} from './nets.js'
 import {bytesOf} from './values.js'
-
-/** Keys of a configuration that Proxmox VE maintains itself. */
-const GENERATED =
-  /^(?:digest|lock|meta|parent|pending|snapshots|snapstate|snaptime|vmgenid|vmstate|running[\w-]+|unused\d+)$/
+import {isGenerated} from '../../guest-config/server-keys.js'
 
 /** Parameters that control a request, and aliases that would bypass the rules for disks. */
 const NOT_SETTINGS =
@@ -18,8 +15,6 @@ const NOT_SETTINGS =
 
 /** Properties that an existing device requires, and that therefore cannot be removed. */
 const REQUIRED_PARTS = /^(?:hwaddr|mac|macaddr|model|mp|name|size|storage|volume)$/
-
-export const isGenerated = (key: string): boolean => GENERATED.test(key)
 
 /** Finds the mistakes in the document of a guest that the schemas of its fields cannot see. */
 export function guestMistakes(type: GuestType, document: Document): Mistake[] {

@@ -9,7 +9,7 @@ import {guestLabel, topicOf, type Guest, type GuestType} from '../../../domain/g
 import {byName} from '../../../domain/resource/format.js'
 import {normalized} from '../../../domain/resource/guest/canonical.js'
 import type {GuestState} from '../../../domain/resource/guest/disk-changes.js'
-import {isGenerated} from '../../../domain/resource/guest/mistakes.js'
+import {isGenerated} from '../../../domain/guest-config/server-keys.js'
 import {textOf} from '../../../domain/resource/guest/values.js'
 import type {Desired, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, settingsFrom} from '../../../domain/resource/settings.js'

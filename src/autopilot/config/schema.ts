@@ -128,6 +128,10 @@ const restoreTesting = z.strictObject({
     text,
     'Proxmox storage for the disks of the temporary guests that restore tests create. Default: the storage of the original guest.',
   ),
+  accept_keys: optional(
+    z.array(text),
+    'Unknown configuration keys that a temporary Proxmox guest may keep if they cannot be removed. List only keys that give no access to the node or a network.',
+  ),
   rto_target_minutes: optional(
     z.number().check(z.minimum(1)),
     'Recovery time objective in minutes. A restore test fails if the restore takes longer than `rto_target_minutes`.',

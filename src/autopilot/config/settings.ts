@@ -390,7 +390,12 @@ function restoreTestsOf({
   ...raw
 }: NonNullable<RawBackup['restore_testing']> = {}): RestoreTestSettings {
   return {
-    ...defined({schedule: raw.enabled === false ? undefined : schedule, storage, perRound}),
+    ...defined({
+      schedule: raw.enabled === false ? undefined : schedule,
+      storage,
+      perRound,
+      acceptedKeys: raw.accept_keys,
+    }),
     vmids: parseVmidSpan(vmids)._unsafeUnwrap(),
     keep: !clean,
     delayMs: delay * MINUTE_MS,

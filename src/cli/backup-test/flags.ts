@@ -28,6 +28,10 @@ export const backupTestFlags = {
   node: textFlag('Node to test on. Default: the node of the original, or another if the guest does not fit.', 'NODE'),
   storage: textFlag('Storage for the disks of the test guests. Default: the original storages.', 'STORAGE'),
   pool: textFlag('Create the test guests in this resource pool.', 'POOL'),
+  'accept-key': textsFlag(
+    'Boot a test guest even if this unknown configuration key cannot be removed from it; repeatable.',
+    'KEY',
+  ),
   bwlimit: bandwidthFlag({
     aliases: ['bandwidth'],
     description: 'Limit the bandwidth of each restore per second, e.g. 50MiB. A number without a unit means KiB.',

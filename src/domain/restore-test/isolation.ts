@@ -3,16 +3,19 @@ import {asSavedValues} from '../backup/root-settings.js'
 import {readDisk} from '../device/disks.js'
 import type {GuestType} from '../guest.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
+import {configKind} from '../guest-config/keys.js'
+import {isServerKey} from '../guest-config/server-keys.js'
 
 type Config = Readonly<Record<string, unknown>>
 
 /**
  * Guest options that give no access to a network, a device or the node. Any other option, including an unknown one, is
- * assumed to break the isolation of a restore test.
+ * assumed to break the isolation of a restore test. Keys that only the server writes get no exception, because a backup
+ * can contain them too.
  */
 const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
   qemu: /^(?:acpi|affinity|agent|allow-ksm|arch|audio0|autostart|balloon|bios|boot|bootdisk|ci(?:custom|password|type|upgrade|user)|cores|cpu|cpulimit|cpuunits|description|digest|freeze|hotplug|hugepages|intel-tdx|amd-sev|ipconfig\d+|keephugepages|keyboard|kvm|localtime|machine|memory|meta|migrate_(?:downtime|speed)|name|nameserver|numa\d*|ostype|parent|protection|reboot|rng0|running(?:cpu|machine|-nets-host-mtu)|scsihw|searchdomain|shares|smbios1|smp|sockets|spice_enhancements|sshkeys|startdate|startup|tablet|tags|tdf|unused\d+|vcpus|vga|vmgenid|vmstatestorage|watchdog)$/,
-  lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
+  lxc: /^(?:arch|cmode|console|cores|cpulimit|cpuunits|debug|description|digest|entrypoint|env|features|hostname|memory|meta|nameserver|ostype|parent|protection|searchdomain|startup|swap|tags|timezone|tty|unprivileged|unused\d+)$/,
 }
 /**
  * The UID mapping is the only `lxc.*` option that restore tests keep. A restore as root sets file owners according to
@@ -54,6 +57,22 @@ export function isPassthrough(type: GuestType, key: string, value = ''): boolean
 /** Returns the names of the guest options that pass through a device, disk, folder or program of the node. */
 export function passthroughKeys(type: GuestType, config: Config): string[] {
   return Object.entries(asSavedValues(config)).flatMap(([key, value]) => (isPassthrough(type, key, value) ? key : []))
+}
+
+/**
+ * Returns the keys that this program does not know, such as those of a newer release. Only these may be accepted by
+ * name: a key that is known to give access to the node never is.
+ */
+export function unknownKeys(type: GuestType, config: Config): string[] {
+  return Object.keys(asSavedValues(config)).filter((key) => {
+    const isKnown =
+      configKind(type, key) !== undefined ||
+      isServerKey(key) ||
+      isPassthrough(type, key) ||
+      [HARMLESS[type], DISK[type], /^net\d+$/].some((pattern) => pattern.test(key))
+    // The name comes from the backup, and becomes part of a request or a command.
+    return !isKnown && /^[a-z][\w-]*$/i.test(key)
+  })
 }
 
 /**

@@ -201,7 +201,7 @@ export class BackupTestService extends Service {
       ...trial.observed,
       node,
       leftOut: excludedDisks(type, saved.values).map(({key, volume}) => `${key} (${volume})`),
-      removed: plan.removed,
+      removed: [...plan.removed, ...trial.removed],
       warnings: trial.warnings,
       ...defined({keptAs: isKept ? vmid : undefined}),
     }

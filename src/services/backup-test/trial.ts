@@ -11,6 +11,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {until} from '../../domain/time/until.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import {refusedKeys} from '../restore-test/isolate.js'
 import type {TestGuestPlan, TestGuests} from '../restore-test/test-guests.js'
 import {Service} from '../service.js'
 
@@ -44,7 +45,10 @@ export function verdictOf(failed: Failure): Verdict {
 }
 
 /** Replaces hints about a guest or task that the cleanup removes, and about restoring by hand. */
-function hintOf({details, hint, kind, upid}: Failure): string | undefined {
+function hintOf(failed: Failure): string | undefined {
+  const {details, hint, kind, upid} = failed
+  const flags = refusedKeys(failed).map((key) => `--accept-key ${key}`)
+  if (flags.length > 0) return `If you know that this gives no access to the node or a network, add ${flags.join(' ')}`
   if (details?.['reason'] === 'root-only')
     return 'Log in as root@pam with a password. Otherwise, a VM needs SSH as root to its node, and a privileged container needs Sys.Modify on /'
   if (kind === 'no-capacity' || details?.['rejected'] !== undefined)
@@ -59,6 +63,8 @@ function hintOf({details, hint, kind, upid}: Failure): string | undefined {
 export class Trial extends Service {
   readonly observed: Observations = {}
   readonly warnings: string[] = []
+  /** The unknown keys that were removed from the test guest. */
+  readonly removed: string[] = []
 
   constructor(
     pve: Pve,
@@ -119,6 +125,8 @@ export class Trial extends Service {
     const {observed, options, testGuests} = this
     const isolated = await testGuests.isolate(guest)
     if (isolated.isErr()) return {...verdictOf(isolated.error), result: 'skipped'}
+    this.removed.push(...isolated.value.removed)
+    this.warnings.push(...isolated.value.warnings)
     if (options.waitOptions.signal?.aborted) return INTERRUPTED
     options.onIsolated()
 

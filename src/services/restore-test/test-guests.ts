@@ -1,9 +1,9 @@
-import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, guestRef, parseTags, type Guest, type GuestType} from '../../domain/guest.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {guestRef, parseTags, type Guest, type GuestType} from '../../domain/guest.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {isVmidForbidden} from '../../repositories/failure.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
@@ -11,21 +11,18 @@ import {hasAgent} from '../../domain/restore-test/boot-watch.js'
 import {
   bootOverrides,
   canLiveRestore,
-  connections,
   containerOverrides,
   passthroughKeys,
   ROOT_ONLY,
   virtualDeviceOverrides,
 } from '../../domain/restore-test/isolation.js'
 import {RESTORE_TASKS, testGuestName, testGuestTags, testRunOf} from '../../domain/restore-test/test-guest.js'
-import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import type {Pve} from '../../repositories/pve.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupInventoryService, type BackupPlaces} from '../backup/find.js'
 import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js'
-import {isRootLogin, setArgv} from '../backup/restore-route.js'
+import {isRootLogin} from '../backup/restore-route.js'
 import {BackupRestoreService} from '../backup/restore.js'
-import {ConfigService} from '../guest-config/config.js'
 import {DeleteService} from '../guest/delete.js'
 import {PowerService} from '../guest/power.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -35,8 +32,9 @@ import {ScreenshotService} from '../shell/screenshot.js'
 import {TaskListService} from '../task/list.js'
 import {TaskService} from '../task/tasks.js'
 import {BootService, type Boot} from './boot.js'
+import {isolateGuest, type Isolation} from './isolate.js'
 import {applyPendingTags, pendingTags} from './pending-tags.js'
-import {onNode, requireSsh, runScript, type TestAccess} from './scripts.js'
+import {requireSsh, runScript, type TestAccess} from './scripts.js'
 
 type Async<T> = ResultAsync<T, Failure>
 
@@ -50,6 +48,8 @@ export interface TestGuestSettings extends Pick<RestoreRequest, 'bandwidthKib' |
   /** Default: the original storages. */
   readonly storage?: string | undefined
   readonly pool?: string | undefined
+  /** Unknown keys that a test guest may keep if they cannot be removed. */
+  readonly acceptedKeys?: readonly string[] | undefined
 }
 
 export interface TestGuestRequest extends Partial<Pick<RestoreRequest, 'node' | 'places' | 'vmid'>> {
@@ -218,57 +218,9 @@ export class TestGuests extends Service {
       .map((text) => parseSavedConfig(text).values)
   }
 
-  /**
-   * Isolates a test guest: removes all passed-through devices and folders, then checks that it has no access to a
-   * network or to other guests' data.
-   */
-  isolate(guest: Guest): Async<void> {
-    const isLive = guest.status === 'running'
-    return this.guests
-      .config(guest)
-      .andThen((config) => this.remove(guest, passthroughKeys(guest.type, config)))
-      .andThen(() => this.guests.config(guest))
-      .andThen((config) => {
-        // A live restore holds its lock while the VM runs.
-        const {lock: _, ...unlocked} = config
-        const found = connections(guest.type, guest.vmid, isLive ? unlocked : config)
-        if (found.length === 0) return ok()
-        return fail(
-          'refused',
-          `${guestLabel(guest)} was not started, because it is not isolated: ${found.join('; ')}`,
-          {
-            details: {connections: found},
-          },
-        )
-      })
-  }
-
-  /**
-   * Removes settings from a test guest through the API. Uses SSH for settings that the current login cannot remove that
-   * way.
-   */
-  private remove(guest: Guest, keys: readonly string[]): Async<unknown> {
-    const {access, pve} = this
-    const overSsh = (words: NodeCommand): Async<string> =>
-      onNode(access, guest.node, words).mapErr(({message}) =>
-        failure('not-supported', `cannot remove ${keys.join(', ')} over SSH: ${message}`),
-      )
-    return safeTry(async function* () {
-      const options = keys.filter((key) => !key.startsWith('lxc.'))
-      if (options.length < keys.length) yield* overSsh(nodeCommand('removeLxcLines', `/etc/pve/lxc/${guest.vmid}.conf`))
-      if (options.length === 0) return ok()
-
-      return pve
-        .service(ConfigService)
-        .plan(guest, {set: {}, delete: options})
-        .andThen((removal) => removal.apply(access.waitOptions()))
-        .orElse((failed) =>
-          failed.kind === 'permission'
-            ? overSsh(setArgv(guest.type, guest.vmid, {delete: options.join(',')}))
-            : err(failed),
-        )
-        .map(() => undefined)
-    })
+  /** Isolates a test guest. Fails like `isolateGuest`. */
+  isolate(guest: Guest): Async<Isolation> {
+    return isolateGuest(this.pve, this.access, guest, this.settings.acceptedKeys ?? [])
   }
 
   start(guest: Guest): Async<void> {

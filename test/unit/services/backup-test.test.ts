@@ -79,7 +79,12 @@ describe('the steps of a backup test', () => {
         if (damage) endTask(damage)
         return {evidence: ok('guest agent answers'), consoleText: ''}
       }
-      const testGuests = {isolate: okAsync, start: okAsync, screenshot: () => err(failure('permission', 'no')), watch}
+      const testGuests = {
+        isolate: () => okAsync({removed: [], warnings: []}),
+        start: okAsync,
+        screenshot: () => err(failure('permission', 'no')),
+        watch,
+      }
       const plan = {prepared: {request: {live: true}}, restore}
       const options = {checks: [], bootTimeoutMs: 0, waitOptions: {deadline: 0}, onIsolated() {}}
       const trial = new Trial(pve, testGuests as never, plan as never, {type: 'qemu'} as never, options)

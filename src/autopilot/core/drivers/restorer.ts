@@ -301,8 +301,9 @@ export interface TestGuest {
   /**
    * Isolates the test guest. Fails with `refused` if it could still reach a network, a device or data that is not its
    * own.
+   * @param warn is told about unknown settings that were removed or kept
    */
-  isolate(): Async<void>
+  isolate(warn?: (text: string) => void): Async<void>
   start(): Async<void>
   /**
    * Waits for evidence that the test guest has booted, and describes it. Used for containers, and for VMs in which

@@ -152,6 +152,8 @@ export interface RestoreTestSettings {
   readonly perRound?: number
   readonly vmids: VmidSpan
   readonly storage?: string
+  /** Unknown keys that a temporary Proxmox guest may keep if they cannot be removed. */
+  readonly acceptedKeys?: readonly string[]
   readonly targetMs?: number
   /** How long the temporary guest of a restore test is kept after the test, in ms. */
   readonly delayMs: number

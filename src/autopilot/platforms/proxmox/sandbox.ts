@@ -14,6 +14,7 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isDeployed, TEST_POOL} from './deployed.js'
 import {inspectOriginal} from './original.js'
 import {stage, unstage} from './staging.js'
+import {refusedKeys} from '../../../services/restore-test/isolate.js'
 import {TestGuests} from '../../../services/restore-test/test-guests.js'
 
 /** Generous, because exceeding it raises an alert, and units may wait minutes for the disconnected network. */
@@ -67,13 +68,27 @@ function testGuest(guests: TestGuests, guest: Guest): TestGuest {
   return {
     name: nameOf(guest),
     label: guestLabel(guest),
-    isolate: () => guests.isolate(guest),
+    isolate: (warn) => isolate(guests, guest, warn),
     start: () => guests.start(guest).mapErr(withBlame),
     watch: (signal) => watch(guests, guest, signal),
     ...(guest.type === 'lxc' ? {isContainer: true} : {screenshot: () => guests.screenshot(guest).unwrapOr(undefined)}),
     execute: (script) => new ResultAsync(guests.execute(guest, script)),
     delete: () => new ResultAsync(guests.delete(guest)),
   }
+}
+
+function isolate(guests: TestGuests, guest: Guest, warn?: (text: string) => void): Async<void> {
+  return guests
+    .isolate(guest)
+    .map(({removed, warnings}) => {
+      for (const key of removed) warn?.(`the guest is tested without the unknown key ${key}`)
+      for (const warning of warnings) warn?.(warning)
+    })
+    .mapErr((failed) => {
+      const keys = refusedKeys(failed).join(', ')
+      const hint = `If you know that this gives no access to the node or a network, add ${keys} to backup.restore_testing.accept_keys`
+      return keys === '' ? failed : {...failed, hint}
+    })
 }
 
 function watch(guests: TestGuests, guest: Guest, signal: AbortSignal): Async<string> {

@@ -56,7 +56,7 @@ function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGu
       ? failed
       : notTestable({...failed, message: `${failed.message} (the test guest lacks ${missingDevices})`})
   return safeTry(async function* () {
-    yield* stopwatch.measure('isolate', () => guest.isolate().mapErr(notTestable))
+    yield* stopwatch.measure('isolate', () => guest.isolate(warn).mapErr(notTestable))
     if (missingDevices !== '') warn(`the guest is tested without ${missingDevices}`)
     yield* stopwatch.measure('start', () => guest.start())
     const signOfLife = yield* stopwatch.measure('boot', () => boot(trial, guest, baseline)).mapErr(excuse)

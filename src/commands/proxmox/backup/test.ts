@@ -86,6 +86,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
         node: flags.node === 'auto' ? undefined : flags.node,
         storage: flags.storage,
         pool: flags.pool,
+        acceptedKeys: flags['accept-key'],
         bandwidthKib: flags.bwlimit,
         memoryCeiling: ceilingOf(flags) ?? memoryCeiling,
       }),

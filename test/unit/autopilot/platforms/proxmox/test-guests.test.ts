@@ -39,7 +39,7 @@ const guest = (vmid: number, tags: readonly string[] = [], more: Partial<Guest> 
 const access = {waitOptions: () => ({deadline: 9})}
 
 describe('test guests', () => {
-  function setUp(configs: readonly object[] = [{}]) {
+  function setUp(configs: readonly object[] = [{}], acceptedKeys: readonly string[] = []) {
     const pve = new StubPve()
     const did: string[] = []
     const plan = (what: string, result: object = {}) =>
@@ -55,7 +55,7 @@ describe('test guests', () => {
     pve.stub(BackupInventoryService).find.callsFake((volume) => okAsync({node: 'a', volume} as never))
     pve.stub(BackupRepository).config.callsFake(() => okAsync(''))
     const agent = pve.stub(AgentService)
-    const settings = {storage: 'nas', vmids: {first: 900, last: 909}}
+    const settings = {storage: 'nas', vmids: {first: 900, last: 909}, acceptedKeys}
     return {agent, did, guests: new TestGuests(pve, settings, access), pve}
   }
 
@@ -230,6 +230,39 @@ describe('test guests', () => {
     kept.pve.stub(ConfigService).plan.callsFake(() => errAsync(failure('locked', 'busy')))
     expect((await kept.guests.isolate(guest(900)))._unsafeUnwrapErr().kind).to.equal('locked')
   })
+
+  it('a test guest loses its unknown keys, but keeps its meta', async () => {
+    const {did, guests} = setUp([{meta: 'uid=a', gpu0: 'x'}, {meta: 'uid=a'}])
+    const isolated = await guests.isolate(guest(900, [], {type: 'lxc'}))
+    expect([did, isolated._unsafeUnwrap().removed]).to.deep.equal([['remove gpu0'], ['gpu0']])
+  })
+
+  it('an unknown key that cannot be removed must be accepted by name', async () => {
+    const isolate = (accepted: string[]) => {
+      const {guests, pve} = setUp([{gpu0: 'x'}], accepted)
+      pve.stub(ConfigService).plan.callsFake(() => errAsync(failure('usage', 'gpu0 is read-only')))
+      return guests.isolate(guest(900))
+    }
+    const refused = (await isolate(['gpu1']))._unsafeUnwrapErr()
+    expect(refused.message).to.contain('gpu0 is read-only')
+    expect(refused.details?.['unknownKeys']).to.deep.equal(['gpu0'])
+    const {removed, warnings} = (await isolate(['gpu0']))._unsafeUnwrap()
+    expect([removed, warnings.length]).to.deep.equal([[], 1])
+  })
+
+  for (const [key, value] of Object.entries({
+    args: '-netdev user',
+    net0: 'virtio,bridge=vmbr0',
+    scsi1: 'nas:100/vm-100-disk-0.raw',
+    vmstate: 'nas:100/vm-100-disk-0.raw',
+    onboot: '1',
+    'x,y': '1',
+  })) {
+    it(`accepting ${key} does not let a test guest keep it`, async () => {
+      const {guests} = setUp([{[key]: value}], [key])
+      expect((await guests.isolate(guest(900)))._unsafeUnwrapErr().kind).to.equal('refused')
+    })
+  }
 
   it('deleting a test guest leaves nothing behind, and does not touch other guests', async () => {
     const {did, guests} = setUp()

@@ -10,6 +10,7 @@ const componentSchema = z.object({
   sizeBytes: z.optional(z.int()),
   paths: z.optional(z.array(z.string())),
   identity: text,
+  uid: text,
   mayBeEmpty: flag,
   rootSettings: z.optional(z.array(z.string())),
   database: z.optional(

@@ -13,14 +13,6 @@ export interface ExcludedDisk {
   readonly reason: 'backup=0' | 'bind mount' | 'not asked for'
 }
 
-/**
- * Returns the creation time of a VM in ms since 1970, or 0 if it is unknown, as for containers. Older backups with the
- * same VMID belong to a deleted guest, because Proxmox VE reuses VMIDs.
- */
-export function vmCreationTime({meta}: Readonly<Record<string, unknown>>): number {
-  return Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0) * 1000
-}
-
 export function excludedDisks(type: GuestType, config: Readonly<Record<string, unknown>>): ExcludedDisk[] {
   return Object.entries(config)
     .filter(([key]) => isDiskKey(type, key))

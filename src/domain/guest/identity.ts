@@ -12,13 +12,43 @@ export function identityOf(type: GuestType, config: Config): string {
 }
 
 /**
+ * Returns the creation time of a guest in ms since 1970, or 0 if it is unknown, as for containers before 9.3. Older backups with the
+ * same VMID belong to a deleted guest, because Proxmox VE reuses VMIDs.
+ */
+export function vmCreationTime({meta}: Config): number {
+  return Number(/ctime=(\d+)/.exec(String(meta))?.[1] ?? 0) * 1000
+}
+
+/** Returns the `uid` that Proxmox VE gives a guest since 9.3. An older guest gets it with its next change or backup. */
+export function uidOf({meta}: Config): string | undefined {
+  return /(?:^|,)uid=([^,]+)/.exec(String(meta))?.[1]
+}
+
+/** True if both configurations have the same uid, false if they have different ones, and undefined if one has none. */
+export function haveSameUid(a: Config, b: Config): boolean | undefined {
+  const [uidA, uidB] = [uidOf(a), uidOf(b)]
+  return uidA === undefined || uidB === undefined ? undefined : uidA === uidB
+}
+
+/**
+ * True if a backup belongs to the guest with this configuration. Like `isSameGuest`, but without uids, a backup from
+ * before the guest's creation is another guest's.
+ * @param time when the backup was made, in ISO 8601
+ */
+export function isBackupOf(type: GuestType, config: Config, saved: Config, time: string): boolean {
+  return haveSameUid(config, saved) ?? (Date.parse(time) >= vmCreationTime(config) && isSameGuest(type, config, saved))
+}
+
+/**
  * True if two configurations describe the same guest, e.g. the current one and the one in a backup. VMID and name prove nothing,
  * because Proxmox VE reuses VMIDs and other servers write to the same storage.
  *
- * The UUID decides if both have one. Otherwise one common MAC address is enough, because NICs can be added and removed. The name
+ * The uid decides if both have one, and then the UUID. Otherwise one common MAC address is enough, because NICs can be added and removed. The name
  * decides only if neither configuration has a MAC address.
  */
 export function isSameGuest(type: GuestType, a: Config, b: Config): boolean {
+  const byUid = haveSameUid(a, b)
+  if (byUid !== undefined) return byUid
   const [uuidA, uuidB] = [a, b].map((config) => identityOf('qemu', config).toLowerCase())
   if (uuidA !== '' && uuidB !== '') return uuidA === uuidB
   const [macsA = [], macsB = []] = [a, b].map((config) => macAddresses(config).map((mac) => mac.toLowerCase()))
@@ -29,7 +59,9 @@ export function isSameGuest(type: GuestType, a: Config, b: Config): boolean {
 
 /** Returns the part of a configuration that `isSameGuest` compares. */
 export function identifyingSettings(config: Config): Config {
-  return Object.fromEntries(Object.entries(config).filter(([key]) => /^(?:hostname|name|net\d+|smbios1)$/.test(key)))
+  return Object.fromEntries(
+    Object.entries(config).filter(([key]) => /^(?:hostname|meta|name|net\d+|smbios1)$/.test(key)),
+  )
 }
 
 /** Returns the name of a VM, or the host name of a container. */

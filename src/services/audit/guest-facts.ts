@@ -13,7 +13,7 @@ import {isUsable} from '../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {isOutcomeUnknown} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
-import {isSameGuest} from '../../domain/guest/identity.js'
+import {haveSameUid, isSameGuest, uidOf} from '../../domain/guest/identity.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -69,7 +69,13 @@ export class GuestFactsReader {
     listed: readonly Backup[],
   ): Promise<Pick<GuestFacts, 'backups' | 'foreign'>> {
     const {createdMs, deletedMs} = lifetimeOf(guest, config, this.facts)
-    const foreign = new Set(listed.filter((backup) => timeOf(backup) < createdMs))
+    const foreign = new Set(
+      await this.#ofEarlierGuests(
+        guest,
+        config,
+        listed.filter((backup) => timeOf(backup) < createdMs),
+      ),
+    )
     const inspected = new Map<Backup, InspectedBackup>()
     const inspect = async (backup: Backup): Promise<InspectedBackup> => {
       const result = inspected.get(backup) ?? (await this.#inspect(backup, guest))
@@ -98,6 +104,14 @@ export class GuestFactsReader {
       backups: listed.filter((backup) => !foreign.has(backup)).map((backup) => inspected.get(backup) ?? backup),
       foreign: [...foreign].sort(newestFirst),
     }
+  }
+
+  /** Backups from before a guest's creation are another guest's, unless their uid says otherwise: a restore replaces the creation time. */
+  async #ofEarlierGuests(guest: Guest, config: GuestConfig, early: readonly Backup[]): Promise<readonly Backup[]> {
+    const newest = early.find((backup) => isUsable(backup))
+    if (newest === undefined || uidOf(config) === undefined) return early
+    const {saved = {}} = await this.#inspect(newest, guest)
+    return haveSameUid(config, saved) === true ? [] : early
   }
 
   async #inspect(backup: Backup, guest: Guest): Promise<InspectedBackup> {

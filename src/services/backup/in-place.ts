@@ -1,11 +1,12 @@
-import {excludedDisks, vmCreationTime} from '../../domain/backup/coverage.js'
+import {excludedDisks} from '../../domain/backup/coverage.js'
+import type {RestorePlan} from '../../domain/backup/restore-plan.js'
 import type {SavedConfig} from '../../domain/backup/saved-config.js'
 import {volumesToDelete, type DeletedVolume} from '../../domain/device/deletion.js'
 import {readDisk, type DiskLine} from '../../domain/device/disks.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
-import {guestLabel, topicOf, type Guest} from '../../domain/guest.js'
-import {isSameGuest} from '../../domain/guest/identity.js'
+import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
+import {haveSameUid, isBackupOf, vmCreationTime} from '../../domain/guest/identity.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {PreparedRestore} from './restore-request.js'
 
@@ -20,10 +21,10 @@ export function refusalInPlace(
   const label = guestLabel(target)
   const details = {vmid: target.vmid, node: target.node}
   // Backups are looked up by VMID, so a name can also find the backups of an earlier guest with that VMID.
-  const isFormer = vmCreationTime(config) > Date.parse(backup.time)
-  if (named !== backup.volume && (isFormer || !isSameGuest(target.type, config, saved.values))) {
+  if (named !== backup.volume && !isBackupOf(target.type, config, saved.values, backup.time)) {
+    const isFormer = vmCreationTime(config) > Date.parse(backup.time)
     const why = isFormer
-      ? 'the backup is from an earlier VM with the same VMID'
+      ? `the backup is from an earlier ${guestNoun(target.type)} with the same VMID`
       : `the backup is of another guest with VMID ${target.vmid}`
     return failure('conflict', `cannot overwrite ${label}: ${why}`, {
       hint: `Restore a copy: --as NAME. To overwrite it: homelab proxmox backup restore ${shellWord(backup.volume)} --in-place`,
@@ -73,6 +74,23 @@ export function refusalInPlace(
   }
 
   return undefined
+}
+
+/**
+ * The warning in the plan of a restore that overwrites a guest with the backup of another one.
+ * @param isCertain true if the uids differ. A UUID or MAC address may just have been changed.
+ */
+export function otherGuestWarning(target: Guest, isCertain: boolean): string {
+  return `the backup ${isCertain ? 'is' : 'may be'} of another guest that had the VMID of ${guestLabel(target)}`
+}
+
+/**
+ * Lets a restore overwrite a guest whose uid differs from the backup's. Servers without uids reject the parameter.
+ * @param config the configuration of the guest that is overwritten
+ */
+export function allowingMismatch(plan: RestorePlan, config: Readonly<Record<string, unknown>>): RestorePlan {
+  if (haveSameUid(config, plan.saved.values) !== false) return plan
+  return {...plan, parameters: {...plan.parameters, 'allow-identity-mismatch': true}}
 }
 
 /** The volumes that a restore in place deletes: all of a container, and those of a VM whose slot is in the backup. */

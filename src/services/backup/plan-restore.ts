@@ -17,12 +17,13 @@ import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupInventoryService} from './find.js'
 import {NewGuestService} from '../create/submit.js'
 import {ReachCheck} from '../placement/reach.js'
-import {refusalInPlace, replacedVolumes} from './in-place.js'
+import {allowingMismatch, otherGuestWarning, refusalInPlace, replacedVolumes} from './in-place.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {targetFor, withRoute} from './routed-plan.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
+import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
 
 type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
 
@@ -164,12 +165,21 @@ export class RestorePreparation extends Service {
     const exclusive = await this.volumeUse.requireExclusive(target, replaced, `overwrite ${guestLabel(target)}`)
     if (exclusive.isErr()) return err(exclusive.error)
     const lack = await this.reach.unmetRequirement(node, plan.reach)
+    const isOwn = isBackupOf(target.type, read.value, saved.values, backup.time)
+    const mismatch = isOwn ? [] : [otherGuestWarning(target, haveSameUid(read.value, saved.values) === false)]
     return ok({
       ...base,
+      plan: allowingMismatch(plan, read.value),
       node,
       target,
+      ...defined({targetUid: uidOf(read.value)}),
       running,
-      warnings: [...plan.warnings, ...exclusive.value, ...(lack === undefined ? [] : [`${node}: ${lack}`])],
+      warnings: [
+        ...mismatch,
+        ...plan.warnings,
+        ...exclusive.value,
+        ...(lack === undefined ? [] : [`${node}: ${lack}`]),
+      ],
     })
   }
 }

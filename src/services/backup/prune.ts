@@ -2,9 +2,8 @@ import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
-import {vmCreationTime} from '../../domain/backup/coverage.js'
 import {parseSavedConfig, type SavedConfig} from '../../domain/backup/saved-config.js'
-import {isSameGuest} from '../../domain/guest/identity.js'
+import {isSameGuest, vmCreationTime} from '../../domain/guest/identity.js'
 import {guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {
   decideRetention,

@@ -7,9 +7,9 @@ import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {BackupMade} from './verify.js'
 
-/** True if a restore task failed in its permission checks, which come before it changes anything. */
-export function wasNotPermitted({message}: Failure): boolean {
-  return /only root can set|Permission check failed/.test(message)
+/** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
+export function wasRefused({message}: Failure): boolean {
+  return /only root can set|Permission check failed|backup belongs to another guest/.test(message)
 }
 
 /**

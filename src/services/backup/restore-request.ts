@@ -60,6 +60,8 @@ export interface PreparedRestore {
   readonly placement?: PlacementReport
   /** The guest that a restore in place overwrites. */
   readonly target?: Guest
+  /** Its uid at the time of the plan. */
+  readonly targetUid?: string
   readonly running: boolean
   readonly resources: ClusterResources
   readonly warnings: readonly string[]

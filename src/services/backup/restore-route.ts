@@ -56,7 +56,15 @@ export interface RouteOptions {
 export const SSH_UNCONFIRMED = 'a root shell over SSH could not be confirmed: the test command printed nothing'
 
 /** The options of `qmrestore`. `qm create --archive` also accepts settings. */
-const QMRESTORE_OPTIONS = new Set(['bwlimit', 'force', 'live-restore', 'pool', 'storage', 'unique'])
+const QMRESTORE_OPTIONS = new Set([
+  'allow-identity-mismatch',
+  'bwlimit',
+  'force',
+  'live-restore',
+  'pool',
+  'storage',
+  'unique',
+])
 
 /**
  * Decides how to restore a guest, without reading its archive or changing anything. SSH is only tried if the login is not enough,

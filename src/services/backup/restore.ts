@@ -21,11 +21,13 @@ import {TaskService} from '../task/tasks.js'
 import {RestorePreparation} from './plan-restore.js'
 import type {PreparedRestore, RestoreRequest} from './restore-request.js'
 import {RestoreCompletion} from './complete-restore.js'
-import {afterRollback, withStartHint, wasNotPermitted, withSafetyCopyHint, withLeftovers} from './restore-failures.js'
+import {afterRollback, withStartHint, wasRefused, withSafetyCopyHint, withLeftovers} from './restore-failures.js'
 import {restoreArgv} from './restore-route.js'
 import {startAsRoot} from './root-restore.js'
 import {SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
+import {uidOf} from '../../domain/guest/identity.js'
+import {allowingMismatch} from './in-place.js'
 import type {BackupMade} from './verify.js'
 
 export interface RestoredGuest extends GuestOnNode {
@@ -169,7 +171,7 @@ export class BackupRestoreService extends Service {
       return err(await this.restartAfterFailure(failed, target, running, waitOptions))
     }
 
-    const sent = await this.send(prepared, target.vmid, waitOptions)
+    const sent = await this.send(await this.withLateUid(prepared, target), target.vmid, waitOptions)
     if (sent.isErr()) {
       const untouched = sent.error.kind !== 'outcome-unknown'
       const failed = withSafetyCopyHint(sent.error, copy)
@@ -182,7 +184,7 @@ export class BackupRestoreService extends Service {
     const start = request.start ?? running
     if (ended.isErr() && start && isTaskStillRunning(ended.error))
       return err(withSafetyCopyHint(withStartHint(ended.error, target), copy))
-    if (ended.isErr() && wasNotPermitted(ended.error))
+    if (ended.isErr() && wasRefused(ended.error))
       return err(await this.restartAfterFailure(withSafetyCopyHint(ended.error, copy), target, running, waitOptions))
     // Without an exit status, the task may still be writing to the disks.
     if (ended.isErr() && copy !== undefined && ended.error.details?.['exitStatus'] !== undefined) {
@@ -202,6 +204,13 @@ export class BackupRestoreService extends Service {
     return finished
       .map((done) => ({...done, ...defined({safetyCopy: copy})}))
       .mapErr((failed) => withSafetyCopyHint(failed, copy))
+  }
+
+  /** A guest from before Proxmox VE 9.3 gets its uid from the safety copy, so the plan could not know about the mismatch. */
+  private async withLateUid(prepared: PreparedRestore, target: Guest): Promise<PreparedRestore> {
+    const {plan, targetUid} = prepared
+    if (targetUid !== undefined || uidOf(plan.saved.values) === undefined) return prepared
+    return {...prepared, plan: allowingMismatch(plan, await this.guests.config(target).unwrapOr({}))}
   }
 
   /** Returns a guest to its state before a failed restore task, and describes the outcome. */

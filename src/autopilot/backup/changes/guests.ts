@@ -21,18 +21,28 @@ export interface GuestHistory extends StoredHistory {
  * guest's backups would push the old guest's backups out of retention.
  */
 export function inspectIdentity({components, previous, service}: InspectionContext): FindingDraft[] {
-  const [before, after] = [identifiersOf(previous?.components ?? []), identifiersOf(components)]
-  const isReplaced = before.length > 0 && after.length > 0 && !before.some((identifier) => after.includes(identifier))
-  if (previous === undefined || !isReplaced) return []
+  if (previous === undefined) return []
+  const earlier = previous.components ?? []
+  const isOtherUid = areDisjoint(uidsOf(earlier), uidsOf(components))
+  if ((isOtherUid ?? areDisjoint(identifiersOf(earlier), identifiersOf(components))) !== true) return []
   const draft: FindingDraft = {
     kind: 'guest-replaced',
     subject: subjectSince(service, previous),
     severity: 'notice',
-    message: 'The guest has a different UUID or MAC address than in the previous backup, so it may be a new guest',
+    message: `The guest has a different ${isOtherUid ? 'uid' : 'UUID or MAC address'} than in the previous backup, so it may be a new guest`,
     nextStep: `If data is missing, run: ${restoreCommand(service, previous, false)}`,
     holds: [holdOf(previous)],
   }
   return [draft]
+}
+
+/** Returns undefined if a list is empty, because that proves nothing. */
+function areDisjoint(before: readonly string[], after: readonly string[]): boolean | undefined {
+  return before.length === 0 || after.length === 0 ? undefined : !before.some((value) => after.includes(value))
+}
+
+function uidsOf(components: readonly Component[]): string[] {
+  return components.flatMap(({uid}) => uid ?? [])
 }
 
 function identifiersOf(components: readonly Component[]): string[] {

@@ -20,6 +20,8 @@ export interface Component {
    * - Guest disk: the guest's UUID, or its MAC addresses separated by spaces.
    */
   readonly identity?: string
+  /** Guest disk: the uid that Proxmox VE has given the guest, since 9.3. */
+  readonly uid?: string
   /**
    * Set if it is normal for the component to be empty or to disappear. An example is a Docker volume that was never
    * used.

@@ -4,7 +4,7 @@ import {asSavedValues, rootSettings} from '../../../domain/backup/root-settings.
 import {readDisk, type DiskKind} from '../../../domain/device/disks.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import {topicOf, type Guest} from '../../../domain/guest.js'
-import {identityOf} from '../../../domain/guest/identity.js'
+import {identityOf, uidOf} from '../../../domain/guest/identity.js'
 import {naturalOrder} from '../../../domain/text/natural-order.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
@@ -12,6 +12,7 @@ import type {Pve} from '../../../repositories/pve.js'
 import {passedThroughControllers} from '../../../services/device/controllers.js'
 import {followingMigration} from '../../../services/lookup/follow-guest.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
+import {defined} from '../../../domain/defined.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {Component} from '../../core/settings/component.js'
 
@@ -68,7 +69,7 @@ function diskComponents({type, vmid}: Guest, current: Config, pending: Config): 
       }
 
       const reason = reasons.get(name)
-      if (reason === undefined) return {name, ...(identity !== '' && {identity})}
+      if (reason === undefined) return {name, ...(identity !== '' && {identity}), ...defined({uid: uidOf(current)})}
       if (reason === 'bind mount') return {name, leftOut: REASONS[reason]}
       if (name in pending && !excludedAfterRestart.has(name))
         return {

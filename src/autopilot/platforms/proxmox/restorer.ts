@@ -3,6 +3,10 @@ import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {settingNames} from '../../../domain/backup/root-settings.js'
 import {defined} from '../../../domain/defined.js'
 import {guestLabel, nameOf, type Guest} from '../../../domain/guest.js'
+import {uidOf} from '../../../domain/guest/identity.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {otherGuestWarning} from '../../../services/backup/in-place.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {settingsNeedingRoot, type NodeShell} from '../../../services/backup/restore-route.js'
 import {restoredText, restoreSteps, rootSteps} from '../../../services/backup/restore-text.js'
@@ -85,8 +89,17 @@ function plan(autopilot: Autopilot, service: ServiceSettings, request: RestoreRe
         : `would upload ${backup.volume} to the cluster, and restore it over ${guestLabel(overwritten)}`,
       ...(needs.length > 0 ? rootSteps(overwritten?.node ?? 'its node', recorded) : []),
     ].join('\n')
-    return ok({preview: choice, text, warnings: [], ...confirmationFor(overwritten)})
+    const warnings = overwritten === undefined ? [] : await identityWarnings(pve, overwritten, backup)
+    return ok({preview: choice, text, warnings, ...confirmationFor(overwritten)})
   })
+}
+
+/** Judges a backup whose configuration cannot be read yet by the uid in its receipt. */
+async function identityWarnings(pve: Pve, guest: Guest, {components}: RestoreRequest['backup']): Promise<string[]> {
+  const saved = components?.find(({uid}) => uid !== undefined)?.uid
+  if (saved === undefined) return []
+  const current = uidOf(await pve.repository(GuestRepository).config(guest).unwrapOr({}))
+  return current === undefined || current === saved ? [] : [otherGuestWarning(guest, true)]
 }
 
 /**

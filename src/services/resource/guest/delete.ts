@@ -1,13 +1,13 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 
 import type {Backup} from '../../../domain/backup/backup.js'
-import {excludedDisks, vmCreationTime} from '../../../domain/backup/coverage.js'
+import {excludedDisks} from '../../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {volumesToDelete} from '../../../domain/device/deletion.js'
 import {isCloudInitVolume} from '../../../domain/device/disks.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../../domain/failure.js'
 import {topicOf, type Guest} from '../../../domain/guest.js'
-import {isSameGuest} from '../../../domain/guest/identity.js'
+import {isBackupOf, isSameGuest, uidOf, vmCreationTime} from '../../../domain/guest/identity.js'
 import {keyOf, type Change} from '../../../domain/resource/resource.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -94,9 +94,10 @@ export async function newestBackup(
 ): Promise<Backup | undefined> {
   const listed = await pve.service(BackupInventoryService).list({}, [{type, vmid}])
   const backups = listed.isOk() ? listed.value.backups : []
-  for (const backup of backups.filter(({time}) => Date.parse(time) >= vmCreationTime(config))) {
+  const sinceMs = uidOf(config) === undefined ? vmCreationTime(config) : 0
+  for (const backup of backups.filter(({time}) => Date.parse(time) >= sinceMs)) {
     const saved = await pve.repository(BackupRepository).config(backup.node, backup.volume)
-    if (saved.isOk() && isSameGuest(type, config, parseSavedConfig(saved.value).values)) return backup
+    if (saved.isOk() && isBackupOf(type, config, parseSavedConfig(saved.value).values, backup.time)) return backup
     // Stop if the server does not respond: every further request would also time out.
     if (saved.isErr() && isOutcomeUnknown(saved.error)) break
   }

@@ -6,7 +6,7 @@ import {storageOf, type DiskLine} from '../../../../domain/device/disks.js'
 import {defined} from '../../../../domain/defined.js'
 import type {Failure} from '../../../../domain/failure.js'
 import {isDiskKey} from '../../../../domain/guest-config/keys.js'
-import {isSameGuest} from '../../../../domain/guest/identity.js'
+import {isSameGuest, vmCreationTime} from '../../../../domain/guest/identity.js'
 import {guestLabel, topicOf} from '../../../../domain/guest.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
 import {shellWord} from '../../../../domain/text/shell-words.js'
@@ -135,16 +135,23 @@ function guestWithSameVmid(saved: SavedGuest, reader: ClusterReader) {
     // The guest that occupies the VMID might be an unfinished restore from an earlier recovery. Proxmox VE keeps a
     // restore task running even if the recovery that started it was killed.
     const isRestoring = guest.type === saved.type && isPlaceholder(config)
-    const isSame = isRestoring || (guest.type === saved.type && isSameGuest(saved.type, valuesOf(saved), config))
+    const isSame = isRestoring || (guest.type === saved.type && isRecovered(saved, config))
     return ok({guest, isRestoring, isSame})
   })
+}
+
+/** A guest that was recovered from a backup without a uid has a new one, but still has its creation time. */
+function isRecovered(saved: SavedGuest, config: Readonly<Record<string, unknown>>): boolean {
+  const {meta, ...withoutUid} = valuesOf(saved)
+  if (isSameGuest(saved.type, valuesOf(saved), config)) return true
+  return vmCreationTime({meta}) === vmCreationTime(config) && isSameGuest(saved.type, withoutUid, config)
 }
 
 /**
  * True if a guest's configuration is the placeholder that Proxmox VE writes while restoring it. At first it has only a
  * `create` lock. While a VM's disks are copied, it has only `memory: 128` (see `restore_vma_archive` in qemu-server).
  */
-function isPlaceholder({digest: _digest, ...config}: Readonly<Record<string, unknown>>): boolean {
+function isPlaceholder({digest: _digest, meta: _meta, ...config}: Readonly<Record<string, unknown>>): boolean {
   return config['lock'] === 'create' || (Object.keys(config).length === 1 && Number(config['memory']) === 128)
 }
 

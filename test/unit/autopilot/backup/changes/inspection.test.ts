@@ -642,6 +642,19 @@ describe('inspection of components', () => {
     expect([...kinds(service), ...heldRuns(service)]).to.deep.equal(['guest-replaced notice', 'run5'])
   })
 
+  it('the uid of a guest decides before its MAC addresses, and getting one causes no notice', () => {
+    const service = new InspectedService({isGuest: true})
+    for (const more of [{identity: 'mac1'}, {identity: 'mac1', uid: 'a'}, {identity: 'mac2', uid: 'a'}]) {
+      service.components = [{name: 'rootfs', ...more}]
+      service.nights(1)
+    }
+
+    expect(service.opened).to.have.length(0)
+    service.components = [{name: 'rootfs', identity: 'mac2', uid: 'b'}]
+    service.nights(1)
+    expect(kinds(service)).to.deep.equal(['guest-replaced notice'])
+  })
+
   it('a guest whose backup shrinks below half causes one notice with a hold', () => {
     const guest = new InspectedService({isGuest: true, paths: []})
     guest.nights(5, (night) => (guest.sizeBytes = [1000, 600, 200, 200, 900][night]!))

@@ -4,6 +4,7 @@ import {shellWord} from '../domain/text/shell-words.js'
 import {exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../domain/time/clock.js'
 import {connect, loadContext} from './connect.js'
+import {withoutOpenChoices} from './open-choices.js'
 import {booleanWithValue, takeJsonFields} from './flag-values.js'
 import {globalFlags, type GlobalFlags} from './global-flags.js'
 import {wantsErrorDocument, type OutputFormat, type View} from './output/format.js'
@@ -414,7 +415,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
         // The line above copies only the class's own static members, not inherited ones.
         ...(input.strict !== undefined && {strict: input.strict}),
         args: withoutStdin(input.args),
-        flags: nonGreedy(input.flags),
+        flags: withoutOpenChoices(nonGreedy(input.flags)),
         baseFlags: nonGreedy(input.baseFlags),
       } as Interfaces.Input<F, B, A>,
       argv ?? this.argv,

@@ -76,6 +76,7 @@ export class ApiRepository {
 function withApiHint(failed: Failure): Failure {
   const isUnknownCall = failed.kind === 'not-supported' && failed.details?.['status'] === 501
   if (!isUnknownCall && failed.kind !== 'invalid-parameter') return failed
+  if (failed.details?.['reason'] === 'typo') return failed
   const hint = isUnknownCall
     ? 'Not every release has every path; see: homelab proxmox api paths'
     : 'To list the parameters of this path, run the command with --help'

@@ -91,7 +91,11 @@ export function requestChange(what: string, send: () => Promise<unknown>): Resul
 /** Converts a request error to a failure. The error rules are loaded lazily, because most commands never need them. */
 export async function requestFailure(error: unknown, what: string): Promise<Failure> {
   const {failureFromRequest} = await import('./failure-from-request.js')
-  return failureFromRequest(error, {what})
+  const failed = failureFromRequest(error, {what})
+  if (failed.kind !== 'invalid-parameter') return failed
+  const {typoHint} = await import('./typo-hint.js')
+  const suggestion = typoHint(error)
+  return suggestion === '' ? failed : {...failed, hint: suggestion.trim(), details: {...failed.details, reason: 'typo'}}
 }
 
 function unreadable(what: string, error: z.core.$ZodError): Failure {

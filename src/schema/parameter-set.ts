@@ -33,6 +33,11 @@ export class ParameterSet {
     return this.#properties[key] ?? this.#properties[key.replace(/\d+$/, '[n]')]
   }
 
+  /** Numbered parameters are named like `net[n]`. */
+  names(): string[] {
+    return Object.keys(this.#properties)
+  }
+
   required(): string[] {
     return Object.keys(this.#properties).filter((key) => this.#properties[key]?.optional !== 1)
   }

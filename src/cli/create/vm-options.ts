@@ -2,6 +2,7 @@ import {Flags} from '@oclif/core'
 import {ok} from 'neverthrow'
 import * as z from 'zod/mini'
 import {balloonValue, machineValue, OS_TYPES, SCSI_CONTROLLERS} from '../../domain/create/vm-hardware.js'
+import {openChoiceFlag} from '../open-choices.js'
 import {DISK_FORMATS} from '../../domain/device/disk-spec.js'
 import {textsFlag} from '../flags.js'
 import {keyOption} from './access-flags.js'
@@ -27,11 +28,10 @@ export const vmOptions = {
   }),
   ...inGroup('HARDWARE', {
     'os-type': option(
-      Flags.string({
-        description:
-          'Guest operating system, which determines the hardware defaults. Default: detected from the ISO file name, otherwise l26 (Linux).',
-        options: OS_TYPES,
-      }),
+      openChoiceFlag(
+        'Guest operating system, which determines the hardware defaults. Default: detected from the ISO file name, otherwise l26 (Linux).',
+        OS_TYPES,
+      ),
       specField.text,
       {send: asIs},
     ),
@@ -93,7 +93,7 @@ export const vmOptions = {
       {},
     ),
     scsihw: option(
-      Flags.string({description: 'SCSI controller model. Default: virtio-scsi-single.', options: SCSI_CONTROLLERS}),
+      openChoiceFlag('SCSI controller model. Default: virtio-scsi-single.', SCSI_CONTROLLERS),
       specField.text,
       {send: asIs},
     ),

@@ -6,7 +6,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {parseChecksum, parseImage, type Checksum} from '../../domain/file/image.js'
 import {windowsOn} from '../../domain/create/windows.js'
 import {wireValue} from '../../domain/guest-config/config.js'
-import {configKind, isSecretKey, unknownKey} from '../../domain/guest-config/keys.js'
+import {isRequestParameter, isSecretKey, unknownKey} from '../../domain/guest-config/keys.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {readPairs} from '../guest-config/pairs.js'
 import {readCloudInit} from './cloud-init-flags.js'
@@ -127,7 +127,7 @@ function othersOf(
 ): Result<Record<string, string>, Failure> {
   return Result.combine(
     Object.entries(options).map(([key, value]): Result<readonly [string, string], Failure> => {
-      if (configKind('qemu', key) === undefined) return err(unknownKey('qemu', key))
+      if (isRequestParameter(key)) return err(unknownKey('qemu', key))
       if (key === 'name' || isSecretKey(key)) {
         return fail('usage', `${key} cannot be set this way`, {
           hint: isSecretKey(key) ? 'Pass the password with --password-stdin' : 'Use the NAME argument',

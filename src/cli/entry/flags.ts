@@ -4,6 +4,7 @@ import {ok} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import {flagOf, type EntryField, type EntryKind} from '../../domain/entry/kind.js'
 import {countFlag, parsedBy, textFlag, textsFlag} from '../flags.js'
+import {openChoiceFlag} from '../open-choices.js'
 
 const dayFlag = Flags.custom<Date>({
   helpValue: 'YYYY-MM-DD',
@@ -69,6 +70,6 @@ function flagFor(description: string, {choices, type = 'text'}: EntryField): Int
     case 'list':
       return textFlag(description, 'a,b')
     case 'text':
-      return choices === undefined ? textFlag(description, 'TEXT') : Flags.string({description, options: [...choices]})
+      return choices === undefined ? textFlag(description, 'TEXT') : openChoiceFlag(description, choices)
   }
 }

@@ -30,7 +30,8 @@ const writeFlags = {
   check: Flags.boolean({
     allowNo: true,
     default: true,
-    description: 'Validate the parameters against the API schema before sending the request (default).',
+    description:
+      'Validate the parameters against the API schema before sending the request (default). Servers newer than the bundled schemas validate them alone.',
   }),
   wait: Flags.boolean({description: 'If the request starts a task, wait for the task to finish.'}),
 }
@@ -61,8 +62,8 @@ export abstract class ApiCommand extends BaseCommand {
     const pve = await this.pve()
     const api = pve.repository(ApiRepository)
     if (flags.check === true) {
-      const release = await this.unwrap(pve.service(ReleaseGate).release())
-      await this.unwrap(api.check(method, clean, params, release))
+      const version = await this.unwrap(pve.service(ReleaseGate).version())
+      await this.unwrap(api.check(method, clean, params, version))
     }
 
     if (flags['dry-run'] === true) {

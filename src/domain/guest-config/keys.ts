@@ -49,8 +49,19 @@ export const HIGHEST_INDEX = {...TABLES.lxc.indexed, ...TABLES.qemu.indexed}
 
 const KINDS: readonly ConfigKind[] = ['boolean', 'number', 'text']
 
-/** The latest release whose keys are included. */
-export const KEYS_KNOWN_UP_TO = '9.2'
+/** Parameters that control a request to create or change a guest. They are not part of its configuration. */
+const REQUEST_PARAMETERS = new Set(
+  [
+    'allow-identity-mismatch archive background_delay bwlimit delete digest force ha-managed ignore-unpack-errors',
+    'import-working-storage live-restore node ostemplate password pool restore revert skiplock ssh-public-keys',
+    'start storage unique vmid',
+  ].flatMap((line) => line.split(' ')),
+)
+
+/** True for names that must never be sent as a key: `force` or `delete` would bypass the checks against lost data. */
+export function isRequestParameter(key: string): boolean {
+  return REQUEST_PARAMETERS.has(key)
+}
 
 /** Type of the value of a key; undefined if no release has this key. */
 export function configKind(type: GuestType, key: string): ConfigKind | undefined {

@@ -27,6 +27,12 @@ export interface PoolMembers {
   readonly storages: readonly string[]
 }
 
+/** The members that were read from a pool. */
+export interface FoundPoolMembers extends PoolMembers {
+  /** IDs of members that are neither guests nor storages, such as VNets. */
+  readonly others: readonly string[]
+}
+
 const withMembers = z.looseObject({members: records})
 
 /** Resource pools: `/pools`. */
@@ -39,7 +45,7 @@ export class PoolRepository extends Repository {
   }
 
   /** `GET /pools/{poolid}`, for a nested pool `GET /pools?poolid=…` (both need Pool.Audit). */
-  members(pool: string): ResultAsync<PoolMembers, Failure> {
+  members(pool: string): ResultAsync<FoundPoolMembers, Failure> {
     const what = `read the pool "${pool}"`
     // Nested pools need the parameter, because their names contain `/`. Releases without nested pools only support the path.
     const answer = pool.includes('/')
@@ -77,9 +83,12 @@ export class PoolRepository extends Repository {
   }
 }
 
-function membersFrom(rows: readonly Fields[]): PoolMembers {
+function membersFrom(rows: readonly Fields[]): FoundPoolMembers {
   return {
     vmids: rows.flatMap((row) => (asGuestType(row.type) === undefined ? [] : (asNumber(row.vmid) ?? []))),
     storages: rows.flatMap((row) => (row.type === 'storage' ? (asText(row.storage) ?? []) : [])),
+    others: rows
+      .filter((row) => asGuestType(row.type) === undefined && row.type !== 'storage')
+      .map((row) => asText(row.id) ?? asText(row.type) ?? 'unknown'),
   }
 }

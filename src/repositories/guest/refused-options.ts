@@ -11,7 +11,7 @@ export interface PlannedOptions {
   /** True if the options change an existing guest, e.g. a clone; false if they create one. */
   readonly existing: boolean
   readonly options: GuestOptions
-  /** Release of the server, e.g. `9.1`. */
+  /** Full version of the server, e.g. `9.2.11`. */
   readonly release: string
 }
 
@@ -24,7 +24,7 @@ export interface RefusedOption {
 
 /**
  * Predicts which options the server would reject with "Parameter verification failed", from the API schema of its
- * release. Returns none if the release is newer than every bundled schema.
+ * release. Returns none if no bundled schema describes the server completely.
  */
 export async function refusedOptions({existing, options, release, type}: PlannedOptions): Promise<RefusedOption[]> {
   const path = `/nodes/{node}/${type}`

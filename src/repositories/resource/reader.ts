@@ -3,27 +3,29 @@ import {okAsync, type ResultAsync} from 'neverthrow'
 import type {Parameters, Values} from '../../domain/entry/kind.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {ParameterSet} from '../../schema/parameter-set.js'
-import {PVE_VERSIONS} from '../../schema/release.js'
+import {isDescribed, releaseOfVersion, schemaVersionFor} from '../../schema/release.js'
 import {loadSchema, type Schema} from '../../schema/schema.js'
 import {validateParameters} from '../../schema/validate.js'
 import {errorsByParameter} from '../../proxmox/reply.js'
 import type {EntryRequest} from '../entry.js'
-import {schemaVersionFor, reasonOf} from '../parameter-errors.js'
+import {reasonOf} from '../parameter-errors.js'
 import type {Pve} from '../pve.js'
 import {requestRecord, requestRows} from '../reply.js'
 
 /** The API schema of the server's release. It is loaded once, and shared by all readers. */
 export class ReleaseSchema {
-  /** False for releases newer than all descriptions, whose unknown parameters may be valid. */
+  /** E.g. `9.2`. */
+  readonly release: string
+  /** False for servers newer than all complete descriptions, whose unknown parameters may be valid. */
   readonly isExact: boolean
   readonly #schema: Schema
   readonly #sets = new Map<string, ParameterSet>()
 
-  /** @param release e.g. `9.2` */
-  constructor(readonly release: string) {
-    const version = schemaVersionFor(release, PVE_VERSIONS)
-    this.isExact = version !== undefined
-    this.#schema = loadSchema(version ?? PVE_VERSIONS.at(-1)!)
+  /** @param version of the server, e.g. `9.2.11` */
+  constructor(version: string) {
+    this.release = releaseOfVersion(version)
+    this.isExact = isDescribed(version)
+    this.#schema = loadSchema(schemaVersionFor(version))
   }
 
   /** @param methods e.g. `PUT /storage/{storage}` */

@@ -1,6 +1,7 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {AccessRepository} from '../../repositories/access/access.js'
+import {isDescribed} from '../../repositories/parameter-errors.js'
 import {Service} from '../service.js'
 
 /** A release of Proxmox VE, as `9.1`. */
@@ -8,14 +9,24 @@ export type Release = `${number}.${number}`
 
 /** Refuses features that the server's release does not support yet, before anything is sent. */
 export class ReleaseGate extends Service {
-  #release: ResultAsync<string, Failure> | undefined
+  #version: ResultAsync<string, Failure> | undefined
 
   private readonly access = this.pve.repository(AccessRepository)
 
-  /** Release of the server, e.g. `8.4`. It is read only once. */
+  /** Full version of the server, e.g. `8.4.1`. It is read only once. */
+  version(): ResultAsync<string, Failure> {
+    this.#version ??= this.access.version()
+    return this.#version
+  }
+
+  /** Release of the server, e.g. `8.4`. */
   release(): ResultAsync<string, Failure> {
-    this.#release ??= this.access.version().map((version) => version.split('.').slice(0, 2).join('.'))
-    return this.#release
+    return this.version().map((version) => version.split('.').slice(0, 2).join('.'))
+  }
+
+  /** True if the bundled schemas know everything that this server accepts. Otherwise, only the server may refuse a request. */
+  isDescribed(): ResultAsync<boolean, Failure> {
+    return this.version().map(isDescribed)
   }
 
   /**

@@ -17,6 +17,8 @@ export interface PoolContent extends Pool {
   /** Guest names, or VMIDs for unnamed guests. */
   readonly guests: readonly string[]
   readonly storages: readonly string[]
+  /** IDs of members that are neither guests nor storages, such as VNets. Absent if there are none. */
+  readonly others?: readonly string[]
 }
 
 /** Members to add or remove, excluding those that need no change. */
@@ -41,12 +43,13 @@ export class PoolService extends Service {
       this.pools.list(),
       this.pools.members(name),
       this.cluster.resources('vm'),
-    ] as const).map(([pools, {storages, vmids}, {guests}]) =>
+    ] as const).map(([pools, {others, storages, vmids}, {guests}]) =>
       defined({
         name,
         comment: pools.find((pool) => pool.name === name)?.comment,
         guests: vmids.map((vmid) => guests.find((guest) => guest.vmid === vmid)?.name ?? String(vmid)),
         storages: [...storages],
+        others: others.length > 0 ? others : undefined,
       }),
     )
   }

@@ -81,7 +81,7 @@ export class EntryService extends Service {
         hint: `Proxmox VE would rename it, and rules with your spelling would not find it. Use "${id.toLowerCase()}"`,
       })
     const request = this.entries.requestFor(kind, place, 'post', id, {...parameters, ...secrets})
-    const checked = await this.releases.release().andThen((release) => this.entries.check(kind, id, request, release))
+    const checked = await this.releases.version().andThen((release) => this.entries.check(kind, id, request, release))
     if (checked.isErr()) return err(checked.error)
     if (kind.isNumbered !== true) {
       const all = await this.list(kind, place)
@@ -103,7 +103,7 @@ export class EntryService extends Service {
     id: string,
     {parameters, secrets = {}, unset = []}: EntrySettings,
   ): Promise<Result<EntryPlan, Failure>> {
-    const [release, found] = [await this.releases.release(), await this.find(kind, place, id)]
+    const [release, found] = [await this.releases.version(), await this.find(kind, place, id)]
     if (release.isErr()) return err(release.error)
     if (found.isErr()) return err(found.error)
     const {entry, row} = found.value
@@ -136,7 +136,7 @@ export class EntryService extends Service {
   }
 
   planDelete(kind: EntryKind, place: Place, id: string): ResultAsync<EntryPlan, Failure> {
-    return this.releases.release().andThen((release) =>
+    return this.releases.version().andThen((release) =>
       this.find(kind, place, id).map(async ({entry, row}) => {
         const request = this.entries.requestFor(kind, place, 'delete', entry.id ?? '', {}, row)
         const plan = this.planFor(kind, 'delete', id, await this.entries.withDigest(request, row, release))

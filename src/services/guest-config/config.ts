@@ -5,8 +5,8 @@ import {
   configKind,
   isCloudInitKey,
   isDiskKey,
+  isRequestParameter,
   isSecretKey,
-  KEYS_KNOWN_UP_TO,
   unknownKey,
 } from '../../domain/guest-config/keys.js'
 import {volumesToDelete} from '../../domain/device/deletion.js'
@@ -34,7 +34,7 @@ import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {ConfigRepository, type PendingField} from '../../repositories/guest/config.js'
 import type {ConfigView} from '../../repositories/guest/guests.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
-import {compareReleases, ReleaseGate} from '../access/release.js'
+import {ReleaseGate} from '../access/release.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
@@ -156,15 +156,16 @@ export class ConfigService extends Service {
 
     if (removals.length + Object.keys(set).length + Object.keys(request.secrets ?? {}).length === 0)
       return failAsync('usage', 'nothing to change', {hint: 'Give key=value, --delete KEY or --revert KEY'})
-    const strange = [...Object.keys(set), ...removals].find((key) => configKind(type, key) === undefined)
+    const keys = [...Object.keys(set), ...removals]
+    const parameter = keys.find(isRequestParameter)
+    if (parameter !== undefined) return errAsync(unknownKey(type, parameter))
+    const strange = keys.find((key) => configKind(type, key) === undefined)
     const checked = {...request, set}
     if (strange === undefined) return okAsync(checked)
-    // A newer release may support keys that are unknown here, so the server decides.
+    // A newer server may support keys that are unknown here, so it decides.
     return this.releases
-      .release()
-      .andThen((release) =>
-        compareReleases(release, KEYS_KNOWN_UP_TO) > 0 ? okAsync(checked) : errAsync(unknownKey(type, strange)),
-      )
+      .isDescribed()
+      .andThen((isDescribed) => (isDescribed ? errAsync(unknownKey(type, strange)) : okAsync(checked)))
   }
 
   /**
@@ -221,7 +222,7 @@ export class ConfigService extends Service {
     const name = String(after)
     return this.cluster.current({}).andThen(({guests}) => {
       const others = guests.filter((guest) => guest.vmid !== vmid)
-      const warnings = nameWarnings(name, others)
+      const warnings = [...(delta.warnings ?? []), ...nameWarnings(name, others)]
       const free = allowDuplicate ? ok(undefined) : checkNewNames([name], others)
       return free.map(() => ({...delta, isUnique: !allowDuplicate, ...(warnings.length > 0 && {warnings})}))
     })
@@ -376,9 +377,11 @@ function deltaOf(reading: ConfigReading, request: ConfigRequest, pending: readon
   for (const key of deletions) changes.push(difference(key, values[key], undefined))
   const reverted = pending.filter((value) => (request.revert ?? []).includes(value.key) && hasPendingChange(value))
   for (const {key, value} of reverted) changes.push(difference(key, values[key], value))
+  const warnings = typoWarnings(reading, request)
   return {
     reading,
     changes,
+    ...(warnings.length > 0 && {warnings}),
     update: {
       ...set,
       ...request.secrets,
@@ -388,6 +391,16 @@ function deltaOf(reading: ConfigReading, request: ConfigRequest, pending: readon
     },
     inTask: guest.type === 'qemu' && [...Object.keys(set), ...deletions].some((key) => isDiskKey('qemu', key)),
   }
+}
+
+/** The server never sees a dry run, or the removal of a key that is not set, so it cannot report their typos. */
+function typoWarnings({guest, values}: ConfigReading, request: ConfigRequest): string[] {
+  return [...Object.keys(request.set), ...(request.delete ?? []), ...(request.revert ?? [])]
+    .filter((key) => values[key] === undefined && configKind(guest.type, key) === undefined)
+    .flatMap((key) => {
+      const meant = unknownKey(guest.type, key).details?.['suggestion']
+      return typeof meant === 'string' ? [`"${key}" is not a known key. Did you mean ${meant}?`] : []
+    })
 }
 
 /** The key of a guest's name. */

@@ -28,8 +28,8 @@ export class Readers extends Service {
   open(): ResultAsync<ClusterReader, Failure> {
     this.#api ??= this.pve
       .service(ReleaseGate)
-      .release()
-      .map((release) => new ReleaseSchema(release))
+      .version()
+      .map((version) => new ReleaseSchema(version))
     return this.#api.map((api) => new ClusterReader(this.pve, api))
   }
 }

@@ -272,7 +272,9 @@ function possibleChange(
   const options = [...known.changeable, 'bwlimit', 'content', 'nodes'].sort()
   const suitable = [...known.required, ...known.fixed, ...known.changeable, ...known.secret, ...REMOVABLE]
   for (const option of [...Object.keys(values), ...remove]) {
-    if (!suitable.includes(option) || (option === 'shared' && known.shared !== 'as-defined')) {
+    // A storage may have options that are unknown here.
+    const isSuitable = suitable.includes(option) || Object.hasOwn(definition.options, option)
+    if (!isSuitable || (option === 'shared' && known.shared !== 'as-defined')) {
       return fail('usage', `cannot change "${option}" of a storage of type ${type}`, {
         hint: `${didYouMean(option, options)}Options that can change: ${options.join(', ')}`,
         details: {field: option, type},

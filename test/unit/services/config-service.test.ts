@@ -5,6 +5,7 @@ import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import {ConfigRepository, type PendingField} from '../../../src/repositories/guest/config.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
+import {isDescribed} from '../../../src/schema/release.js'
 import {ReleaseGate} from '../../../src/services/access/release.js'
 import {ConfigService, type ConfigChange, type ConfigRequest} from '../../../src/services/guest-config/config.js'
 import {StubPve} from '../../helpers/stub-pve.js'
@@ -23,7 +24,7 @@ interface Course {
 }
 
 function setUp({configs = [{memory: 512}], pending = [], sent, status = 'running'}: Course = {}, release = '9.2') {
-  const pve = new StubPve().with(ReleaseGate, {release: () => okAsync(release)})
+  const pve = new StubPve().with(ReleaseGate, {isDescribed: () => okAsync(isDescribed(release))})
   const [configurations, guests] = [pve.stub(ConfigRepository), pve.stub(GuestRepository)]
   let read = 0
   guests.config.callsFake(() => okAsync({digest: 'd1', ...configs[Math.min(read++, configs.length - 1)]}))
@@ -124,6 +125,8 @@ describe('changing a configuration', () => {
     ['a name that is none', {set: {name: 'a b'}}, 'usage'],
     ['an unknown key', {set: {nonsense: '1'}}, 'usage', '9.2'],
     ['a key of a release that came later', {set: {nonsense: '1'}}, 'ok', '9.3'],
+    ['a key of an update that came later', {set: {nonsense: '1'}}, 'ok', '9.2.40'],
+    ['a parameter of the request on a newer server', {set: {delete: 'scsi0'}}, 'usage', '9.3'],
   ] as [string, ConfigRequest, string, string?][]) {
     it(`${end === 'ok' ? 'accepts' : 'refuses'} ${title}`, async () => {
       const checked = await setUp({}, release).service.check('qemu', request)

@@ -12,8 +12,8 @@ describe('pools', () => {
     const pve = new StubPve()
     const pools = pve.stub(PoolRepository)
     pools.list.returns(okAsync([{name: 'lab10'}, {name: 'lab2', comment: 'to play with'}]))
-    pools.members.withArgs('lab10').returns(okAsync({vmids: [], storages: ['nas']}))
-    pools.members.withArgs('lab2').returns(okAsync({vmids: [100, 101], storages: []}))
+    pools.members.withArgs('lab10').returns(okAsync({vmids: [], storages: ['nas'], others: []}))
+    pools.members.withArgs('lab2').returns(okAsync({vmids: [100, 101], storages: [], others: []}))
     expect((await pve.service(PoolService).list())._unsafeUnwrap()).to.deep.equal([
       {name: 'lab2', comment: 'to play with', guestCount: 2, storageCount: 0},
       {name: 'lab10', guestCount: 0, storageCount: 1},
@@ -28,10 +28,20 @@ describe('pools', () => {
     expect((await pve.service(PoolService).list())._unsafeUnwrapErr().message).to.equal('no answer')
   })
 
+  it('a pool shows members of other types', async () => {
+    const pve = new StubPve()
+    const pools = pve.stub(PoolRepository)
+    pools.list.returns(okAsync([{name: 'lab'}]))
+    pools.members.returns(okAsync({vmids: [], storages: [], others: ['network/vnet/lab']}))
+    pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests: []} as never))
+    const pool = (await pve.service(PoolService).show('lab'))._unsafeUnwrap()
+    expect(pool.others).to.deep.equal(['network/vnet/lab'])
+  })
+
   it('pools add and remove only the guests and storages that differ', async () => {
     const pve = new StubPve()
     const pools = pve.stub(PoolRepository)
-    pools.members.returns(okAsync({vmids: [100], storages: ['nas']}))
+    pools.members.returns(okAsync({vmids: [100], storages: ['nas'], others: []}))
     pools.changeMembers.returns(okAsync(undefined) as never)
     const guests = [100, 101].map((vmid) => ({vmid, name: `g${vmid}`, type: 'qemu', tags: [], template: false}))
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], storages: [], guests} as never))

@@ -11,6 +11,7 @@ export default class PoolShow extends BaseCommand<PoolContent> {
     const {args} = await this.parse(PoolShow)
     const pool = await this.unwrap((await this.use(PoolService)).show(args.pool))
     const columns = [{key: 'name'}, {key: 'comment'}, {key: 'guests'}, {key: 'storages'}]
+    if (pool.others !== undefined) columns.push({key: 'others'})
     return this.present(pool, {columns})
   }
 }

@@ -16,13 +16,15 @@ const sortedList = (text: string): string => [...new Set(splitList(text))].sort(
 function assessDeletion({id}: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {reader} = context
   return safeTry(async function* () {
-    const {vmids} = yield* reader.pve.repository(PoolRepository).members(id)
+    const {others, vmids} = yield* reader.pve.repository(PoolRepository).members(id)
     const pools = (yield* reader.rows(POOL.path)).map(({poolid}) => String(poolid))
     const guests = vmids.filter((vmid) => stillUses(plannedGuest(context, String(vmid)), 'pool', id))
     const inner = pools.filter(
       (name) => name.startsWith(`${id}/`) && plannedFor(context, 'pool', name)?.action !== 'delete',
     )
-    return ok(refuseIfUsed([...guests.map((vmid) => `guest ${vmid}`), ...inner.map((name) => `pool ${name}`)]))
+    return ok(
+      refuseIfUsed([...guests.map((vmid) => `guest ${vmid}`), ...inner.map((name) => `pool ${name}`), ...others]),
+    )
   })
 }
 

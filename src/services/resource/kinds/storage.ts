@@ -83,7 +83,7 @@ function typeOptions(name: string): string[] {
   return [...required, ...fixed, ...changeable]
 }
 
-function assessSettings({action, id, keys, present, settings}: Change): Assessment {
+function assessSettings({action, id, keys, present, settings}: Change, {reader}: PlanContext): Assessment {
   const name = String(settings['type'])
   const type = storageTypeOf(name)
   const isNew = action === 'create'
@@ -94,7 +94,9 @@ function assessSettings({action, id, keys, present, settings}: Change): Assessme
       ? checkStorageValues(name, type, {content: String(settings['content'])})
       : undefined
   const ofOtherTypes = STORAGE_TYPES.flatMap(typeOptions).filter((key) => !typeOptions(name).includes(key))
-  const foreign = keys.filter((key) => type !== undefined && key in settings && ofOtherTypes.includes(key))
+  // On a newer server, a type may have gained an option of another.
+  const isKnown = type !== undefined && reader.api.isExact
+  const foreign = keys.filter((key) => isKnown && key in settings && ofOtherTypes.includes(key))
   const recreate = 'Keep the current value, or delete the storage and create it again'
   return combined([
     ...missing.map((key) => refuse(`is required for the type ${name}`, `Set ${key} in the file`, key)),
@@ -171,7 +173,7 @@ export const STORAGE_KIND: ResourceKind = new ConfigResource(STORAGE, {
   rank: ({settings}) => Number('base' in settings),
   toSend: (change) => (SHARED_TYPES.has(String(change.settings['type'])) ? without(change, 'shared') : change),
   assess(change, context) {
-    if (change.action !== 'delete') return assessSettings(change)
+    if (change.action !== 'delete') return assessSettings(change, context)
     return change.id === 'local' ? refuseDeletion(change) : assessDeletion(change, context)
   },
 })

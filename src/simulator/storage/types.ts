@@ -43,7 +43,7 @@ const FILE_FEATURES: FeatureTable = {
 const RAW = ['raw']
 const ZFS = ['raw', 'subvol']
 
-const TYPES = dictionary<StorageType>({
+export const TYPES = dictionary<StorageType>({
   dir: {
     layout: 'file',
     content: [...FILE_CONTENT, 'none'],

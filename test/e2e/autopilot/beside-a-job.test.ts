@@ -14,6 +14,7 @@ import AutopilotServe from '../../../src/commands/autopilot/serve.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
+import {NEW_STORAGE, playNextRelease} from '../../helpers/next-release.js'
 import {runCommand} from '../../helpers/run-command.js'
 import {scaled} from '../../helpers/scale.js'
 
@@ -86,6 +87,26 @@ describe('the autopilot beside a backup job that prunes', function () {
       await autopilot.part(Outbox).deliver()
     }
   }
+
+  it('backs up and tests guests each night on an invented Proxmox VE 11.0', async () => {
+    const plain = fixtureWithJob('nas')
+    const fixture = {...plain, backupJobs: [], storages: [...plain.storages!, NEW_STORAGE]}
+    lab = await DeployedLab.start({pveVersion: '9.3', speed: 'stepped', fixture})
+    lab.archives.contents = undefined
+    playNextRelease(lab.cluster.simulator)
+    lab.laptop.write('homelab-autopilot.yaml', 'guests: all\nbackup: {storage: nas}\nservices: []\n', 0o600)
+
+    await serve(lab.laptop.path, async (autopilot) => {
+      // The tests start after the first backups, with one guest each night.
+      await passDays(autopilot, VMIDS.length + 2)
+      const guests = serviceStatus(autopilot, autopilot.timing.now()).filter(({backup}) => backup !== 'off')
+      expect(guests.map(({problem, state}) => problem ?? state)).to.deep.equal(VMIDS.map(() => 'ok'))
+      expect(guests.map(({notTestable, restoreTest}) => notTestable ?? restoreTest)).to.deep.equal(
+        VMIDS.map(() => 'ok'),
+      )
+      expect(alerts).to.deep.equal([])
+    })
+  })
 
   for (const storage of ['nas', 'pbs']) {
     for (const isDeployed of [false, true]) {

@@ -5,7 +5,7 @@ import {loadSchema} from '../schema/schema.js'
 import {routes} from './api/routes.js'
 import {startBackupScheduler} from './backup/scheduler.js'
 import {Faults} from './faults/faults.js'
-import {findFixture, loadFixture, upgradeWorld} from './fixtures/load.js'
+import {defaultRelease, findFixture, loadFixture, upgradeWorld} from './fixtures/load.js'
 import {frontDoorChecks} from './front-door/checks.js'
 import {startHighAvailability} from './ha/start.js'
 import {startGuestsAtBoot} from './bulk/start-at-boot.js'
@@ -25,6 +25,7 @@ export interface SimulatorOptions {
   readonly name?: string
   /** `demo`, `demo-backups`, `home`, `recorded`, `recorded-offline-nodes`, `recorded-cluster`, `empty`, a JSON file, or the data itself. */
   readonly fixture?: Fixture | string
+  /** Default: 9.3, or 8.4 for the recorded fixtures. */
   readonly pveVersion?: '8.4' | '9.2' | '9.3'
   /** Virtual seconds per real second, `instant`, or `stepped` (time only passes with `advance`). Default 1. */
   readonly speed?: number | 'instant' | 'stepped'
@@ -108,7 +109,7 @@ class RunningSimulator implements Simulator {
   constructor(private readonly options: SimulatorOptions) {
     this.name = options.name ?? 'simulator'
     this.fixture = options.fixture ?? 'demo'
-    const version: PveVersion = options.pveVersion ?? '8.4'
+    const version: PveVersion = options.pveVersion ?? defaultRelease(this.fixture)
     const directory = options.directory === undefined ? undefined : join(options.directory, 'state')
     this.world = openWorld(loadSchema(version), clockMode(options.speed), directory)
     this.resumed = this.world.store.of('meta').has('world')

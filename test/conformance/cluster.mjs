@@ -391,7 +391,12 @@ class Course {
 async function play(recording, recordings) {
   const {steps} = recording
   const dead = deadNodes(steps)
-  const sim = await startSimulator({fixture: startingFixture(recording, recordings), speed: 'stepped', offline: dead})
+  const sim = await startSimulator({
+    fixture: startingFixture(recording, recordings),
+    pveVersion: '8.4',
+    speed: 'stepped',
+    offline: dead,
+  })
   seedResources(sim.world, steps)
   seedHistory(sim.world, recording)
   for (const node of dead) sim.world.store.of('nodes').update(node, {expired: true})

@@ -9,7 +9,7 @@ const AGENT = '/nodes/pve1/qemu/100/agent'
 describe('the agent of a simulated guest over HTTPS', () => {
   let simulator: Simulator
   before(async () => {
-    simulator = await startSimulator({fixture: 'demo', speed: 'instant'})
+    simulator = await startSimulator({fixture: 'demo', pveVersion: '8.4', speed: 'instant'})
   })
   afterEach(() => simulator.reset())
   after(() => simulator.stop())
@@ -36,7 +36,7 @@ describe('the agent of a simulated guest over HTTPS', () => {
 describe('a simulated agent that refuses', () => {
   let simulator: Simulator
   before(async () => {
-    simulator = await startSimulator({fixture: 'demo', speed: 'instant'})
+    simulator = await startSimulator({fixture: 'demo', pveVersion: '8.4', speed: 'instant'})
   })
   afterEach(() => simulator.reset())
   after(() => simulator.stop())

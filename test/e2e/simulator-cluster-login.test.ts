@@ -20,6 +20,7 @@ describe('logins in a cluster', () => {
 
   before(async () => {
     simulator = await startSimulator({
+      pveVersion: '8.4',
       fixture: 'recorded-cluster',
       speed: 'stepped',
       interference: {

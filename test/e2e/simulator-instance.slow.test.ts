@@ -84,7 +84,7 @@ describe('simulator commands', () => {
       expect(json().error.hint, flag).to.match(/homelab simulator (stop|fault add node-offline) --name test/)
     }
 
-    expect((await simulator('start', '--pve-version', '8.4', '--speed', 'instant')).json()).to.deep.equal(first)
+    expect((await simulator('start', '--pve-version', '9.3', '--speed', 'instant')).json()).to.deep.equal(first)
     await simulator('stop')
     expect((await start('--offline', 'pve2')).json().error.hint).to.contain(
       'fault add node-offline --name test --node pve2',

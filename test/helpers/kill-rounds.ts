@@ -74,7 +74,7 @@ export async function killRounds({
 }
 
 async function start(stateDir: string): Promise<{options: SimulatorClientOptions; agent: https.Agent; pid: number}> {
-  const record = (await startInstance(stateDir, NAME, {fixture: 'empty', speed: 'instant'})).match(
+  const record = (await startInstance(stateDir, NAME, {fixture: 'empty', pveVersion: '8.4', speed: 'instant'})).match(
     (started) => started,
     (failed) => {
       throw new Error(failed.message)

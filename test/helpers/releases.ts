@@ -1,5 +1,5 @@
-type Releases = readonly ('8.4' | '9.2')[]
-const all: Releases | undefined = process.env['ALL_RELEASES'] ? ['8.4', '9.2'] : undefined
+type Releases = readonly ('8.4' | '9.2' | '9.3')[]
+const all: Releases | undefined = process.env['ALL_RELEASES'] ? ['8.4', '9.2', '9.3'] : undefined
 
 /** For tests of behavior that all Proxmox VE releases share. `ALL_RELEASES=1` runs them on each release. */
 export const RELEASES: Releases = all ?? ['8.4']

@@ -16,7 +16,7 @@ describe('everyday work on a cluster', () => {
   const run = (line: string) => succeeds(cluster.run(['proxmox', ...line.split(' ')]))
   const json = async (line: string) => (await run(`${line} --json`)).json()
 
-  beforeEach(async () => void (cluster = await startCluster()))
+  beforeEach(async () => void (cluster = await startCluster({pveVersion: '9.3'})))
   afterEach(() => cluster.stop())
 
   it('vm create clones a template by name, with a free VMID on the node with the most free memory', async () => {
@@ -62,7 +62,7 @@ describe('everyday work on an overcommitted mini-PC', () => {
   const run = (line: string) => succeeds(cluster.run(['proxmox', ...line.split(' ')]))
   const value = async (line: string) => (await run(line)).stdout.trim()
 
-  before(async () => void (cluster = await startCluster({fixture: 'home'})))
+  before(async () => void (cluster = await startCluster({fixture: 'home', pveVersion: '9.3'})))
   after(() => cluster.stop())
 
   it('creates, snapshots, backs up, deletes and restores guests without further flags', async () => {

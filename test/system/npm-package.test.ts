@@ -171,7 +171,7 @@ describe('the npm package', () => {
         })`
       fs.writeFileSync(path.join(project, 'main.js'), program)
       const {status, stderr, stdout} = run(process.execPath, ['main.js'], project)
-      expect({status, stderr, stdout}).to.deep.equal({status: 0, stderr: '', stdout: '200 8.4\n'})
+      expect({status, stderr, stdout}).to.deep.equal({status: 0, stderr: '', stdout: '200 9.3\n'})
     })
 
     it('the package includes type declarations', () => {

@@ -88,7 +88,7 @@ describe('third-party API clients', () => {
 
   beforeEach(async () => {
     folder = mkdtempSync(path.join(tmpdir(), 'homelab-clients-'))
-    simulator = await startSimulator({fixture: 'demo', speed: 'instant'})
+    simulator = await startSimulator({fixture: 'demo', pveVersion: '8.4', speed: 'instant'})
     const iso = path.join(folder, 'small.iso')
     writeFileSync(iso, Buffer.alloc(300_000, 'iso'))
     token = {

@@ -29,7 +29,7 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
       helpValue: 'NAME|FILE',
     }),
     'pve-version': Flags.option({options: ['8.4', '9.2', '9.3'] as const})({
-      description: 'Proxmox VE version to simulate. Default: 8.4.',
+      description: 'Proxmox VE version to simulate. Default: 9.3, or 8.4 for the recorded fixtures.',
     }),
     speed: speedFlag({
       description:

@@ -8,13 +8,13 @@ import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 
 import {defined} from '../../domain/defined.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
-import {findFixture} from '../fixtures/load.js'
+import {defaultRelease, findFixture} from '../fixtures/load.js'
 import {askControl, type ControlRequest, type ControlSuccess} from './control.js'
 import {InstanceFiles, type InstanceOptions, type InstanceRecord} from './instance-files.js'
 
 import type {ActiveFault} from '../faults/fault.js'
 
-const DEFAULTS: InstanceOptions = {fixture: 'demo', pveVersion: '8.4', speed: 1, port: 0, offline: []}
+const DEFAULTS: Omit<InstanceOptions, 'pveVersion'> = {fixture: 'demo', speed: 1, port: 0, offline: []}
 const NAME = /^[A-Za-z0-9][\w.-]{0,62}$/
 /** Time limit for stopping a simulator, in ms. After that, its process is killed. */
 const STOP_MS = 10_000
@@ -87,7 +87,8 @@ export function prepareInstance(
       return failAsync('conflict', `the simulator ${name} resumes from its saved state`, {
         hint: `Start it without --offline, and then: ${offlineCommand(name, request.offline)}`,
       })
-    const {fixture, pveVersion, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...defined(request)}
+    const {fixture, speed, port, offline} = {...DEFAULTS, ...(resume && record), ...defined(request)}
+    const pveVersion = request.pveVersion ?? (resume ? record.pveVersion : defaultRelease(fixture))
     const options = {fixture, pveVersion, speed, offline, port: request.port ?? (record ? 0 : port)}
     if (resume && request.pveVersion !== undefined && request.pveVersion !== record.pveVersion) {
       return failAsync('conflict', `the state of the simulator ${name} is for Proxmox VE ${record.pveVersion}`, {

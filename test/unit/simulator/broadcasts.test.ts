@@ -220,7 +220,7 @@ describe('a simulator whose time is instant', () => {
   const create = {vmid: '100', name: 'web'}
 
   it('at instant speed, new statistics arrive a moment later', async () => {
-    const simulator = await startSimulator({fixture: 'empty', speed: 'instant'})
+    const simulator = await startSimulator({fixture: 'empty', pveVersion: '8.4', speed: 'instant'})
     const {ask, exitStatus} = clientOf(simulator)
     const listed = async () => (await ask('GET', '/cluster/resources', {type: 'vm'})).data[0]
     await exitStatus((await ask('POST', '/nodes/pve1/qemu', create)).data)
@@ -230,7 +230,7 @@ describe('a simulator whose time is instant', () => {
   })
 
   it('a test can hold statistics back and release them', async () => {
-    const simulator = await startSimulator({fixture: 'demo', speed: 'instant', holdUpdates: true})
+    const simulator = await startSimulator({fixture: 'demo', pveVersion: '8.4', speed: 'instant', holdUpdates: true})
     const {ask, exitStatus} = clientOf(simulator)
     const listed = async (vmid: number) =>
       (await ask('GET', '/cluster/resources', {type: 'vm'})).data.find((entry: Answer) => entry.vmid === vmid)
@@ -253,7 +253,7 @@ describe('a simulator whose time is instant', () => {
   })
 
   it('a node whose pvestatd hangs is unknown until it continues', async () => {
-    const simulator = await startSimulator({fixture: 'demo', speed: 'instant'})
+    const simulator = await startSimulator({fixture: 'demo', pveVersion: '8.4', speed: 'instant'})
     const {ask} = clientOf(simulator)
     const status = async () =>
       (await ask('GET', '/nodes')).data.find(({node}: Answer) => node === 'pve2').status as string

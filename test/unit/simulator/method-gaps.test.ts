@@ -1,12 +1,13 @@
 import {expect} from 'chai'
 import {readFileSync} from 'node:fs'
 
+import {isAtLeast, PVE_VERSIONS} from '../../../src/schema/release.js'
 import {loadSchema} from '../../../src/schema/schema.js'
 import {routes} from '../../../src/simulator/api/routes.js'
 import {methodGaps} from '../../../src/simulator/kernel/method-gaps.js'
 
 describe('the methods of the API', () => {
-  const schemas = [loadSchema('8.4'), loadSchema('9.2')]
+  const schemas = PVE_VERSIONS.filter((version) => isAtLeast(version, '8.4')).map(loadSchema)
 
   it('every API method is simulated or documented as a gap (node --import tsx scripts/docs/simulator-gaps.mjs)', () => {
     const text = readFileSync(new URL('../../../docs/guides/automation/simulator.md', import.meta.url), 'utf8')

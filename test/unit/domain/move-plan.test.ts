@@ -7,7 +7,12 @@ import {PLACEMENT_POLICY} from '../../../src/domain/placement/reach.js'
 import {NO_HA_RULES, type HaRules} from '../../../src/domain/placement/ha-rules.js'
 import {planMoves, type MoveOptions} from '../../../src/domain/migration/plan.js'
 import {placementReason} from '../../../src/domain/placement/placement.js'
-import {runningMemory, type PlacementFacts, type PlacementGuest, type PlacementNode} from '../../../src/domain/placement/facts.js'
+import {
+  runningMemory,
+  type PlacementFacts,
+  type PlacementGuest,
+  type PlacementNode,
+} from '../../../src/domain/placement/facts.js'
 import {planRebalance} from '../../../src/domain/migration/rebalance.js'
 import {planDrain} from '../../../src/domain/migration/drain.js'
 import type {DrainStep} from '../../../src/domain/migration/journal.js'

@@ -172,13 +172,15 @@ function copyOf(copy: DestinationSettings): object {
 }
 
 function restoreTestsOf(tests: RestoreTestSettings): object {
-  const {delayMs, keep, onFailure, onSuccess, perRound, schedule, storage, targetMs, vmids, ...rest} = tests
+  const {acceptedKeys, delayMs, keep, onFailure, onSuccess, perRound, schedule, storage, targetMs, vmids, ...rest} =
+    tests
   assertComplete(rest)
   return {
     schedule,
     random_services: perRound,
     vmid_range: `${vmids.first}-${vmids.last}`,
     storage,
+    accept_keys: acceptedKeys,
     rto_target_minutes: targetMs && targetMs / MINUTE_MS,
     cleanup_after_test: !keep,
     cleanup_delay_minutes: delayMs / MINUTE_MS,

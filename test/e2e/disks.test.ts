@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {stepsOn} from '../helpers/guest-steps.js'
 import {DISK_STORAGES, storageFixture, type DiskStorage} from '../helpers/storage-fixture.js'
-import {RELEASES} from '../helpers/releases.js'
+import {RELEASES, type Release} from '../helpers/releases.js'
 
 const GIB = 2 ** 30
 
@@ -12,7 +12,7 @@ describe('disks', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (storage: DiskStorage, pveVersion: '8.4' | '9.2' = '9.2') => {
+  const open = async (storage: DiskStorage, pveVersion: Release = '9.2') => {
     cluster = await startCluster({fixture: storageFixture(storage), pveVersion})
   }
 

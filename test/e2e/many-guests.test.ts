@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {lab, RequestCounter} from '../helpers/lab.js'
 import {clientOf} from '../helpers/simulator-client.js'
-import {RELEASES} from '../helpers/releases.js'
+import {RELEASES, type Release} from '../helpers/releases.js'
 
 /** How many requests a connection sends to an endpoint at a time, at most (docs/proxmox/api.md, "Load"). */
 const MAX_REQUESTS = 8
@@ -32,7 +32,7 @@ describe('three hundred guests', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (options: Parameters<typeof lab>[1], pveVersion: '8.4' | '9.2' = '8.4') => {
+  const open = async (options: Parameters<typeof lab>[1], pveVersion: Release = '8.4') => {
     cluster = await startCluster({fixture: lab(300, options), pveVersion})
     cluster.meddle = (request) => counter.watch(request)
   }

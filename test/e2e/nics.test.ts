@@ -3,14 +3,14 @@ import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {stepsOn} from '../helpers/guest-steps.js'
 import {storageFixture} from '../helpers/storage-fixture.js'
-import {RELEASES} from '../helpers/releases.js'
+import {RELEASES, type Release} from '../helpers/releases.js'
 
 describe('NICs', () => {
   let cluster: TestCluster
 
   afterEach(() => cluster.stop())
 
-  const open = async (pveVersion: '8.4' | '9.2' = '9.2') => {
+  const open = async (pveVersion: Release = '9.2') => {
     cluster = await startCluster({fixture: storageFixture('thin'), pveVersion})
   }
 

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import type {SnapshotRecord} from '../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {DISK_STORAGES, storageFixture, type DiskStorage} from '../helpers/storage-fixture.js'
-import {RELEASES} from '../helpers/releases.js'
+import {RELEASES, type Release} from '../helpers/releases.js'
 
 /** Polls quickly, because simulated tasks finish fast. */
 const QUICK = {HOMELAB_POLL_INTERVAL: '5ms'}
@@ -13,7 +13,7 @@ describe('snapshots', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (storage: DiskStorage = 'thin', pveVersion: '8.4' | '9.2' = '9.2') => {
+  const open = async (storage: DiskStorage = 'thin', pveVersion: Release = '9.2') => {
     cluster = await startCluster({fixture: storageFixture(storage), pveVersion})
   }
 

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {stepsOn} from '../helpers/guest-steps.js'
 import {storagesFixture} from '../helpers/storages-fixture.js'
-import {RELEASES} from '../helpers/releases.js'
+import {RELEASES, type Release} from '../helpers/releases.js'
 
 const GIB = 2 ** 30
 /** A backup server counts the notes in the size of a snapshot. */
@@ -14,7 +14,7 @@ describe('storage', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (pveVersion: '8.4' | '9.2' = '9.2') => {
+  const open = async (pveVersion: Release = '9.2') => {
     cluster = await startCluster({fixture: storagesFixture(), pveVersion})
   }
 

@@ -1,4 +1,6 @@
-type Releases = readonly ('8.4' | '9.2' | '9.3')[]
+export type Release = '8.4' | '9.2' | '9.3'
+
+type Releases = readonly Release[]
 const all: Releases | undefined = process.env['ALL_RELEASES'] ? ['8.4', '9.2', '9.3'] : undefined
 
 /** For tests of behavior that all Proxmox VE releases share. `ALL_RELEASES=1` runs them on each release. */

@@ -39,7 +39,7 @@ for (const [noun, source] of [
         [[guest('one'), guest('two', 'tags: a!b')], 2, 'invalid value for tags in '],
         [[guest('one'), guest('one')], 6, 'the name one'],
         [[guest('one', 'vmid: 500'), guest('two', 'vmid: 500')], 6, 'the VMID 500'],
-        [[guest('one', 'memory: 50GiB'), guest('two', 'memory: 50GiB')], 8, 'two: no node'],
+        [[guest('one'), guest('two', 'node: pve3')], 8, 'two: node pve3 cannot take'],
       ] as const) {
         for (const flags of [[], ['--dry-run']]) {
           const {exitCode, result} = await create(documents, ...flags)
@@ -49,6 +49,17 @@ for (const [noun, source] of [
         }
       }
     })
+
+    if (noun === 'vm') {
+      it('counts the memory of the earlier VMs that start', async () => {
+        const documents = [guest('one', 'memory: 50GiB'), guest('two', 'memory: 50GiB')]
+        const {exitCode, result} = await create(documents, '--start')
+        expect(exitCode, JSON.stringify(result)).to.equal(8)
+        expect(result.error.message).to.contain('two: no node')
+        expect(onlyGets()).to.equal(true)
+        expect((await create(documents, '--dry-run')).exitCode).to.equal(0)
+      })
+    }
 
     it('a dry run shows all guests, each with its own VMID', async () => {
       const {exitCode, result} = await create([guest('one', 'node: auto'), guest('two')], '--dry-run')

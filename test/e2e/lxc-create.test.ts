@@ -147,7 +147,7 @@ for (const pveVersion of NEWEST) {
       ['an unknown storage', 5, 'storage "nope" not found', ['web', 'debian-12', '--storage', 'nope']],
       ['a storage without container disks', 8, 'does not allow', ['web', 'debian-12', '--storage', 'local']],
       ['an unknown node', 5, 'node "pve9" not found', ['web', 'debian-12', ...ON_LVM, '--node', 'pve9']],
-      ['too much memory', 8, 'of memory left below 90%', ['web', 'debian-12', ...ON_LVM, '--memory', '9TiB']],
+      ['a node above the ceiling', 8, 'left below 1%', ['web', 'debian-12', ...ON_LVM, '--memory-ceiling', '1']],
       ['a taken VMID', 6, 'VMID 100 is taken', ['web', 'debian-12', ...ON_LVM, '--vmid', '100']],
       ['a bad name', 2, 'web_1', ['web_1', 'debian-12', ...ON_LVM]],
       ['a VM template', 5, 'container template "ubuntu-22.04-x" not found', ['web', 'ubuntu-22.04-x', ...ON_LVM]],

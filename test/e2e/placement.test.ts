@@ -155,13 +155,14 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       for (const vmid of ['8000', '8001', '900']) await cluster.run(['proxmox', 'vm', 'delete', vmid, '--yes'])
     })
 
-    it('placement counts memory the same way for new and migrating guests', async () => {
+    it('memory refuses a new guest only if it starts, or exceeds --memory-ceiling', async () => {
       const create = (...argv: string[]) =>
         cluster.run(['proxmox', 'vm', 'create', 'big', 'ubuntu-22.04', '--dry-run', '--json', ...argv])
-      const refused = await create('--memory-ceiling', '10')
+      const refused = await create('--memory-ceiling', '1')
       expect(refused.exitCode).to.equal(8)
-      expect(refused.json().error.message).to.contain('of memory left below 10%')
+      expect(refused.json().error.message).to.contain('of memory left below 1%')
       expect(refused.json().error.hint).to.contain('--memory-ceiling')
+      expect((await create('--memory', '64GiB')).exitCode).to.equal(0)
       expect((await create('--memory', '64GiB', '--start')).exitCode).to.equal(8)
       expect((await create('--memory', '64GiB', '--start', '--memory-ceiling', '500')).exitCode).to.equal(0)
     })

@@ -55,7 +55,8 @@ for (const pveVersion of RELEASES) {
       expect(moves[0].manner).to.equal('online')
       expect(imbalanceAfter).to.be.lessThan(imbalanceBefore)
       const [{afterBytes, beforeBytes, node}] = nodes
-      expect([node, beforeBytes - afterBytes]).to.deep.equal(['pve1', 4 * 1024 ** 3])
+      // The guest uses 40% of its 4 GiB.
+      expect([node, beforeBytes - afterBytes]).to.deep.equal(['pve1', Math.round(0.4 * 4 * 1024 ** 3)])
       expect(writes()).to.equal(sent)
 
       const done = await rebalance('--yes')

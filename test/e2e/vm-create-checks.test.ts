@@ -23,20 +23,23 @@ describe('what Proxmox VE would refuse when a guest is created', () => {
     ['a new VM', ['--empty', '--storage', 'local-lvm']],
     ['a clone', ['ubuntu-22.04']],
   ] as const) {
-    it(`${kind}: is placed only on a node with its cloud-init files`, async () => {
+    it(`${kind}: starts only on a node with its cloud-init files`, async () => {
       const volid = `local:snippets/${kind === 'a clone' ? 'clone' : 'new'}.yml`
       const using = (file: string, ...flags: string[]) =>
         run('vm', 'create', 'web', ...source, '--cicustom', `user=${file}`, '--dry-run', ...flags)
-      const create = (...flags: string[]) => using(volid, ...flags)
-      const nowhere = await using('none:snippets/web.yml')
+      const create = (...flags: string[]) => using(volid, '--start', ...flags)
+      const nowhere = await using('none:snippets/web.yml', '--start')
       expect(nowhere.exitCode, JSON.stringify(nowhere.result)).to.equal(8)
       expect(nowhere.result.error.message).to.contain('storage none not available')
       const missing = await create()
       expect(missing.exitCode, JSON.stringify(missing.result)).to.equal(8)
       expect(missing.result.error.message).to.contain(`file ${volid} not found`)
+      const stopped = await using(volid)
+      expect(stopped.result.warnings.join()).to.contain(`file ${volid} not found`)
       const file = {volid, node: 'pve2', storage: 'local', content: 'snippets', format: 'snippet'}
       cluster.simulator.world.store.of('volumes').put(volumeKey(file), {...file, size: 100, used: 100, ctime: 1})
       expect((await create()).result.node).to.equal('pve2')
+      expect((await using(volid)).result.node).to.equal('pve2')
       const elsewhere = await create('--node', 'pve1')
       expect(elsewhere.exitCode).to.equal(8)
       expect(elsewhere.result.error.message).to.contain('pve1').and.to.contain(volid)

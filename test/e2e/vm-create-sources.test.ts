@@ -264,8 +264,10 @@ for (const pveVersion of NEWEST) {
       for (const result of results) expect(result).to.include({ok: true, status: 'running'})
     })
 
-    it('creates no VM if space is short for all, or a name or VMID is taken', async () => {
-      const room = await create('work', '--empty', '--storage', 'local-lvm', '--memory', '20GiB', '--count', '9')
+    it('creates no VM if memory is short for all, or a name or VMID is taken', async () => {
+      const room = await create(
+        ...['work', '--empty', '--storage', 'local-lvm', '--memory', '20GiB', '--count', '9', '--start'],
+      )
       expect(room.exitCode).to.equal(8)
       expect(room.json().error.message).to.match(/^only \d of 9 guests can be placed: /)
       await create('work-2', '--empty', '--node', 'pve3')
@@ -395,6 +397,15 @@ for (const pveVersion of NEWEST) {
       expect(elsewhere.exitCode).to.equal(2)
     })
 
+    it('chooses one of several storages, and names the others', async () => {
+      const {json, exitCode, stdout} = await create('web', '--empty', '--node', 'pve1')
+      expect(exitCode, stdout).to.equal(0)
+      expect(json().placement.storages).to.deep.equal([
+        {storage: 'local-lvm', flag: '--storage', alternatives: ['nas']},
+      ])
+      expect((await config('web')).scsi0).to.match(/^local-lvm:/)
+    })
+
     const refusals: [string, string[], number, RegExp][] = [
       ['no source', ['web'], 2, /no source given/],
       ['two sources', ['web', 'ubuntu-22.04', '--iso', ISO], 2, /TEMPLATE and --iso/],
@@ -412,7 +423,6 @@ for (const pveVersion of NEWEST) {
         2,
         /cannot import a file/,
       ],
-      ['several storages to choose from', ['web', '--empty', '--node', 'pve1'], 2, /local-lvm, nas/],
       [
         'no storage for images to import there',
         ['web', '--image', 'http://127.0.0.1/a.raw', '--image-storage', 'nas', '--storage', 'nas', '--node', 'pve1'],

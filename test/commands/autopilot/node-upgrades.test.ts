@@ -123,7 +123,7 @@ dpkg: error processing package pve-manager (--configure):
     const {stdout} = await lab.start('upgrade-nodes', 'pve2', '--without-backups', '--dry-run', '-o', 'table')
     expect(stdout).to.equal(`pve2: 1 update: pve-manager 8.4.1
   Guests to migrate off the node and back:
-    git (VM 101): pve2 -> pve1, online, 4 GiB
+    git (VM 101): pve2 -> pve1, online, 1.6 GiB
 `)
     expect(lab.counts()['pve2']).to.deep.equal([0, 0])
   })

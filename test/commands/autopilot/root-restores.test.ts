@@ -64,9 +64,11 @@ describe('restores of guests that need root', () => {
   it('without SSH, a restore is refused while the guest runs, and its command works on the node', async () => {
     const before = settings(NAS)
     const volume = await backUp(NAS)
-    const refusal = await run(`backup restore ${volume} --in-place --stop --yes --json -q`, 4, brokenSsh.env)
+    const restore = `backup restore ${volume} --in-place --stop --yes --json`
+    const refusal = await cluster.run(restore.split(' '), {configDir: home, cwd: home, env: brokenSsh.env})
+    expect(refusal.exitCode, refusal.stderr).to.equal(4)
     expect(guest(NAS)?.run).not.to.equal(undefined)
-    const {command} = (JSON.parse(refusal) as {error: {details: {command: string}}}).error.details
+    const {command} = (refusal.json() as {error: {details: {command: string}}}).error.details
     expect(command).to.contain(`qmrestore ${volume} 102 --force 1 && qm set 102 --scsi1 /dev/disk/by-id/`)
     await run(`vm stop ${NAS} --yes`)
     const ssh = nodeShell({} as never, pveFor(cluster), undefined)

@@ -1,6 +1,6 @@
 /**
- * Whether a condition holds for a failed backup. `maybe`: it depends on the time or on a regular expression, which is
- * never run, because one from a server could take forever. `unknown`: the condition is not understood.
+ * Whether a condition holds for a failed backup. `maybe`: it depends on the time. `unknown`: the condition is not
+ * understood.
  */
 export type Match = 'maybe' | 'unknown' | boolean
 
@@ -9,6 +9,11 @@ export type NotificationFields = ReadonlyMap<string, string>
 
 /** Protects the stack from a hostile expression. */
 const MAX_DEPTH = 64
+
+/** Words, `.`, anchors, alternatives, plain groups and repeated characters: these mean the same in Rust and JavaScript. */
+const SIMPLE_REGEX = /^(?:[\w.][*+?]?|\\[d.-][*+?]?|[-^$|()]){0,100}$/
+/** Each repetition or group multiplies the time that a hostile regular expression can take. */
+const MAX_BRANCHES = 3
 
 export function allOf(matches: readonly Match[]): Match {
   return matches.includes(false) ? false : (doubtIn(matches) ?? true)
@@ -37,6 +42,18 @@ export function matchExpression(expression: string, fields: NotificationFields):
   return matchNode(parseJson(expression), fields, 0)
 }
 
+/** Searches a field with a regular expression from the server. Only a simple one is run; any other is `unknown`. */
+export function matchRegex(regex: string, value: string | undefined): Match {
+  if (value === undefined) return false
+  const branches = regex.match(/[*+?(]/g)?.length ?? 0
+  if (!SIMPLE_REGEX.test(regex) || branches > MAX_BRANCHES || value.length > 64) return 'unknown'
+  try {
+    return new RegExp(regex).test(value)
+  } catch {
+    return 'unknown'
+  }
+}
+
 /** The expression without optional white space, for comparisons. */
 export function compactExpression(expression: string): string {
   return expression.replaceAll(/("(?:[^"\\]|\\.)*"?)|\s+/gs, '$1')
@@ -63,7 +80,7 @@ function matchCondition(condition: Readonly<Record<string, unknown>>, fields: No
   if (type === 'severity' && Array.isArray(severities)) return severities.includes('error')
   if (type !== 'field' || typeof field !== 'string') return 'unknown'
   if (Array.isArray(values)) return values.includes(fields.get(field))
-  return typeof regex === 'string' ? 'maybe' : 'unknown'
+  return typeof regex === 'string' ? matchRegex(regex, fields.get(field)) : 'unknown'
 }
 
 function parseJson(text: string): unknown {

@@ -1,5 +1,13 @@
 import {NOTIFICATION_MODES, type BackupJob} from './job.js'
-import {allOf, anyOf, matchExpression, not, type Match, type NotificationFields} from './matcher-expression.js'
+import {
+  allOf,
+  anyOf,
+  matchExpression,
+  matchRegex,
+  not,
+  type Match,
+  type NotificationFields,
+} from './matcher-expression.js'
 
 /** A rule that routes notifications to targets. */
 export interface Matcher {
@@ -60,7 +68,7 @@ export function reportsFailures(
   const matches = matchers
     .filter((matcher) => matcher.targets.some((target) => targets.has(target)))
     .map((matcher) => matchOf(matcher, fields))
-  // A schedule or a regular expression counts in favor of a notification.
+  // A schedule counts in favor of a notification.
   if (matches.includes(true) || matches.includes('maybe')) return true
   return matches.includes('unknown') ? 'unknown' : false
 }
@@ -78,9 +86,10 @@ function matchOf(matcher: Matcher, fields: NotificationFields): Match {
 }
 
 function matchField(condition: string, fields: NotificationFields): Match {
-  if (condition.startsWith('regex:')) return 'maybe'
-  const [, name, values = ''] = /^exact:([^=]+)=(.*)$/.exec(condition) ?? []
-  return name === undefined ? 'unknown' : listOf(values).some((value) => value === fields.get(name))
+  const [, kind, name, wanted = ''] = /^(exact|regex):([^=]+)=(.*)$/.exec(condition) ?? []
+  if (name === undefined) return 'unknown'
+  const value = fields.get(name)
+  return kind === 'regex' ? matchRegex(wanted, value) : listOf(wanted).some((listed) => listed === value)
 }
 
 function listOf(text: string): string[] {

@@ -6,6 +6,7 @@ const FIELDS = new Map([['type', 'vzdump']])
 const yes = {match: {type: 'field', field: 'type', values: ['fencing', 'vzdump']}}
 const no = {match: {type: 'severity', severities: ['info']}}
 const weekends = {match: {type: 'calendar', schedule: 'sat,sun 10-14'}}
+const typeLike = (regex: string) => ({match: {type: 'field', field: 'type', regex}})
 const future = {match: {type: 'weather'}}
 
 const CASES: readonly (readonly [unknown, Match])[] = [
@@ -22,7 +23,13 @@ const CASES: readonly (readonly [unknown, Match])[] = [
   [{not: weekends}, 'maybe'],
   [{not: future}, 'unknown'],
   [{match: {type: 'field', field: 'pool', values: ['lab']}}, false],
-  [{match: {type: 'field', field: 'type', regex: '^vz'}}, 'maybe'],
+  [typeLike('^vz'), true],
+  [typeLike('^(fencing|replication)$'), false],
+  [{not: typeLike('vz.*')}, false],
+  [typeLike('(.*)*x'), 'unknown'],
+  [typeLike('.*.*.*.*x'), 'unknown'],
+  [typeLike('(vz'), 'unknown'],
+  [{match: {type: 'field', field: 'pool', regex: '.*'}}, false],
   [null, 'unknown'],
 ]
 

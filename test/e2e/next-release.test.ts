@@ -52,6 +52,11 @@ describe('an invented Proxmox VE 11.0', () => {
     expect((await run('lxc config show cache')).stdout).to.contain('crystal:')
   })
 
+  it('leaves unknown options and content types of a storage to the server', async () => {
+    await run('proxmox storage set nas novel-option=on --content backup,crystals --dry-run')
+    expect((await attempt('proxmox storage set nas --content bakup')).stderr).to.contain('Did you mean "backup"?')
+  })
+
   it('audits the backups', async () => {
     expect((await attempt('proxmox backup audit scratch')).exitCode).to.equal(10)
     await run('proxmox job create scratch --storage nas --schedule 02:00')
@@ -83,6 +88,7 @@ describe('an invented Proxmox VE 11.0', () => {
   for (const [line, meant] of [
     ['vm config set scratch memroy=1024', 'memory'],
     ['vm create web --empty --set memroy=1024', 'memory'],
+    ['proxmox storage set nas prune-bakups=keep-last=1', 'prune-backups'],
     ['vm create web --empty --os-type win111', 'win11'],
     ['proxmox api put /nodes/pve1/config -d descripton=x', 'description'],
   ] as const) {

@@ -4,7 +4,7 @@ import {normalizeFingerprint} from '../text/fingerprint.js'
 import {fail, failure, type Failure} from '../failure.js'
 import {listItems} from '../text/lines.js'
 import type {StorageDefinition} from './definition.js'
-import {BOOLEAN_OPTIONS, storageTypeOf, type StorageType, type StorageTypeName} from './types.js'
+import {BOOLEAN_OPTIONS, CONTENT_TYPES, storageTypeOf, type StorageType, type StorageTypeName} from './types.js'
 import {closest} from '../text/suggest.js'
 import {broadContentType} from './content.js'
 
@@ -119,6 +119,18 @@ export function checkStorageValues(
   }
 
   return ok(checked)
+}
+
+/**
+ * Makes a type accept the unknown content types in `values`, which a newer server may have. A likely typo is left out,
+ * because the server's refusal would suggest no spelling.
+ */
+export function withNewerContent(type: StorageType, values: StorageValues): Pick<StorageType, 'content'> {
+  const known: readonly string[] = [...CONTENT_TYPES, 'none']
+  const newer = listItems(String(values['content'] ?? '')).filter(
+    (kind) => !known.includes(broadContentType(kind)) && closest(kind, known) === undefined,
+  )
+  return {content: [...type.content, ...newer]}
 }
 
 /** True if a storage already has these settings. Passwords and keys cannot be compared. */

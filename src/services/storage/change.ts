@@ -7,6 +7,7 @@ import {
   checkStorageValues,
   matchesDefinition,
   matchesStorageValue,
+  withNewerContent,
   type NewStorage,
   type StorageValues,
 } from '../../domain/storage/new-storage.js'
@@ -181,18 +182,21 @@ export class StorageChangeService extends Service {
 
   /** The settings that differ from the configuration now. */
   private compare(name: string, {remove, values}: StorageSettings): ResultAsync<StorageChange, Failure> {
-    return ResultAsync.combine([this.storages.find(name), this.cluster.resources('node')] as const).andThen(
-      ([definition, resources]) =>
-        possibleChange(definition, {values, remove})
-          .andThen((checked) => membersFrom(checked['nodes'], resources).map(() => checked))
-          .asyncAndThen((checked) => this.supported(checked).map(() => checked))
-          .map((checked) => ({
-            definition,
-            values: Object.fromEntries(
-              Object.entries(checked).filter(([option, value]) => !matchesStorageValue(definition, option, value)),
-            ),
-            remove: remove.filter((option) => isSet(definition, option)),
-          })),
+    return ResultAsync.combine([
+      this.storages.find(name),
+      this.cluster.resources('node'),
+      this.releases.isDescribed(),
+    ] as const).andThen(([definition, resources, isDescribed]) =>
+      possibleChange(definition, {values, remove}, isDescribed)
+        .andThen((checked) => membersFrom(checked['nodes'], resources).map(() => checked))
+        .asyncAndThen((checked) => this.supported(checked).map(() => checked))
+        .map((checked) => ({
+          definition,
+          values: Object.fromEntries(
+            Object.entries(checked).filter(([option, value]) => !matchesStorageValue(definition, option, value)),
+          ),
+          remove: remove.filter((option) => isSet(definition, option)),
+        })),
     )
   }
 
@@ -260,9 +264,11 @@ function baseProblem(values: StorageValues, definitions: readonly StorageDefinit
   })
 }
 
+/** @param isDescribed false for a newer server, which decides itself about unknown options and content types */
 function possibleChange(
   {type, ...definition}: StorageDefinition,
   {remove, values}: StorageSettings,
+  isDescribed: boolean,
 ): Result<StorageValues, Failure> {
   const known = storageTypeOf(type)
   const twice = remove.find((option) => values[option] !== undefined)
@@ -273,7 +279,7 @@ function possibleChange(
   const suitable = [...known.required, ...known.fixed, ...known.changeable, ...known.secret, ...REMOVABLE]
   for (const option of [...Object.keys(values), ...remove]) {
     // A storage may have options that are unknown here.
-    const isSuitable = suitable.includes(option) || Object.hasOwn(definition.options, option)
+    const isSuitable = !isDescribed || suitable.includes(option) || Object.hasOwn(definition.options, option)
     if (!isSuitable || (option === 'shared' && known.shared !== 'as-defined')) {
       return fail('usage', `cannot change "${option}" of a storage of type ${type}`, {
         hint: `${didYouMean(option, options)}Options that can change: ${options.join(', ')}`,
@@ -289,7 +295,7 @@ function possibleChange(
       })
   }
 
-  return checkStorageValues(type, known, values)
+  return checkStorageValues(type, isDescribed ? known : withNewerContent(known, values), values)
 }
 
 function hasChanges({remove, values}: StorageSettings): boolean {

@@ -242,9 +242,11 @@ async function restoreDisks(
     if (call.flag('live-restore')) return made
     const damage = damageLine(archive)
     if (damage !== undefined) {
-      task.log(damage)
+      task.log(damage.replace('/*stdin*\\', path))
+      const isVma = archive.format.startsWith('vma')
+      if (archive.format.startsWith('vma.')) task.log('vma: restore failed - short vma extent (718848 < 3781120)')
       for (const volume of made.values()) freeVolume(world, volumeKey(volume))
-      die('exit code 1')
+      die(`exit code ${isVma ? 133 : 1}`)
     }
 
     await fill(call, task, archive, contents)

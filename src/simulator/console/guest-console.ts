@@ -1,7 +1,7 @@
 import {loadGuest} from '../guest/guests.js'
 import {parseProperties} from '../qemu/config/property-string.js'
 import {BROKEN} from '../system/autopilot-scripts.js'
-import {bootState, dhcpSecondsLeft} from '../system/boot.js'
+import {bootState, networkSecondsLeft} from '../system/boot.js'
 import {guestMachine} from '../system/machines.js'
 import {guestLimits} from '../views/guest-figures.js'
 import {getty, untilHangup} from './login-shell.js'
@@ -20,6 +20,8 @@ type GuestType = GuestRecord['type']
 /** Size of a pseudo-terminal until the client sends its own. */
 const FIRST_SIZE = {columns: 80, rows: 20}
 const WATCH_SECONDS = 1
+/** Windows and the BSDs offer no login on a serial port by default. */
+const WITHOUT_SERIAL_LOGIN = /^(?:other$|w)/
 
 /** The console requests that containers and VMs have in common. */
 export function guestConsoleRoutes(type: GuestType): Routes {
@@ -122,8 +124,9 @@ function startTerminal(world: World, guest: GuestRecord): Tty {
 
   const state = bootState(world, guest)
   if (guest.config['cmode'] === 'shell') void untilHangup(rootShell(tty, guestMachine(world, guest)))
-  else if (state === 'running') showLogin()
-  else if (state === 'starting') world.clock.after(dhcpSecondsLeft(world, guest), showLogin)
+  else if (!isContainer && WITHOUT_SERIAL_LOGIN.test(String(guest.config['ostype']))) return tty
+  else if (state === 'running' || state === 'degraded') showLogin()
+  else if (state === 'starting') world.clock.after(networkSecondsLeft(world, guest), showLogin)
   return tty
 }
 

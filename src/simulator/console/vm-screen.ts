@@ -22,6 +22,8 @@ export function vmScreen({node, vmid, world}: Call): readonly string[] {
   const display = parseProperties(String(vm?.run?.config['vga'] ?? ''), ['type']).head ?? ''
   if (!vm?.run || display === 'none' || !world.reaches(node, world.node(vm.node))) die('Failed to run vncproxy.')
   if (display.startsWith('serial')) return [`starting serial terminal on interface ${display}`]
+  if (vm.run.bootFault === 'kernel-panic') return ['Kernel panic - not syncing: VFS: Unable to mount root fs']
+  if (vm.run.bootFault === 'emergency-mode') return ['You are in emergency mode.', 'Press Enter for maintenance']
   if (vm.run.isBootStuck) return BOOT_FAILURE
 
   const {name} = guestLimits(vm)

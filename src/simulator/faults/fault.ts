@@ -82,15 +82,19 @@ export type ClusterFault =
 export const BACKUP_DAMAGES = ['truncated', 'bit-flip', 'empty'] as const
 export type BackupDamage = (typeof BACKUP_DAMAGES)[number]
 
+/** Damage to a guest's disk that shows from its next start. Later backups have the damage too. */
+export type BootFault = 'boot-hang' | 'emergency-mode' | 'init-missing' | 'kernel-panic' | 'unit-fail'
+
 /** A fault that happens at once, so there is nothing to clear. */
 export type FaultEvent =
   | {readonly kind: 'tickets-expired'}
   /** Damages the newest backup of a guest. Default: `truncated`. */
   | {readonly kind: 'backup-damage'; readonly vmid: number; readonly storage?: string; readonly damage?: BackupDamage}
-  /** Damages a guest's disk: from its next start, it runs but never finishes booting. Later backups have the damage too. */
-  | {readonly kind: 'boot-hang'; readonly vmid: number}
-  /** Like `boot-hang`, but a container fails to start. */
-  | {readonly kind: 'init-missing'; readonly vmid: number}
+  /**
+   * `boot-hang`: a VM finds no bootable disk, and a container never finishes booting. `init-missing`: the same, but a
+   * container fails to start. `unit-fail`: the guest boots, but its database does not start.
+   */
+  | {readonly kind: BootFault; readonly vmid: number}
   /** A backup server verifies all its snapshots, also verified ones. Damaged ones fail. */
   | {readonly kind: 'backup-verify'; readonly storage: string}
   /** Switches a node on, whatever the reason is that it was off. */

@@ -98,7 +98,10 @@ export class Faults {
         break
 
       case 'boot-hang':
+      case 'emergency-mode':
       case 'init-missing':
+      case 'kernel-panic':
+      case 'unit-fail':
         if (!this.world.store.of('guests').has(spec.vmid))
           throw new FaultError('not-found', `there is no guest ${spec.vmid}`)
         changeSystem(this.world, spec.vmid, {bootFault: spec.kind})

@@ -26,11 +26,13 @@ export function newRun(
   world: World,
   {behaviour, config}: Pick<GuestRecord, 'behaviour' | 'config'>,
 ): NonNullable<GuestRecord['run']> {
+  const bootFault = behaviour?.system?.bootFault
   return {
     pid: FIRST_PID + (world.meta.lastPid % PID_RANGE),
     startedAt: world.clock.nowMs(),
     config,
-    ...(behaviour?.system?.bootFault && {isBootStuck: true}),
+    ...(bootFault && {bootFault}),
+    ...(bootFault && bootFault !== 'unit-fail' && {isBootStuck: true}),
   }
 }
 

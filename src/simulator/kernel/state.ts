@@ -1,4 +1,4 @@
-import type {BackupDamage, ClusterFault} from '../faults/fault.js'
+import type {BackupDamage, BootFault, ClusterFault} from '../faults/fault.js'
 import type {Json} from './pve-error.js'
 import type {UpidParts} from './upid.js'
 
@@ -164,8 +164,12 @@ export interface RunRecord {
   readonly paused?: true | 'prelaunch'
   /** The configuration at the start of the process. */
   readonly config: GuestConfig
-  /** Set if the guest was started from a disk with a boot fault. */
+  /** The fault of the disk from which the guest was started. */
+  readonly bootFault?: BootFault
+  /** Set if that fault stops the boot. */
   readonly isBootStuck?: true
+  /** Set once `systemd-networkd-wait-online` was stopped. */
+  readonly skipsNetworkWait?: true
   readonly agent?: AgentState
   readonly leaving?: DepartureRecord
 }
@@ -221,7 +225,7 @@ export interface SystemState {
   /** True after an update with the fault `bad-update`: all commands fail, and no port answers. */
   readonly isBroken?: boolean
   /** What goes wrong when the guest is started from this disk. */
-  readonly bootFault?: 'boot-hang' | 'init-missing'
+  readonly bootFault?: BootFault
   /** A finished update job of the autopilot, until its folder is deleted. */
   readonly job?: {readonly folder: string; readonly report: string; readonly breaksGuest: boolean} | undefined
 }

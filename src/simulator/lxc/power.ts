@@ -1,5 +1,6 @@
 import {withConfigLock} from '../guest/config-lock.js'
 import {awaitStop, hasBridge, newRun, shutdownSeconds, type StopOptions} from '../guest/power.js'
+import {hasEntryPoint} from '../system/boot.js'
 import {checkLock, guestOn, isTemplate, loadGuest} from '../guest/guests.js'
 import {die} from '../kernel/pve-error.js'
 import {findVolume, storageOnNode} from '../storage/volumes.js'
@@ -11,6 +12,7 @@ import type {GuestRecord} from '../kernel/state.js'
 import type {Task} from '../kernel/tasks.js'
 import type {World} from '../kernel/world.js'
 
+const ENTRY_POINT_SECONDS = 2
 const START_SECONDS = 1
 const STOP_SECONDS = 1
 
@@ -44,6 +46,17 @@ async function boot(world: World, guest: GuestRecord, task: Task): Promise<void>
   const current = loadGuest(world, 'lxc', node, vmid)
   world.store.of('guests').update(vmid, {
     run: newRun(world, current),
+  })
+  if (hasEntryPoint(current)) exitIfBroken(world, vmid)
+}
+
+/** The entry point of a container exits soon if its disk has a boot fault, and the container stops with it. */
+function exitIfBroken(world: World, vmid: number): void {
+  const guests = world.store.of('guests')
+  const run = guests.get(vmid)?.run
+  if (run?.bootFault === undefined) return
+  world.clock.after(ENTRY_POINT_SECONDS, () => {
+    if (guests.get(vmid)?.run?.startedAt === run.startedAt) guests.update(vmid, {run: undefined})
   })
 }
 

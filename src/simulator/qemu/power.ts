@@ -8,6 +8,7 @@ import {awaitStop, hasBridge, newRun, shutdownSeconds, type StopOptions} from '.
 import {checkLock, isTemplate, withOptions} from '../guest/guests.js'
 import {parseNet} from './config/network.js'
 import {applyPending} from './config/pending.js'
+import {isAgentEnabled} from './status.js'
 import {findVm, loadVm, requireVm, updateVm} from './vm.js'
 
 import type {GuestRecord} from '../kernel/state.js'
@@ -177,7 +178,13 @@ async function stopLocked(
 
 /** Waits until the guest has shut down; false if it exceeds the time limit. A paused guest ignores the request. */
 async function obeys(world: World, guest: GuestRecord, task: Task, seconds: number): Promise<boolean> {
-  const needs = guest.run?.paused || guest.run?.isBootStuck ? undefined : guest.behaviour?.shutdownSeconds
+  const isStuck = guest.run?.paused ?? guest.run?.isBootStuck
+  const hasAgent = isAgentEnabled(guest) && guest.behaviour?.agent !== undefined && !isStuck
+  if (isAgentEnabled(guest) && !hasAgent)
+    task.log(`QEMU Guest Agent is not running - VM ${guest.vmid} qga command 'guest-ping' failed - got timeout`)
+  // Without an agent, the request is a press of the ACPI power button.
+  const isDeaf = !hasAgent && Number(guest.config['acpi'] ?? 1) === 0
+  const needs = isStuck || isDeaf ? undefined : guest.behaviour?.shutdownSeconds
   if (needs !== undefined && needs < seconds) {
     await task.sleep(needs)
     return true

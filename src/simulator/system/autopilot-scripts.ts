@@ -1,3 +1,4 @@
+import {failedUnits} from './boot.js'
 import {changeSystem, systemOf} from './disk.js'
 import {type CommandResult, failed, scriptOf, success} from './shell.js'
 
@@ -45,6 +46,12 @@ export function runAutopilotScript(world: World, vmid: number, words: readonly s
   }
 
   if (script === 'test -e /run/reboot-required') return {...success(), exitCode: 1}
+  const guest = world.store.of('guests').get(vmid)
+  if (guest && script.startsWith('command -v systemctl >/dev/null || exit 0; systemctl list-units --failed')) {
+    const lines = failedUnits(guest).map((unit) => `${unit} failed\n`)
+    return success(lines.join(''))
+  }
+
   return CHECKS.some((pattern) => pattern.test(script)) ? success() : undefined
 }
 

@@ -1,7 +1,7 @@
 import {queueCommand} from '../ha/resources.js'
 import {hasPath} from '../storage/node-paths.js'
 import {listsUpdates, runAutopilotScript} from './autopilot-scripts.js'
-import {bootState} from './boot.js'
+import {bootState, hasEntryPoint} from './boot.js'
 import {changeSystem, systemOf} from './disk.js'
 import {
   type CommandResult,
@@ -50,15 +50,23 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
     test(args) {
       const [flag, path = ''] = args
       if (flag !== '-e' && flag !== '-f') return unsupported(['test', ...args], name)
-      const exists = machine.readFile(path) !== undefined || (flag === '-e' && path === '/run/systemd/system')
+      const isSystemd = flag === '-e' && path === '/run/systemd/system' && !hasEntryPoint(guest)
+      const exists = machine.readFile(path) !== undefined || isSystemd
       return {...success(), exitCode: exists ? 0 : 1}
     },
     wc: (args, input) =>
       args.join(' ') === '-c' ? success(`${input().length}\n`) : unsupported(['wc', ...args], name),
     systemctl(args) {
-      const state = bootState(world, guest)
-      const isBooted = state === 'running'
-      if (args[0] === 'is-system-running') return {...success(`${state}\n`), exitCode: isBooted ? 0 : 1}
+      // A console outlives changes to the guest's record.
+      const current = world.store.of('guests').get(vmid) ?? guest
+      if (current.run && args[0] === 'stop' && args.at(-1)?.endsWith('-wait-online.service')) {
+        world.store.of('guests').update(vmid, {run: {...current.run, skipsNetworkWait: true}})
+        return success()
+      }
+
+      const state = bootState(world, current)
+      const isBooted = state === 'running' || state === 'degraded'
+      if (args[0] === 'is-system-running') return {...success(`${state}\n`), exitCode: state === 'running' ? 0 : 1}
       if (args[0] === 'is-active') return isBooted ? success('active\n') : {...success('inactive\n'), exitCode: 3}
       return unsupported(['systemctl', ...args], name)
     },

@@ -58,6 +58,12 @@ export function guestLimits(guest: GuestRecord): GuestLimits {
   }
 }
 
+/** Measured on Proxmox VE 9.2 without a bootable disk, after a kernel panic, and for a small system. */
+function bytesReadAtBoot({bootFault}: NonNullable<GuestRecord['run']>): number {
+  if (bootFault === 'boot-hang' || bootFault === 'init-missing') return 2560
+  return (bootFault === 'kernel-panic' ? 12 : 28) * MIB
+}
+
 /** Size of a container's volume; while the container is running, that of its file system. */
 function rootSize({config, run}: GuestRecord, size: number): number {
   const isImage = !/[:/](?:base|sub)vol-|\.subvol/.test(String(config['rootfs']))
@@ -79,7 +85,7 @@ export function guestUsage(guest: GuestRecord, nowMs: number, limits?: GuestLimi
     uptime,
     netin: uptime * 64,
     netout: uptime * 16,
-    diskread: 4 * MIB,
+    diskread: guest.type === 'qemu' ? bytesReadAtBoot(guest.run) : 4 * MIB,
     diskwrite: uptime * 128,
   }
 }

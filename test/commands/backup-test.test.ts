@@ -30,10 +30,10 @@ describe('backup test', function () {
     const report = path.join(lab.folder.path, 'report.html')
     const {exitCode, results} = await test(`--all --boot-timeout 2s --report ${report}`)
     const having = (wanted: string) => results.filter(({result}) => result === wanted).map(({vmid}) => vmid)
-    expect(having('failed')).to.deep.equal([204, 206])
+    expect(having('failed')).to.deep.equal([104, 204, 206])
     expect(having('booted')).to.deep.equal([100, 102, 103, 106, 108, 201, 203, 205])
-    // 107 has no guest agent.
-    expect(having('unconfirmed')).to.deep.equal([104, 107, 202])
+    // 107 has no guest agent, and ignores its power button.
+    expect(having('unconfirmed')).to.deep.equal([107, 202])
     // 101 and 200 have devices that only root can handle, and 105 uses an ISO image as a disk.
     expect(having('skipped')).to.deep.equal([101, 105, 200])
     expect(results.find(({vmid}) => vmid === 204)?.reason).to.contain("doesn't match checksum")

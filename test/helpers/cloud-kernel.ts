@@ -32,10 +32,8 @@ export interface Boot {
 
 /** Boots the kernel in QEMU without KVM, and returns the output of its serial console. Throws if QEMU fails. */
 export async function bootCloudKernel({folder, hardware, script}: Boot): Promise<string> {
-  writeInitramfs(folder, script)
-  const machine = '-nodefaults -display none -no-reboot -m 256 -serial stdio -initrd initramfs'.split(' ')
-  // A synchronous scan has found all drives when modprobe returns, so an absent drive needs no waiting.
-  const kernel = ['-kernel', `${KERNEL}/vmlinuz`, '-append', 'console=ttyS0 quiet panic=-1 scsi_mod.scan=sync']
+  const machine = '-nodefaults -display none -no-reboot -m 256 -serial stdio'.split(' ')
+  const kernel = cloudKernelArguments(folder, script, 'console=ttyS0 quiet panic=-1')
   const qemu = spawn('qemu-system-x86_64', [...machine, ...kernel, ...hardware], {
     cwd: folder,
     timeout: BOOT_TIMEOUT_MS,
@@ -46,6 +44,13 @@ export async function bootCloudKernel({folder, hardware, script}: Boot): Promise
   const [exitCode] = await once(qemu, 'close')
   if (exitCode !== 0) throw new Error(`QEMU failed: ${output}`)
   return output
+}
+
+/** Writes an initramfs that runs the script, and returns the arguments with which QEMU boots it from that folder. */
+export function cloudKernelArguments(folder: string, script: string, commandLine: string): string[] {
+  writeInitramfs(folder, script)
+  // A synchronous scan has found all drives when modprobe returns, so an absent drive needs no waiting.
+  return ['-kernel', `${KERNEL}/vmlinuz`, '-initrd', 'initramfs', '-append', `${commandLine} scsi_mod.scan=sync`]
 }
 
 function writeInitramfs(folder: string, script: string): void {

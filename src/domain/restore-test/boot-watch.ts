@@ -7,7 +7,7 @@ import {until} from '../time/until.js'
 export const WATCH_MINUTES = 3
 /** How many characters to keep from the end of a console's output. */
 export const CONSOLE_LENGTH = 4096
-const PAUSE_MS = 2000
+export const PAUSE_MS = 2000
 
 const LOGIN = /\blogin: *$/im
 /** Matches the messages that firmware, boot loaders and Linux print if the system cannot start. */

@@ -5,6 +5,7 @@ import type {GuestType} from '../guest.js'
 import {formatPropertyString, parsePropertyString} from '../text/property-string.js'
 import {configKind} from '../guest-config/keys.js'
 import {isServerKey} from '../guest-config/server-keys.js'
+import {isoDrives} from './adapt.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -86,34 +87,16 @@ export function virtualDeviceOverrides(type: GuestType, saved: Config): Record<s
 }
 
 /**
- * Returns the restore option that removes ISO images behind the first disk from a VM's boot order. A VM with an
- * unbootable disk would otherwise start the installer that is still attached, and its login prompt would pass the test.
- */
-export function bootOverrides(saved: Config): Record<string, string> {
-  const order =
-    parsePropertyString(String(saved['boot'] ?? ''))
-      .get('order')
-      ?.split(';') ?? []
-  const drives = order
-    .filter((key) => DISK.qemu.test(key) && key in saved)
-    .map((key) => readDisk('qemu', key, String(saved[key])))
-  const firstDisk = drives.findIndex(({kind}) => kind === 'disk')
-  const hasFallback =
-    firstDisk !== -1 && drives.slice(firstDisk).some(({kind, storage}) => kind === 'cdrom' && storage !== undefined)
-  if (!hasFallback) return {}
-  const kept = drives.filter(({kind}, index) => index < firstDisk || kind === 'disk')
-  return {boot: `order=${kept.map(({key}) => key).join(';')}`}
-}
-
-/**
  * True if a restore test can boot the VM while its disks are still being restored (live restore). The backup must be on
- * a Proxmox Backup Server, and the VM must not use host resources such as passed-through devices. Network cards do not
- * count, because the restore disconnects them.
+ * a Proxmox Backup Server, and the VM must not use host resources such as passed-through devices or ISO images.
+ * Network cards do not count, because the restore disconnects them.
  */
 export function canLiveRestore(backup: string, saved: Readonly<Record<string, string>>): boolean {
   const {server, type, vmid = 0} = parseBackupVolume(backup) ?? {}
   const others = Object.fromEntries(Object.entries(saved).filter(([key]) => !/^(?:net\d+|onboot)$/.test(key)))
-  return server === true && type === 'qemu' && connections(type, vmid, others).length === 0
+  return (
+    server === true && type === 'qemu' && [...connections(type, vmid, others), ...isoDrives(type, saved)].length === 0
+  )
 }
 
 /**

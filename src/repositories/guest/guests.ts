@@ -87,6 +87,13 @@ export class GuestRepository extends GuestApi {
     )
   }
 
+  /** The bytes that a guest has read from its disks since it started. */
+  diskReadBytes(guest: GuestRef): ResultAsync<number | undefined, Failure> {
+    return requestRecord(`read the state of ${guestLabel(guest)}`, () => this.at(guest).status.current.$get()).map(
+      (row) => asNumber(row.diskread),
+    )
+  }
+
   /** `GET …/rrddata`: averages, oldest first. */
   history(guest: GuestRef, span: HistorySpan): ResultAsync<UsagePoint[], Failure> {
     return requestRows(`read the history of ${guestLabel(guest)}`, () =>

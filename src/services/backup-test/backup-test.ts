@@ -18,8 +18,14 @@ import type {Pve} from '../../repositories/pve.js'
 import {checkNode} from '../lookup/node.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
+import {askOriginal} from '../restore-test/original.js'
 import type {TestAccess} from '../restore-test/scripts.js'
-import {TestGuests, type TestGuestPlan, type TestGuestSettings} from '../restore-test/test-guests.js'
+import {
+  TestGuests,
+  type TestGuestPlan,
+  type TestGuestRequest,
+  type TestGuestSettings,
+} from '../restore-test/test-guests.js'
 import {Service} from '../service.js'
 import {TestCleanupService} from './cleanup.js'
 import {SubjectService, type Subject} from './subjects.js'
@@ -36,6 +42,8 @@ export interface BackupTestOptions
   readonly keep: boolean
   /** True to rule out live restores. */
   readonly full: boolean
+  /** True if this backup of the guest, or an earlier one, has passed a test. */
+  hasBootedBefore?(test: GuestRef & Pick<BackupTest, 'backup'>): boolean
   onTested?(test: BackupTest): void
 }
 
@@ -116,13 +124,17 @@ export class BackupTestService extends Service {
     const plan = await this.planOn(subject, node ?? subject.homeNode)
     const mayMove = node === undefined && subject.homeNode !== undefined
     const isNodeUnfit = plan.isErr() && ['no-capacity', 'node-offline', 'refused'].includes(plan.error.kind)
-    return {subject, plan: mayMove && isNodeUnfit ? await this.planOn(subject, undefined) : plan}
+    const isShrunk = plan.isOk() && plan.value.lessMemory !== undefined
+    if (!mayMove || !(isNodeUnfit || isShrunk)) return {subject, plan}
+    const elsewhere = await this.planOn(subject, undefined)
+    const memoryOf = (planned: PlannedTest['plan']) => (planned.isOk() ? planned.value.prepared.plan.memoryBytes : 0)
+    return {subject, plan: isNodeUnfit || memoryOf(elsewhere) > memoryOf(plan) ? elsewhere : plan}
   }
 
   private async planOn(
     {backup, guest}: Subject,
     node: string | undefined,
-    vmid?: number,
+    more: Pick<TestGuestRequest, 'isSilent' | 'vmid'> = {},
   ): Promise<Result<TestGuestPlan, Failure>> {
     if (backup.isErr()) return err(backup.error)
     const {bandwidthKib, bootTimeoutMs, full, keep, pool} = this.options
@@ -134,7 +146,8 @@ export class BackupTestService extends Service {
       places: shared ? {} : {node: backup.value.node},
       // A live restore could miss the damage that a verification has found.
       full: full || keep || verified === false,
-      ...defined({node, vmid}),
+      ...defined({node}),
+      ...more,
     })
     if (planned.isErr()) return planned
 
@@ -173,7 +186,8 @@ export class BackupTestService extends Service {
     const waitOptions = this.options.waitOptions()
     const isInterrupted = (): boolean => waitOptions.signal?.aborted === true
     if (isInterrupted()) return this.resultOf(subject, INTERRUPTED)
-    const claimed = await this.claim(subject, node, reserved)
+    const original = await askOriginal(this.pve, this.options, subject.guest, subject.homeNode)
+    const claimed = await this.claim(subject, node, reserved, original.agentAnswers === false)
     if (claimed.isErr()) return this.resultOf(subject, verdictOf(claimed.error))
 
     const {claim, plan} = claimed.value
@@ -185,7 +199,9 @@ export class BackupTestService extends Service {
       if (keep) claims.remove(claim)
     }
     const guest: Guest = {vmid, name, type, node, status: 'stopped', template: false, tags: []}
-    const trial = new Trial(this.pve, this.#testGuests, plan, guest, {...this.options, onIsolated, waitOptions})
+    const hasBootedBefore = this.options.hasBootedBefore?.(describe(subject))
+    const options = {...this.options, hasBootedBefore, onIsolated, original, waitOptions}
+    const trial = new Trial(this.pve, this.#testGuests, plan, guest, options)
     const verdict = await trial.run()
     const hasEnded = !isInterrupted()
     if (!isKept || !hasEnded) {
@@ -212,6 +228,7 @@ export class BackupTestService extends Service {
     subject: Subject,
     node: string,
     reserved: Set<number>,
+    isSilent: boolean,
   ): Promise<Result<{readonly claim: Claim; readonly plan: TestGuestPlan}, Failure>> {
     // With a random VMID, concurrent runs rarely collide, and a claim does not match a later guest.
     const {first, last} = TEST_VMIDS
@@ -220,7 +237,7 @@ export class BackupTestService extends Service {
     if (vmid === undefined) return fail('refused', `no VMID from ${first} to ${last} is free`)
     reserved.add(vmid)
 
-    const planned = await this.planOn(subject, node, vmid)
+    const planned = await this.planOn(subject, node, {isSilent, vmid})
     if (planned.isErr()) return err(planned.error)
     const {route, type} = planned.value.prepared
     const {login} = await this.pve.connection.session()

@@ -3,15 +3,22 @@ import {reasonOf} from '../../domain/restore-test/rules.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {isApplicationContainer} from '../../domain/restore-test/adapt.js'
 import {isBackupFault} from '../../domain/restore-test/blame.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
+import {compareUnits} from '../../domain/restore-test/units.js'
+import {SWITCHED_OFF} from '../../domain/restore-test/vm-watch.js'
 import {isShellRefused} from '../../domain/shell/shell-refused.js'
 import {counted} from '../../domain/text/lines.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {WaitOptions} from '../operation/wait-options.js'
+import type {Boot} from '../restore-test/boot.js'
+import {FitService} from '../restore-test/fit.js'
 import {refusedKeys} from '../restore-test/isolate.js'
+import type {Original} from '../restore-test/original.js'
 import type {TestGuestPlan, TestGuests} from '../restore-test/test-guests.js'
 import {Service} from '../service.js'
 
@@ -19,6 +26,9 @@ import {Service} from '../service.js'
 const CHECK_RETRY_MS = 60_000
 const PAUSE_MS = 2000
 const OUTPUT_LENGTH = 2000
+const DEGRADED = 'systemd is degraded'
+const MAX_UNITS = 5
+const NO_MEMORY = /of memory|cannot allocate memory/i
 
 export type Verdict = Pick<BackupTest, 'hint' | 'reason' | 'result'>
 type Observations = {
@@ -33,6 +43,12 @@ export interface TrialOptions {
   /** The time limit for the boot, and for each check. */
   readonly bootTimeoutMs: number
   readonly waitOptions: WaitOptions
+  /** The guest to compare the test guest with. */
+  readonly original?: Original | undefined
+  /** True if an earlier backup of the guest has passed a test. A lack of evidence is then a failure. */
+  readonly hasBootedBefore?: boolean | undefined
+  /** True to start a VM again that the power button has switched off. */
+  readonly keep?: boolean
   onIsolated(): void
 }
 
@@ -46,13 +62,15 @@ export function verdictOf(failed: Failure): Verdict {
 
 /** Replaces hints about a guest or task that the cleanup removes, and about restoring by hand. */
 function hintOf(failed: Failure): string | undefined {
-  const {details, hint, kind, upid} = failed
+  const {details, hint, kind, message, taskLog = [], upid} = failed
   const flags = refusedKeys(failed).map((key) => `--accept-key ${key}`)
   if (flags.length > 0) return `If you know that this gives no access to the node or a network, add ${flags.join(' ')}`
   if (details?.['reason'] === 'root-only')
     return 'Log in as root@pam with a password. Otherwise, a VM needs SSH as root to its node, and a privileged container needs Sys.Modify on /'
+  if (NO_MEMORY.test([message, ...taskLog].join('\n')))
+    return 'Stop other guests, or choose another node with --node. --memory-ceiling sets the percentage of memory that may be in use, e.g. 120'
   if (kind === 'no-capacity' || details?.['rejected'] !== undefined)
-    return 'Choose another storage with --storage or another node with --node, or free up space and memory'
+    return 'Choose another storage with --storage or another node with --node, or free up space'
   if (upid === undefined) return hint
   return kind === 'timeout'
     ? 'Allow more time with --timeout'
@@ -65,6 +83,7 @@ export class Trial extends Service {
   readonly warnings: string[] = []
   /** The unknown keys that were removed from the test guest. */
   readonly removed: string[] = []
+  readonly #storageFull = new AbortController()
 
   constructor(
     pve: Pve,
@@ -77,9 +96,26 @@ export class Trial extends Service {
   }
 
   async run(): Promise<Verdict> {
-    if (this.plan.prepared.request.live) return this.runLive()
-    const restored = await this.restore(this.options.waitOptions)
+    const {lessMemory, prepared, tightStorages} = this.plan
+    if (lessMemory !== undefined) this.warnings.push(`the test guest lacks ${lessMemory}, because no more is free`)
+    const end = new AbortController()
+    const guard = this.pve.service(FitService).guard(prepared.node, tightStorages, end.signal)
+    void guard.then((shortage) => shortage && this.#storageFull.abort())
+    const verdict = await (prepared.request.live ? this.runLive() : this.runFull())
+    end.abort()
+    const shortage = await guard
+    return shortage === undefined ? verdict : verdictOf(shortage)
+  }
+
+  private async runFull(): Promise<Verdict> {
+    const restored = await this.restore({...this.options.waitOptions, signal: this.signal})
     return restored.isOk() ? this.bootAndCheck(restored.value) : verdictOf(restored.error)
+  }
+
+  /** Ends the test after an interruption, or before a storage is full. */
+  private get signal(): AbortSignal {
+    const {signal} = this.#storageFull
+    return AbortSignal.any([signal, this.options.waitOptions.signal ?? signal])
   }
 
   /** Checks the VM while its restore task is running, and does not wait for the rest of the data. */
@@ -87,7 +123,7 @@ export class Trial extends Service {
     const {clock, guest, observed} = this
     const {waitOptions} = this.options
     const end = new AbortController()
-    const signal = AbortSignal.any([end.signal, waitOptions.signal ?? end.signal])
+    const signal = AbortSignal.any([end.signal, this.signal])
     const task: {result?: Result<Guest, Failure>} = {}
     const restoring = this.restore({...waitOptions, signal}).then((result) => (task.result = result))
     const poll = async (): Promise<Result<Guest, Failure> | undefined> => {
@@ -127,36 +163,83 @@ export class Trial extends Service {
     if (isolated.isErr()) return {...verdictOf(isolated.error), result: 'skipped'}
     this.removed.push(...isolated.value.removed)
     this.warnings.push(...isolated.value.warnings)
-    if (options.waitOptions.signal?.aborted) return INTERRUPTED
+    if (this.signal.aborted) return INTERRUPTED
     options.onIsolated()
 
     const startedMs = this.clock.now()
     const started = await testGuests.start(guest)
     if (started.isErr()) return verdictOf(started.error)
-    options.waitOptions.onStep?.({text: `boot of ${guestLabel(guest)}`})
-    const {consoleText, evidence} = await testGuests.watch(guest, options.waitOptions.signal, options.bootTimeoutMs)
+    const limit = formatDuration(options.bootTimeoutMs / 1000)
+    options.waitOptions.onStep?.({text: `boot of ${guestLabel(guest)} (up to ${limit})`})
+    const boot = await testGuests.watch(guest, this.signal, options.bootTimeoutMs, {
+      isApplication: isApplicationContainer(this.plan.prepared.plan.saved.values),
+      powerButton: {
+        waitsForAgent: options.checks.length > 0 || options.original?.agentAnswers === true,
+        beforePress: () => this.takeScreenshot(guest),
+      },
+    })
+    const {consoleText, evidence} = boot
     if (consoleText !== '') observed.consoleText = consoleText
     if (evidence.isOk()) observed.bootSeconds = this.secondsSince(startedMs)
-    const verdict = evidence.isOk() ? await this.runChecks(guest, evidence.value) : this.notBooted(evidence.error)
+    if (evidence.isOk() && evidence.value === SWITCHED_OFF) return this.switchedOff(guest)
 
-    if (guest.type === 'qemu') {
-      const screenshot = await testGuests.screenshot(guest)
-      if (screenshot.isOk()) observed.screenshot = screenshot.value
-      else this.warnings.push(`no screenshot: ${screenshot.error.message}`)
-    }
-
+    const verdict = evidence.isOk()
+      ? ((await this.checkUnits(guest, evidence.value)) ?? (await this.runChecks(guest, evidence.value)))
+      : this.notBooted(evidence.error, boot)
+    if (guest.type === 'qemu') await this.takeScreenshot(guest)
     return verdict
   }
 
-  private notBooted({hint, kind, message}: Failure): Verdict {
-    const {lacks} = this.plan
-    // A NAS does not boot without its disks, however good its backup is.
-    const reason = lacks.length === 0 ? message : `${message} (the test guest lacks ${lacks.join(', ')})`
-    return {
-      result: kind === 'check-failed' && lacks.length === 0 ? 'failed' : 'unconfirmed',
-      reason,
-      ...defined({hint}),
+  private async takeScreenshot(vm: Guest): Promise<void> {
+    const screenshot = await this.testGuests.screenshot(vm)
+    if (screenshot.isOk()) this.observed.screenshot = screenshot.value
+    else if (this.observed.screenshot === undefined) {
+      const warning = `no screenshot: ${screenshot.error.message}`
+      if (!this.warnings.includes(warning)) this.warnings.push(warning)
     }
+  }
+
+  private async switchedOff(vm: Guest): Promise<Verdict> {
+    const {checks, keep} = this.options
+    const started = keep === true ? await this.testGuests.start({...vm, status: 'stopped'}) : ok()
+    if (started.isErr()) this.warnings.push(`the test guest was not started again: ${started.error.message}`)
+    if (checks.length === 0) return {result: 'booted', reason: SWITCHED_OFF}
+    const reason = `${SWITCHED_OFF}, but the checks could not run: no guest agent answered`
+    return {result: 'unconfirmed', reason, hint: 'Install the QEMU guest agent in the VM'}
+  }
+
+  private notBooted({hint, kind, message}: Failure, {wasAsked, wasPressed}: Boot): Verdict {
+    const {hasBootedBefore, original} = this.options
+    if (kind === 'check-failed') return this.bootFailure(message)
+    if (kind !== 'timeout') return {result: 'skipped', reason: message, ...defined({hint})}
+    if (wasAsked && original?.agentAnswers === true)
+      return this.bootFailure(`${message}, although the agent of the original answers`)
+    // The earlier backup may have passed only because of the power button.
+    if (wasAsked && hasBootedBefore === true && (wasPressed || this.guest.type === 'lxc'))
+      return this.bootFailure(`${message}, although an earlier backup booted`)
+    return {...this.bootFailure(message), result: 'unconfirmed', ...defined({hint})}
+  }
+
+  /** A NAS does not boot without its disks, however good its backup is. */
+  private bootFailure(reason: string): Verdict {
+    const {lacks} = this.plan
+    if (lacks.length === 0) return {result: 'failed', reason}
+    return {result: 'unconfirmed', reason: `${reason} (the test guest lacks ${lacks.join(', ')})`}
+  }
+
+  /** Returns a verdict if a systemd unit has failed only in the test guest. */
+  private async checkUnits(guest: Guest, evidence: string): Promise<Verdict | undefined> {
+    const {bootTimeoutMs, original} = this.options
+    const mayHaveFailed = guest.type === 'qemu' || evidence === DEGRADED
+    const failed = mayHaveFailed ? await this.testGuests.failedUnits(guest, this.signal, bootTimeoutMs) : []
+    if (failed.length === 0) return undefined
+
+    const inOriginal = await original?.failedUnits()
+    const {broken, doubtful} = compareUnits(failed, inOriginal)
+    const doubt = inOriginal === undefined ? 'the original could not be asked' : 'it may need the network'
+    if (doubtful.length > 0) this.warnings.push(`${unitList(doubtful)} failed in the test guest; ${doubt}`)
+    if (broken.length === 0) return undefined
+    return this.bootFailure(`${unitList(broken)} failed in the test guest, but not in the original`)
   }
 
   private async runChecks(guest: Guest, evidence: string): Promise<Verdict> {
@@ -176,7 +259,8 @@ export class Trial extends Service {
     }
 
     const passed = options.checks.length === 0 ? '' : `, and ${counted(options.checks.length, 'check')} passed`
-    return {result: 'booted', reason: evidence + passed}
+    // Most healthy containers are degraded. The units that matter are named in a warning.
+    return {result: 'booted', reason: (evidence === DEGRADED ? 'systemd is running' : evidence) + passed}
   }
 
   private runCheck(guest: Guest, command: string): Promise<Result<string, Failure>> {
@@ -189,12 +273,17 @@ export class Trial extends Service {
       return hasCheckFailed(last) || last.details?.['reason'] === 'agent-not-answering' ? undefined : ran
     }
     const deadline = clock.now() + Math.min(CHECK_RETRY_MS, options.bootTimeoutMs)
-    return until(poll, {clock, deadline, late: () => err(last), pauseMs: PAUSE_MS, signal: options.waitOptions.signal})
+    return until(poll, {clock, deadline, late: () => err(last), pauseMs: PAUSE_MS, signal: this.signal})
   }
 
   private secondsSince(startedMs: number): number {
     return Math.round((this.clock.now() - startedMs) / 1000)
   }
+}
+
+function unitList(units: readonly string[]): string {
+  const more = units.length > MAX_UNITS ? ` and ${units.length - MAX_UNITS} more` : ''
+  return units.slice(0, MAX_UNITS).join(', ') + more
 }
 
 /** True if the command ran, and failed or did not end. */

@@ -1,62 +1,98 @@
 import {stripVTControlCharacters} from 'node:util'
 import {err, ok, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
-import {CONSOLE_LENGTH, WATCH_MINUTES, watchBoot, type WatchedGuest} from '../../domain/restore-test/boot-watch.js'
+import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
+import {CONSOLE_LENGTH, PAUSE_MS, watchBoot, type WatchedGuest} from '../../domain/restore-test/boot-watch.js'
 import {INIT_STATE_SCRIPT, parseInitState} from '../../domain/restore-test/init-state.js'
+import {parseFailedUnits, SKIP_NETWORK_WAIT} from '../../domain/restore-test/units.js'
+import {watchVm, type VmWatchOptions, type WatchedVm} from '../../domain/restore-test/vm-watch.js'
+import {FAILED_UNITS_IF_SYSTEMD} from '../../domain/shell/node-commands.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {formatDuration} from '../../domain/time/duration.js'
+import {until} from '../../domain/time/until.js'
+import {PowerService} from '../guest/power.js'
 import {Service} from '../service.js'
 import {AgentService} from '../shell/agent.js'
 import {ConsoleService} from '../shell/console.js'
+import {PROBE_MS} from './scripts.js'
 
 const CONSOLE_LINES = 20
 /** A known init system shows itself within seconds, so waiting longer than this for one is pointless. */
 const UNKNOWN_INIT_MS = 60_000
+/** How long the entry point of a container must run. A program that cannot read its data exits sooner. */
+const ENTRY_POINT_MS = 15_000
+/** How long the services of a VM may take to start after its agent has answered. */
+const SETTLE_MS = 60_000
+/** The bounds of the wait after each press of the power button. */
+const SHUTDOWN_SECONDS = {least: 5, most: 30}
+const SYSTEMD_STARTING = 'systemd is starting'
+const IGNORES_BUTTON = {message: 'the VM also ignored the power button'}
 
 /** Why the last probe found no evidence. */
 type Obstacle = Pick<Failure, 'hint' | 'message'>
 
 export interface Boot {
-  /** Fails with `check-failed` if the guest did not boot. After any other failure, that is unknown. */
+  /** Fails with `check-failed` if the guest did not boot, and with `timeout` if there is no evidence either way. */
   readonly evidence: Result<string, Failure>
   /** The last lines of a VM's serial console, or the state of a container's init. */
   readonly consoleText: string
   /** True if a container's init was still starting, or did not respond, when the time ran out. */
   readonly isInitStuck: boolean
+  /** True if the VM's agent or the container's shell could be asked. Otherwise, a lack of evidence means nothing. */
+  readonly wasAsked: boolean
+  readonly wasPressed: boolean
+}
+
+export interface BootOptions {
+  /** Runs a shell script in the guest. */
+  readonly execute: (script: string) => Promise<Result<string, Failure>>
+  readonly signal: AbortSignal | undefined
+  readonly limitMs: number
+  /** True for a container without an init system. */
+  readonly isApplication?: boolean
+  /** Without this, the power button of a VM is never pressed. */
+  readonly powerButton?: Pick<VmWatchOptions, 'waitsForAgent'> & {beforePress(): Promise<void>}
 }
 
 /** Collects evidence that a guest has booted. The status `running` is none: a VM without a bootable disk has it too. */
 export class BootService extends Service {
-  /**
-   * Waits for a VM's guest agent or login prompt, or for a container's init.
-   * @param execute runs a shell script in the container
-   */
-  async watch(
-    guest: Guest,
-    execute: (script: string) => Promise<Result<string, Failure>>,
-    signal: AbortSignal | undefined,
-    limitMs = WATCH_MINUTES * 60_000,
-  ): Promise<Boot> {
-    const end = new AbortController()
-    const screen = {text: '', press: async (_key: Uint8Array): Promise<void> => {}}
-    const isVm = guest.type === 'qemu'
-    const session = isVm ? this.read(guest, screen, end.signal) : undefined
+  /** Waits for a VM's guest agent, login prompt or reaction to the power button, or for a container's init. */
+  watch(guest: Guest, options: BootOptions): Promise<Boot> {
+    return guest.type === 'qemu' ? this.watchVm(guest, options) : this.watchContainer(guest, options)
+  }
+
+  /** Returns the failed systemd units of a booted guest, or none if it cannot be asked. */
+  async failedUnits({type}: Guest, {execute, limitMs, signal}: BootOptions): Promise<string[]> {
+    const {clock} = this
+    // The agent of a VM answers before its services have started.
+    const hasSettled = async (): Promise<true | undefined> => {
+      const answer = await askInit(execute)
+      return answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING ? undefined : true
+    }
+    const deadline = clock.now() + Math.min(limitMs, SETTLE_MS)
+    if (type === 'qemu') await until(hasSettled, {clock, deadline, late: () => true, pauseMs: PAUSE_MS, signal})
+    return parseFailedUnits((await execute(FAILED_UNITS_IF_SYSTEMD)).unwrapOr(''))
+  }
+
+  private async watchContainer(guest: Guest, {execute, isApplication, limitMs, signal}: BootOptions): Promise<Boot> {
     const startedAt = this.clock.now()
     let initState = ''
     let isInitBusy = false
+    let wasAsked = false
     let obstacle: Obstacle | undefined
 
-    const askAgent: WatchedGuest['probe'] = async () => {
-      const answer = await this.pve.service(AgentService).ping(guest)
-      if (answer.isOk()) return ok('guest agent answers')
-      if (answer.error.kind === 'permission') obstacle = answer.error
-      return undefined
+    const probeApplication: WatchedGuest['probe'] = async () => {
+      if (this.clock.now() - startedAt < Math.min(ENTRY_POINT_MS, limitMs)) return undefined
+      const status = await this.guests.status(guest).unwrapOr(undefined)
+      return status === 'running' ? ok('the entry point keeps running') : undefined
     }
-    const askInit: WatchedGuest['probe'] = async () => {
-      const answer = await execute(INIT_STATE_SCRIPT)
+    const probeInit: WatchedGuest['probe'] = async () => {
+      const answer = await askInit(execute)
       obstacle = answer.isErr() ? answer.error : undefined
       isInitBusy = answer.isErr() && answer.error.kind === 'timeout'
+      wasAsked = answer.isOk() || isInitBusy
       if (answer.isErr()) return answer.error.kind === 'not-supported' ? err(answer.error) : undefined
       initState = answer.value
       const {detail, state} = parseInitState(initState)
@@ -68,8 +104,38 @@ export class BootService extends Service {
       return isHopeless ? noEvidence(guest, UNKNOWN_INIT_MS, obstacle) : undefined
     }
     const watched: WatchedGuest = {
-      probe: isVm ? askAgent : askInit,
-      hasStopped: async () => (await this.guests.status(guest).unwrapOr('running')) === 'stopped',
+      probe: isApplication === true ? probeApplication : probeInit,
+      hasStopped: () => this.hasStopped(guest),
+      readConsole: async () => '',
+    }
+    const seen = await watchBoot(watched, this.clock, signal, limitMs)
+    return {
+      evidence: seen.andThen((found) => (found === undefined ? noEvidence(guest, limitMs, obstacle) : ok(found))),
+      consoleText: lastLines(initState.slice(-CONSOLE_LENGTH)),
+      isInitStuck: seen.isOk() && isInitBusy,
+      wasAsked,
+      wasPressed: false,
+    }
+  }
+
+  private async watchVm(guest: Guest, {limitMs, powerButton, signal}: BootOptions): Promise<Boot> {
+    const end = new AbortController()
+    const screen = {text: '', press: async (_key: Uint8Array): Promise<void> => {}}
+    const session = this.read(guest, screen, end.signal)
+    let wasAsked = true
+    let wasPressed = false
+    let obstacle: Obstacle | undefined
+
+    const watched: WatchedVm = {
+      probe: async () => {
+        const answer = await this.pve.service(AgentService).ping(guest)
+        if (answer.isOk()) return ok('guest agent answers')
+        wasAsked =
+          !ENVIRONMENT_FAILURES.has(answer.error.kind) || answer.error.details?.['reason'] === 'agent-not-answering'
+        if (answer.error.kind === 'permission') obstacle = answer.error
+        return undefined
+      },
+      hasStopped: () => this.hasStopped(guest),
       async readConsole() {
         const {text} = screen
         // Press Enter to make the VM print its login prompt again, in case the console was connected too late to see
@@ -77,21 +143,54 @@ export class BootService extends Service {
         await screen.press(Buffer.from('\r')).catch(() => {})
         return text
       },
+      readBytes: () => this.guests.diskReadBytes(guest).unwrapOr(undefined),
+      pressPowerButton: async () => {
+        const pressed = await this.pressPowerButton(guest, {limitMs, signal, ...defined({powerButton})})
+        if (pressed.isErr()) obstacle = pressed.error
+        else wasPressed = true
+        return pressed.isOk()
+      },
     }
     try {
-      const seen = await watchBoot(watched, this.clock, signal, limitMs)
-      const text = stripVTControlCharacters(isVm ? screen.text : initState.slice(-CONSOLE_LENGTH))
+      const {clock} = this
+      const seen = await (powerButton === undefined
+        ? watchBoot(watched, clock, signal, limitMs)
+        : watchVm(watched, {clock, limitMs, signal, waitsForAgent: powerButton.waitsForAgent}))
+      const cause = (): Obstacle | undefined => obstacle ?? (wasPressed ? IGNORES_BUTTON : undefined)
       return {
-        evidence: seen.andThen((evidence) =>
-          evidence === undefined ? noEvidence(guest, limitMs, obstacle) : ok(evidence),
-        ),
-        consoleText: trimmedLines(text).slice(-CONSOLE_LINES).join('\n'),
-        isInitStuck: seen.isOk() && isInitBusy,
+        evidence: seen.andThen((found) => (found === undefined ? noEvidence(guest, limitMs, cause()) : ok(found))),
+        consoleText: lastLines(screen.text),
+        isInitStuck: false,
+        wasAsked,
+        wasPressed,
       }
     } finally {
       end.abort()
       await session
     }
+  }
+
+  /** Succeeds if the running VM got the signal, whether or not it has switched off. */
+  private async pressPowerButton(
+    vm: Guest,
+    {limitMs, powerButton, signal}: Omit<BootOptions, 'execute'>,
+  ): Promise<Result<void, Obstacle>> {
+    const {lock} = await this.guests.current(vm).unwrapOr({lock: undefined})
+    if (lock !== undefined)
+      return err({message: 'the power button is locked during a live restore', hint: 'Test again with --full'})
+
+    await powerButton?.beforePress()
+    const {least, most} = SHUTDOWN_SECONDS
+    const timeoutSeconds = Math.min(most, Math.max(least, Math.round(limitMs / 3000)))
+    const waitOptions = {deadline: this.clock.now() + timeoutSeconds * 1000 + PROBE_MS, ...defined({signal})}
+    const ended = await this.pve.service(PowerService).power('shutdown', vm, {timeoutSeconds}, waitOptions)
+    if (ended.isOk()) return ended.value.changed ? ok() : err({message: 'the VM stopped by itself'})
+    const wasIgnored = String(ended.error.details?.['exitStatus']).includes('powerdown failed')
+    return wasIgnored ? ok() : err({message: `cannot press the power button: ${ended.error.message}`})
+  }
+
+  private async hasStopped(guest: Guest): Promise<boolean> {
+    return (await this.guests.status(guest).unwrapOr('running')) === 'stopped'
   }
 
   /**
@@ -125,6 +224,17 @@ export class BootService extends Service {
       ),
     )
   }
+}
+
+/** Returns the output of `INIT_STATE_SCRIPT`. Tells a systemd that is still starting not to wait for the network. */
+async function askInit(execute: BootOptions['execute']): Promise<Result<string, Failure>> {
+  const answer = await execute(INIT_STATE_SCRIPT)
+  if (answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING) await execute(SKIP_NETWORK_WAIT)
+  return answer
+}
+
+function lastLines(text: string): string {
+  return trimmedLines(stripVTControlCharacters(text)).slice(-CONSOLE_LINES).join('\n')
 }
 
 function noEvidence({type}: Guest, limitMs: number, obstacle: Obstacle | undefined): Result<never, Failure> {

@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {isoDrives} from '../../domain/restore-test/adapt.js'
 import {connections, passthroughKeys, unknownKeys} from '../../domain/restore-test/isolation.js'
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -19,8 +20,9 @@ export interface Isolation {
 }
 
 /**
- * Removes all passed-through devices, folders and unknown keys from a test guest. Then fails with `refused` if it still
- * has access to a network or to other guests' data, or has an unknown key. `details.unknownKeys` lists those.
+ * Removes all passed-through devices, folders, ISO images and unknown keys from a test guest. Then fails with
+ * `refused` if it still has access to a network or to other guests' data, or has an unknown key.
+ * `details.unknownKeys` lists those.
  * @param accepted unknown keys that may stay if they cannot be removed
  */
 export function isolateGuest(
@@ -34,7 +36,7 @@ export function isolateGuest(
   const isLive = guest.status === 'running'
   return safeTry(async function* () {
     const restored = yield* guests.config(guest)
-    yield* remove(pve, access, guest, passthroughKeys(type, restored))
+    yield* remove(pve, access, guest, [...passthroughKeys(type, restored), ...isoDrives(type, restored)])
     // A running VM would keep a key until its next start, although its configuration no longer shows it.
     const unknown = isLive ? [] : unknownKeys(type, restored)
     const obstacles = new Map<string, string>()

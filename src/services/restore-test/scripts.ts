@@ -10,6 +10,9 @@ import {within} from '../operation/within.js'
 import {AgentService} from '../shell/agent.js'
 import {ContainerShellService} from '../shell/container-shell.js'
 
+/** The time limit of a script that only asks a guest about its state. */
+export const PROBE_MS = 30_000
+
 export interface TestAccess {
   /** Used only for steps that the API does not allow. */
   readonly ssh?: NodeShell | undefined

@@ -1,15 +1,16 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {parseBackupVolume} from '../../domain/backup/backup.js'
+import {excludedDisks} from '../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestRef, parseTags, type Guest, type GuestType} from '../../domain/guest.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {isVmidForbidden} from '../../repositories/failure.js'
+import {bootImages, isoDrives, vmOverrides} from '../../domain/restore-test/adapt.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
-import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+import {hasAgent, WATCH_MINUTES} from '../../domain/restore-test/boot-watch.js'
 import {
-  bootOverrides,
   canLiveRestore,
   containerOverrides,
   passthroughKeys,
@@ -22,7 +23,6 @@ import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupInventoryService, type BackupPlaces} from '../backup/find.js'
 import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js'
 import {isRootLogin} from '../backup/restore-route.js'
-import {BackupRestoreService} from '../backup/restore.js'
 import {DeleteService} from '../guest/delete.js'
 import {PowerService} from '../guest/power.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -31,15 +31,15 @@ import {Service} from '../service.js'
 import {ScreenshotService} from '../shell/screenshot.js'
 import {TaskListService} from '../task/list.js'
 import {TaskService} from '../task/tasks.js'
-import {BootService, type Boot} from './boot.js'
+import {BootService, type Boot, type BootOptions} from './boot.js'
+import {FitService, type Fit} from './fit.js'
 import {isolateGuest, type Isolation} from './isolate.js'
 import {applyPendingTags, pendingTags} from './pending-tags.js'
-import {requireSsh, runScript, type TestAccess} from './scripts.js'
+import {PROBE_MS, requireSsh, runScript, type TestAccess} from './scripts.js'
 
 type Async<T> = ResultAsync<T, Failure>
 
 const MAX_TASKS = 1000
-const PROBE_MS = 30_000
 const RESTORES: ReadonlySet<string> = new Set(Object.values(RESTORE_TASKS))
 
 /** Where test guests are created. */
@@ -58,17 +58,17 @@ export interface TestGuestRequest extends Partial<Pick<RestoreRequest, 'node' | 
   /** The name of the original. */
   readonly name: string
   readonly volume: string
-  /** True if the VM's guest agent is known not to answer. Like a VM without one, it then gets a serial console. */
+  /** True if the VM's guest agent is known not to answer. That rules out a live restore. */
   readonly isSilent?: boolean
   /** True to rule out a live restore. */
   readonly full?: boolean
 }
 
-export interface TestGuestPlan {
+export interface TestGuestPlan extends Pick<Fit, 'lessMemory' | 'tightStorages'> {
   readonly prepared: PreparedRestore
   /** The settings that are removed to isolate the guest. */
   readonly removed: readonly string[]
-  /** Those of them that the guest may need: passed-through devices and folders. */
+  /** What the original has and may need to boot: devices, folders, disks that are not in the backup, and memory. */
   readonly lacks: readonly string[]
   /** Restores the guest, and waits for the end of the task. Deletes the incomplete guest of a failed task. */
   restore(options?: WaitOptions): Async<Guest>
@@ -135,8 +135,9 @@ export class TestGuests extends Service {
     const type = parseBackupVolume(volume)?.type ?? 'qemu'
     const tags = testGuestTags(run)
     const label = pool !== undefined && type === 'lxc' ? pendingTags(tags) : {tags: tags.join(';')}
-    const live = full !== true && canLiveRestore(volume, saved)
-    const plan = await this.pve.service(BackupRestoreService).plan({
+    // A VM without an agent may need its power button, which is locked during a live restore.
+    const live = full !== true && isSilent !== true && hasAgent(saved) && canLiveRestore(volume, saved)
+    const fit = await this.pve.service(FitService).plan(saved, {
       backup: volume,
       places,
       inPlace: false,
@@ -144,8 +145,6 @@ export class TestGuests extends Service {
       safetyCopy: false,
       live,
       start: false,
-      // A restore test must not fill up a thin-provisioned storage, because that would stop all guests on it.
-      overcommit: false,
       name: testGuestName(name),
       allowDuplicate: true,
       vmidsOn: () => vmids,
@@ -158,17 +157,17 @@ export class TestGuests extends Service {
         storage: {from: new Map(), ...defined({all: storage})},
         options: {
           ...(type === 'lxc' ? containerOverrides(saved) : virtualDeviceOverrides(type, saved)),
-          ...(type === 'qemu' && bootOverrides(saved)),
+          ...(type === 'qemu' && vmOverrides(saved)),
           ...label,
           // A protected guest could not be deleted after the test.
           protection: '0',
-          ...(type === 'qemu' && (isSilent === true || !hasAgent(saved)) && {serial0: 'socket'}),
         },
       },
     })
-    if (plan.isErr()) return err(plan.error)
+    if (fit.isErr()) return err(fit.error)
 
-    const {prepared} = plan.value
+    const {lessMemory, plan, tightStorages} = fit.value
+    const {prepared} = plan
     const removed = passthroughKeys(type, saved)
     const rootOnly = removed.filter((key) => ROOT_ONLY.test(key))
     if (rootOnly.length > 0 && !(await isRootLogin(this.pve))) {
@@ -177,7 +176,7 @@ export class TestGuests extends Service {
     }
 
     const restore = async (options: WaitOptions): Promise<Result<Guest, Failure>> => {
-      const done = await plan.value.apply(options)
+      const done = await plan.apply(options)
       if (done.isErr()) {
         // The incomplete guest has no tags yet, so a later search by tag would not find it.
         const {details = {}} = done.error
@@ -198,11 +197,18 @@ export class TestGuests extends Service {
       if (tagged.isErr()) await this.deleteRemains(type, guest.vmid, guest.node)
       return tagged
     }
-    const lacks = removed.filter((key) => key !== 'hookscript' && saved[key] !== 'spice')
+    const lacks = new Set([
+      ...removed.filter((key) => key !== 'hookscript' && saved[key] !== 'spice'),
+      ...excludedDisks(type, saved).map(({key}) => key),
+      ...bootImages(type, saved),
+      ...(lessMemory === undefined ? [] : [lessMemory]),
+    ])
     return ok({
       prepared,
-      removed,
-      lacks,
+      removed: [...removed, ...isoDrives(type, saved)],
+      lacks: [...lacks],
+      lessMemory,
+      tightStorages,
       restore: (options = this.access.waitOptions()) => new ResultAsync(restore(options)),
     })
   }
@@ -232,9 +238,20 @@ export class TestGuests extends Service {
   }
 
   /** Waits for evidence that a started guest has booted. */
-  watch(guest: Guest, signal: AbortSignal | undefined, limitMs?: number): Promise<Boot> {
+  watch(
+    guest: Guest,
+    signal: AbortSignal | undefined,
+    limitMs = WATCH_MINUTES * 60_000,
+    options: Pick<BootOptions, 'isApplication' | 'powerButton'> = {},
+  ): Promise<Boot> {
     const execute = (script: string) => this.execute(guest, script, PROBE_MS)
-    return this.pve.service(BootService).watch({...guest, status: 'running'}, execute, signal, limitMs)
+    return this.pve.service(BootService).watch({...guest, status: 'running'}, {...options, execute, limitMs, signal})
+  }
+
+  /** Returns the failed systemd units of a booted guest, or none if it cannot be asked. */
+  failedUnits(guest: Guest, signal: AbortSignal | undefined, limitMs: number): Promise<string[]> {
+    const execute = (script: string) => this.execute(guest, script, PROBE_MS)
+    return this.pve.service(BootService).failedUnits(guest, {execute, limitMs, signal})
   }
 
   /** Runs a shell script in the guest. Fails like `runScript`. */

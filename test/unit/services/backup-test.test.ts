@@ -83,9 +83,10 @@ describe('the steps of a backup test', () => {
         isolate: () => okAsync({removed: [], warnings: []}),
         start: okAsync,
         screenshot: () => err(failure('permission', 'no')),
+        failedUnits: async () => [],
         watch,
       }
-      const plan = {prepared: {request: {live: true}}, restore}
+      const plan = {prepared: {request: {live: true}, plan: {saved: {values: {}}}}, tightStorages: [], restore}
       const options = {checks: [], bootTimeoutMs: 0, waitOptions: {deadline: 0}, onIsolated() {}}
       const trial = new Trial(pve, testGuests as never, plan as never, {type: 'qemu'} as never, options)
       return [(await trial.run()).result, trial.observed.restore]

@@ -2,6 +2,8 @@ import {expect} from 'chai'
 
 import {newRun} from '../../../src/simulator/guest/power.js'
 import {bootState} from '../../../src/simulator/system/boot.js'
+import {guestMachine} from '../../../src/simulator/system/machines.js'
+import {SKIP_NETWORK_WAIT} from '../../../src/domain/restore-test/units.js'
 import {changeSystem} from '../../../src/simulator/system/disk.js'
 import {openApiWorld, type ApiWorld} from '../../helpers/api-world.js'
 
@@ -46,11 +48,21 @@ describe('the boot of a simulated guest', () => {
     api = openApiWorld('demo', {time: 'stepped'})
     const stateAfter = (seconds: number, net0: string) => {
       const run = {...newRun(api.world, {config: {net0}}), startedAt: api.world.clock.nowMs() - seconds * 1000}
-      return bootState(api.world, {...api.world.store.of('guests').get(200)!, run})
+      return bootState(api.world, {...api.world.store.of('guests').get(200)!, config: {}, run})
     }
 
     expect(stateAfter(0, 'ip=dhcp,link_down=1')).to.equal('starting')
     expect(stateAfter(300, 'ip=dhcp,link_down=1')).to.equal('running')
     expect(stateAfter(0, 'ip=manual,link_down=1')).to.equal('running')
+  })
+
+  it('systemd-networkd waits for a disconnected network until its unit is stopped', () => {
+    api = openApiWorld('demo', {time: 'stepped'})
+    const guests = api.world.store.of('guests')
+    guests.update(200, {run: newRun(api.world, {config: {ostype: 'ubuntu', net0: 'ip=manual,link_down=1'}})})
+    const machine = guestMachine(api.world, guests.get(200)!)
+    const run = (script: string) => machine.run(['sh', '-c', script], () => '').stdout
+    expect(run('systemctl is-system-running')).to.equal('starting\n')
+    expect(run(`${SKIP_NETWORK_WAIT}; systemctl is-system-running`)).to.equal('degraded\n')
   })
 })

@@ -9,11 +9,13 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {confirm} from '../../../cli/change.js'
 import type {FlagValues} from '../../../cli/list-command.js'
 import {ceilingOf} from '../../../cli/placement-flags.js'
-import {recordTests} from '../../../cli/backup-test/history.js'
+import {lastTests, recordTests} from '../../../cli/backup-test/history.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {WATCH_MINUTES} from '../../../domain/restore-test/boot-watch.js'
+import {hasBootedBefore} from '../../../domain/restore-test/recorded.js'
+import {oneLine} from '../../../domain/text/lines.js'
 import {BackupTestService, type BackupTestPlan} from '../../../services/backup-test/backup-test.js'
 
 export default class BackupTestCommand extends BaseCommand {
@@ -21,9 +23,9 @@ export default class BackupTestCommand extends BaseCommand {
   static override description = `The command restores the newest backup of each guest without network and host devices, boots it, and deletes it. It shows a plan first, and tests one guest per node at a time. The original guests are not touched.
 
 Each test has one of four results:
-- booted: the guest agent answered, a login prompt appeared, or a container's init finished booting.
+- booted: the guest agent answered, a login prompt appeared, the VM obeyed its power button, or a container's init finished booting.
 - unconfirmed: the guest started, but nothing proves that it booted. The report shows a VM's screen.
-- failed: the restore, the start or a check failed.
+- failed: the restore, the boot, a systemd unit or a check failed.
 - skipped: the test could not run.
 
 The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. Ctrl-C deletes the test guests. After a kill, the next run on this machine deletes them.`
@@ -97,11 +99,13 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
       claims: new ClaimFiles(this.environment, endpoints),
       ssh: nodeShell(this.runtime, pve, ssh),
       waitOptions: () => this.waitOptions({...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS}),
+      hasBootedBefore: (test) => hasBootedBefore(lastTests(this.environment, endpoints), test),
       onTested: (test) => {
         // Each result is saved at once, so that a killed run does not lose hours of tests.
         const problem = recordTests(this.environment, endpoints, [test])
         if (problem !== undefined) void this.warning(problem)
-        const result = `${guestLabel(test)}: ${test.result}`
+        const reason = test.result === 'booted' ? '' : `: ${test.reason}`
+        const result = oneLine(`${guestLabel(test)}: ${test.result}${reason}`)
         if (this.runtime.stderr.isTTY) this.note(result)
         else this.progress.update(result)
       },

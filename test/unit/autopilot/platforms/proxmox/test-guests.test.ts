@@ -107,15 +107,16 @@ describe('test guests', () => {
     const [request] = restore.plan.firstCall.args
     expect(request).to.deep.include({name: 'test-db', inPlace: false, start: false, live: false, allowDuplicate: true})
     expect(request.settings).to.deep.include({
-      options: {tags: 'homelab-test;run-r1', protection: '0', serial0: 'socket'},
+      options: {tags: 'homelab-test;run-r1', protection: '0', serial0: 'socket', agent: '1'},
     })
   })
 
-  it('a test guest uses live restore from a backup server, unless it has a device of its node', async () => {
+  it('a test guest uses live restore from a backup server, unless it has a device of its node or no agent', async () => {
     for (const [volume, config, live] of [
-      ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'net0: virtio,bridge=vmbr0\nscsi0: lvm:vm-200-disk-0', true],
-      ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'hostpci0: 01:00', false],
-      ['nas:backup/vzdump-qemu-200-2026_01_31-03_30_00.vma.zst', 'cores: 1', false],
+      ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'agent: 1\nnet0: virtio,bridge=vmbr0\nscsi0: lvm:vm-200-disk-0', true],
+      ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'agent: 1\nhostpci0: 01:00', false],
+      ['pbs:backup/vm/200/2026-01-31T03:30:00Z', 'cores: 1', false],
+      ['nas:backup/vzdump-qemu-200-2026_01_31-03_30_00.vma.zst', 'agent: 1', false],
     ] as const) {
       const {guests, pve} = setUp()
       pve.stub(BackupRepository).config.callsFake(() => okAsync(config))

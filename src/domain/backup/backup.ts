@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import {shellWord} from '../text/shell-words.js'
 import {fail, failure, type Failure} from '../failure.js'
+import {groupBy} from '../group-by.js'
 import {guestNoun, type GuestType} from '../guest.js'
 import {naturalOrder} from '../text/natural-order.js'
 
@@ -70,6 +71,11 @@ export function newestFirst(a: Backup, b: Backup): number {
   return naturalOrder(b.time, a.time) || naturalOrder(a.volume, b.volume)
 }
 
+/** Copies of one backup on several storages have the same key. */
+export function copyKey({storage, time, volume}: Backup): string {
+  return `${time} ${volume.slice(storage.length)}`
+}
+
 /** A backup named by guest and time: `101@latest`, `web@oldest` or `web@2026-01-02`. */
 export interface BackupReference {
   readonly guest: string
@@ -113,10 +119,11 @@ function isMoment(which: string): boolean {
 
 /**
  * Finds a backup by its time. Fails with `not-found` if no backup matches, and with `ambiguous-name` if several do.
- * @param backups all backups of the guest
+ * @param backups all backups of the guest. Among copies of one backup, the first is chosen.
  */
 export function pickBackup(backups: readonly Backup[], {guest, which}: BackupReference): Result<Backup, Failure> {
-  const sorted = backups.filter(({safetyCopy}) => safetyCopy !== true).sort(newestFirst)
+  const regular = backups.filter(({safetyCopy}) => safetyCopy !== true)
+  const sorted = [...groupBy(regular, copyKey).values()].map((copies) => copies[0]!).sort(newestFirst)
   if (sorted.length === 0) return err(noBackup(guest, backups))
   if (which === 'latest' || which === 'oldest') return ok((which === 'latest' ? sorted[0] : sorted.at(-1)) as Backup)
 

@@ -62,7 +62,9 @@ export class SubjectService extends Service {
   }
 }
 
-function newestOf({backups: [newest, older], guest}: GuestFacts): Subject {
+function newestOf({backups, guest}: GuestFacts): Subject {
+  const [newest] = backups
+  const older = backups.find(({time}) => time !== newest?.time)
   const subject = {guest: guestRef(guest), homeNode: guest.node, ...defined({older})}
   if (newest === undefined) {
     const hint = `To make one: homelab proxmox backup run ${guest.vmid}`

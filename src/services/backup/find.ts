@@ -2,6 +2,7 @@ import type {VolumeFile} from '../../domain/file/file.js'
 import {err, errAsync, ok, ResultAsync, type Result} from 'neverthrow'
 import {seesBackups, type Permissions} from '../../domain/access/permissions.js'
 import {
+  copyKey,
   newestFirst,
   parseBackupAddress,
   parseBackupVolume,
@@ -12,11 +13,14 @@ import {
 import {isSafetyCopy} from '../../domain/backup/safety-copy.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
+import {guestsOfJob} from '../../domain/job/job.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {AccessRepository} from '../../repositories/access/access.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {BackupRepository, type BackupVolume} from '../../repositories/storage/backups.js'
 import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
@@ -44,7 +48,7 @@ export interface UnlistedStorage {
 }
 
 export interface BackupInventory {
-  /** Newest first. */
+  /** Newest first. Among copies of one backup, the one on the storage of the guest's job comes first. */
   readonly backups: readonly Backup[]
   readonly unseen: readonly UnlistedStorage[]
 }
@@ -212,10 +216,29 @@ export class BackupInventoryService extends Service {
       answer.ok ? [] : {...answer, node: places[index]?.nodes[0] ?? ''},
     )
     return {
-      backups: backups.sort(newestFirst),
+      backups: await this.inOrder(backups, guests, options),
       unseen: failed.map(({error, node, target}) => ({storage: target, node, reason: error.message})),
       failures: failed.map(({error}) => error),
     }
+  }
+
+  /** Sorts backups like `BackupInventory`. A copy that a sync job made may be on a distant server, so it comes later. */
+  private async inOrder(
+    backups: readonly Backup[],
+    guests: ReadonlyMap<number | undefined, Guest>,
+    {timeoutMs}: ListingOptions,
+  ): Promise<Backup[]> {
+    const sorted = backups.toSorted(newestFirst)
+    const groups = [...groupBy(sorted, copyKey).values()]
+    if (groups.length === sorted.length) return sorted
+
+    const request = this.pve.repository(JobRepository).list()
+    const jobs = (await (timeoutMs === undefined ? request : within(request, timeoutMs))).unwrapOr([])
+    const isOnJobStorage = ({node, storage, vmid = 0}: Backup): boolean => {
+      const guest = guests.get(vmid) ?? {node, vmid}
+      return jobs.some((job) => job.enabled && job.storage === storage && guestsOfJob(job, [guest]).length > 0)
+    }
+    return groups.flatMap((copies) => copies.sort((a, b) => Number(isOnJobStorage(b)) - Number(isOnJobStorage(a))))
   }
 
   /** Lists the backups on a storage. For a shared storage, tries another node if one does not respond. */

@@ -116,6 +116,7 @@ export function auditFacts(scenario: Scenario = {}): AuditFacts {
     notifications: {matchers: [{...matchAll, ...matcher}], targets: new Set(['mail'])},
     skipped: [],
     servers: new Map(),
+    testGuests: [],
     audited: guests.map((guest) => ({guest, config: CONFIG, backups, foreign: [], controllers: [], ...subject})),
     ...cluster,
   }

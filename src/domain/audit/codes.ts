@@ -10,6 +10,7 @@ export const AUDIT_CODES = [
   'job-lists-deleted-guest',
   'exclusion-inherited',
   'guest-locked',
+  'test-guest-left',
   // Was it?
   'backup-failed',
   'run-failed',

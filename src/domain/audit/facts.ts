@@ -79,6 +79,8 @@ export interface GuestFacts {
 
 export interface AuditFacts extends ClusterFacts {
   readonly audited: readonly GuestFacts[]
+  /** The temporary guests of restore tests, which are not audited. */
+  readonly testGuests: readonly Guest[]
   /** By storage: the guest that runs its server, such as a Proxmox Backup Server in a container. */
   readonly servers: ReadonlyMap<string, Guest>
 }

@@ -9,6 +9,7 @@ import {newestGood, timeOf, type AuditFacts, type GuestFacts, type SkippedCheck}
 import {findingsOf, warning, type AuditFinding, type Fault} from './finding.js'
 import {isIgnored, type IgnoreRule} from './ignore.js'
 import {integrityFaults} from './integrity.js'
+import {leftoverFaults} from './leftovers.js'
 import {notificationFaults} from './notifications.js'
 import {ageFaults, runFaults} from './runs.js'
 import {survivalFaults} from './survival.js'
@@ -59,6 +60,7 @@ export function auditFaults(facts: AuditFacts, {isSelection, maxAgeMs, tests = [
       })),
     ),
     ...(isSelection ? [] : jobFaults(facts)),
+    ...leftoverFaults(facts),
   ]
 }
 

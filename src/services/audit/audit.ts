@@ -73,8 +73,10 @@ export class BackupAuditService extends Service {
         guests.map((guest) => reader.read(guest).finally(() => onProgress?.(++done, guests.length))),
       )
       const audited = read.filter(({config, guest}) => vmids !== undefined || !isTestGuest(guest, config))
+      const testGuests = read.filter((subject) => !audited.includes(subject)).map(({guest}) => guest)
       const servers = await storageServers(pve, requests, facts, audited)
-      return signal?.aborted ? fail('interrupted', 'the audit was interrupted') : ok({...facts, audited, servers})
+      if (signal?.aborted) return fail('interrupted', 'the audit was interrupted')
+      return ok({...facts, audited, servers, testGuests})
     })
   }
 }

@@ -40,6 +40,10 @@ const failedTest: RecordedTest = {
   backup: backup(),
 }
 const olderBooted: RecordedTest = {...failedTest, result: 'booted', testedAt: hoursAgo(1), backup: backup(34)}
+const leftover = (ageHours: number): Case => ({
+  otherTasks: [task(ageHours, {type: 'qmrestore', id: '900000'}), task(200, {type: 'qmrestore', id: '900000'})],
+  cluster: {testGuests: [{...WEB, vmid: 900_000, name: 'test-web'}]},
+})
 const noJob = {jobs: [], backups: []}
 
 /** The backups are on 192.0.2.20, and the guest's disk is on a share of this server. */
@@ -85,6 +89,10 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ],
   ],
   'guest-locked': [['no task', 'warning', {guests: [{lock: 'backup'}]}]],
+  'test-guest-left': [
+    ['restored yesterday', 'ok', leftover(25)],
+    ['older than the task history', 'ok', {...leftover(1), otherTasks: []}],
+  ],
   'backup-failed': [
     ['last night', 'problem', {runs: [failedRun(100)], backups: [backup(34)]}],
     ['a manual backup since', 'warning', {runs: [failedRun(100)], backups: [backup(1)]}],
@@ -232,6 +240,7 @@ const HEALTHY: Record<string, Case> = {
     config: {...CONFIG, ide2: 'local:iso/a.iso,media=cdrom', unused0: 'tank:vm-100-disk-1'},
     backups: [backup(10, {saved: CONFIG})],
   },
+  'a test guest of today': leftover(23),
   'a disk on another bus': {backups: [backup(10, {saved: {sata0: CONFIG.scsi0}})]},
   'a disk on another storage': {backups: [backup(10, {saved: {scsi0: 'tank:vm-100-disk-0'}})]},
   'one extra local backup': {

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type {BackupTest} from '../../src/domain/restore-test/result.js'
 import {backupTestLab, type BackupTestLab} from '../helpers/backup-test-lab.js'
+import {runProcess} from '../helpers/run-process.js'
 
 describe('backup test', function () {
   this.timeout(120_000)
@@ -151,6 +152,27 @@ describe('backup test', function () {
       expect(during.guests).to.have.length(before.guests.length + 1)
       expect(exitCode).to.equal(130)
       expect(lab.state(), stderr).to.deep.equal(before)
+    })
+
+    it('a test that loses its VMID to another client takes the next one, and leaves that guest alone', async () => {
+      const {guests} = lab.state()
+      const stranger = {...guests.find(({vmid}) => vmid === 100)!, vmid: 900_000, config: {memory: 128}, run: undefined}
+      lab.cluster.meddle = ({method, path: requested}) => {
+        if (method === 'POST' && requested.endsWith('/qemu'))
+          lab.cluster.simulator.world.store.of('guests').put(900_000, stranger as never)
+        return undefined
+      }
+      expect((await test('db')).first.result).to.equal('booted')
+      const added = lab.state().guests.filter(({vmid}) => vmid >= 900_000)
+      expect(added.map(({vmid}) => vmid)).to.deep.equal([900_000])
+    })
+
+    it('concurrent runs all pass, and leave nothing', async () => {
+      const before = lab.state()
+      const run = (name: string) => runProcess(['backup', 'test', name, '--yes'], lab.cluster.env)
+      const runs = await Promise.all(['dns', 'dns', 'db'].map((name) => run(name)))
+      for (const {exitCode, stderr, stdout} of runs) expect(exitCode, stdout + stderr).to.equal(0)
+      expect(lab.state()).to.deep.equal(before)
     })
 
     it('the privileges in the guide are enough for a test in a pool', async () => {

@@ -19,6 +19,7 @@ const savedClaim = z.object({
   node: z.string(),
   user: z.string(),
   claimedMs: z.number(),
+  upid: z.optional(z.string()),
   process: z.string(),
 })
 

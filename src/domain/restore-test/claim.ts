@@ -17,18 +17,22 @@ export interface Claim {
   readonly user: string
   /** The server's time, in ms since 1970. */
   readonly claimedMs: number
+  /** The restore task, once the server has answered. */
+  readonly upid?: string | undefined
 }
 
 /** The claims of this machine on one cluster. */
 export interface Claims {
+  /** Replaces an earlier claim of the same run and VMID. */
   add(claim: Claim): Result<void, Failure>
   remove(claim: Claim): void
   /** The claims whose process has ended. */
   abandoned(): Claim[]
 }
 
-/** True if a task is the restore that followed a claim. */
-export function isClaimedRestore(claim: Claim, {id, startedAt, type, user}: TaskSummary): boolean {
+/** True if a task may be the restore that followed a claim. Without `claim.upid`, it can also be a later run's. */
+export function isClaimedRestore(claim: Claim, {id, startedAt, type, upid, user}: TaskSummary): boolean {
+  if (claim.upid !== undefined) return upid === claim.upid
   return (
     type === RESTORE_TASKS[claim.type] &&
     id === String(claim.vmid) &&

@@ -13,6 +13,11 @@ const TEST_PREFIX = 'test-'
 /** The Proxmox task types for restoring a VM and a container. */
 export const RESTORE_TASKS = {qemu: 'qmrestore', lxc: 'vzrestore'} as const
 
+/** True for a task that gives its VMID to a new guest. */
+export function isCreationTask({type}: {readonly type: string}): boolean {
+  return /^(?:qm|vz)(?:create|restore)$/.test(type)
+}
+
 /**
  * Returns a valid name for the temporary guest of a restore test. Service names may contain characters that guest names
  * do not allow.

@@ -5,15 +5,15 @@ import {estimateRestoreMs, jobConflict, reservedVmids} from '../../domain/restor
 import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
 import {defined} from '../../domain/defined.js'
-import {fail, type Failure} from '../../domain/failure.js'
+import type {Failure} from '../../domain/failure.js'
 import {nameOf, topicOf, type Guest, type GuestRef} from '../../domain/guest.js'
 import type {GuestChoice} from '../../domain/guest/choose.js'
-import {freeVmid} from '../../domain/guest/vmid.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
 import {TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
+import {isVmidTaken} from '../../repositories/failure.js'
 import type {Pve} from '../../repositories/pve.js'
 import {checkNode} from '../lookup/node.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -30,9 +30,12 @@ import {Service} from '../service.js'
 import {TestCleanupService} from './cleanup.js'
 import {SubjectService, type Subject} from './subjects.js'
 import {INTERRUPTED, Trial, verdictOf, type TrialOptions, type Verdict} from './trial.js'
+import {TestVmidService} from './vmids.js'
 
 /** Time for the checks and the deletion of a test guest. */
 const MARGIN_MS = 2 * 60_000
+/** How often a test takes another VMID after a concurrent run was faster. */
+const MAX_RACES = 10
 
 export interface BackupTestOptions
   extends Omit<TestGuestSettings, 'vmids'>, Pick<TrialOptions, 'bootTimeoutMs' | 'checks'>, TestAccess {
@@ -68,6 +71,12 @@ export type BackupTestPlan = Plan<readonly TestPreview[], TestRun>
 interface PlannedTest {
   readonly subject: Subject
   readonly plan: Result<TestGuestPlan, Failure>
+}
+
+interface RestoreProgress {
+  upid?: string
+  /** Set if another client took the VMID first. */
+  conflict?: Failure
 }
 
 /** One run of `backup test`. */
@@ -181,16 +190,22 @@ export class BackupTestService extends Service {
     )
   }
 
-  private async test(subject: Subject, node: string, reserved: Set<number>): Promise<BackupTest> {
+  private async test(subject: Subject, node: string, reserved: Set<number>, races = 0): Promise<BackupTest> {
     const {claims, keep} = this.options
     const waitOptions = this.options.waitOptions()
     const isInterrupted = (): boolean => waitOptions.signal?.aborted === true
     if (isInterrupted()) return this.resultOf(subject, INTERRUPTED)
     const original = await askOriginal(this.pve, this.options, subject.guest, subject.homeNode)
     const claimed = await this.claim(subject, node, reserved, original.agentAnswers === false)
-    if (claimed.isErr()) return this.resultOf(subject, verdictOf(claimed.error))
+    const afterFailure = (failed: Failure) =>
+      isVmidTaken(failed) && races < MAX_RACES
+        ? this.test(subject, node, reserved, races + 1)
+        : this.resultOf(subject, verdictOf(failed))
+    if (claimed.isErr()) return afterFailure(claimed.error)
 
-    const {claim, plan} = claimed.value
+    const {claim} = claimed.value
+    const restore: RestoreProgress = {}
+    const plan = this.tracked(claimed.value.plan, claim, restore)
     const {type, vmid} = claim
     const {name, saved} = plan.prepared.plan
     let isKept = false
@@ -203,10 +218,16 @@ export class BackupTestService extends Service {
     const options = {...this.options, hasBootedBefore, onIsolated, original, waitOptions}
     const trial = new Trial(this.pve, this.#testGuests, plan, guest, options)
     const verdict = await trial.run()
+    if (restore.conflict !== undefined) {
+      claims.remove(claim)
+      return afterFailure(restore.conflict)
+    }
+
     const hasEnded = !isInterrupted()
     if (!isKept || !hasEnded) {
-      const cleaned = await this.cleanUp(claim)
-      if (cleaned.isErr()) trial.warnings.push(`the test guest ${vmid} was not deleted`)
+      const cleaned = await this.cleanUp({...claim, upid: restore.upid})
+      if (cleaned.isOk()) reserved.delete(vmid)
+      else trial.warnings.push(`the test guest ${vmid} was not deleted`)
     }
 
     if (!hasEnded) return this.resultOf(subject, INTERRUPTED)
@@ -230,20 +251,38 @@ export class BackupTestService extends Service {
     reserved: Set<number>,
     isSilent: boolean,
   ): Promise<Result<{readonly claim: Claim; readonly plan: TestGuestPlan}, Failure>> {
-    // With a random VMID, concurrent runs rarely collide, and a claim does not match a later guest.
-    const {first, last} = TEST_VMIDS
-    const start = first + Math.floor(this.clock.random() * (last - first))
-    const vmid = freeVmid({first: start, last}, reserved) ?? freeVmid(TEST_VMIDS, reserved)
-    if (vmid === undefined) return fail('refused', `no VMID from ${first} to ${last} is free`)
-    reserved.add(vmid)
+    const chosen = await this.pve.service(TestVmidService).reserve(TEST_VMIDS, node, reserved)
+    if (chosen.isErr()) return err(chosen.error)
+    const vmid = chosen.value
 
     const planned = await this.planOn(subject, node, {isSilent, vmid})
-    if (planned.isErr()) return err(planned.error)
+    if (planned.isErr()) {
+      if (!isVmidTaken(planned.error)) reserved.delete(vmid)
+      return err(planned.error)
+    }
+
     const {route, type} = planned.value.prepared
     const {login} = await this.pve.connection.session()
     const user = route.via === 'ssh' ? 'root@pam' : (login?.name.split('!')[0] ?? '')
     const claim = {run: this.#run, vmid, type, node, user, claimedMs: this.pve.serverClock.now()}
     return this.options.claims.add(claim).map(() => ({claim, plan: planned.value}))
+  }
+
+  /** Returns a plan whose restore reports to `progress`, and saves its task in the claim. */
+  private tracked(plan: TestGuestPlan, claim: Claim, progress: RestoreProgress): TestGuestPlan {
+    const restore = (options = this.options.waitOptions()) => {
+      const onTask = (upid: string | undefined): void => {
+        options.onTask?.(upid)
+        if (upid === undefined || progress.upid !== undefined) return
+        progress.upid = upid
+        // If this fails, the next run waits for the task instead of stopping it.
+        this.options.claims.add({...claim, upid})
+      }
+      return plan.restore({...options, onTask}).orTee((failed) => {
+        if (isVmidTaken(failed)) progress.conflict = failed
+      })
+    }
+    return {...plan, restore}
   }
 
   private cleanUp(claim: Claim): ResultAsync<boolean, Failure> {

@@ -1,19 +1,17 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {isClaimedRestore, type Claim} from '../../domain/restore-test/claim.js'
 import type {Failure} from '../../domain/failure.js'
-import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {parseTags, type Guest} from '../../domain/guest.js'
-import {TEST_VMIDS, testGuestTags, testRunOf} from '../../domain/restore-test/test-guest.js'
+import {isCreationTask, testGuestTags, testRunOf} from '../../domain/restore-test/test-guest.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {pendingTags} from '../restore-test/pending-tags.js'
-import {TestGuests} from '../restore-test/test-guests.js'
+import {TestGuestRemoval} from '../restore-test/removal.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 
 /** The tasks of a test, apart from its restore and its consoles. */
 const SHORT_TASK = /^(?:qm|vz)(?:config|start|stop|destroy)$/
-const CREATION_TASK = /^(?:qm|vz)(?:create|restore)$/
 
 /** Removes test guests. The same code runs after a test, after Ctrl-C and after a kill. */
 export class TestCleanupService extends Service {
@@ -28,9 +26,15 @@ export class TestCleanupService extends Service {
     const taskService = pve.service(TaskService)
     return safeTry(async function* () {
       const tasks = yield* taskList.list(node, {vmid})
-      const creation = tasks.find((task) => CREATION_TASK.test(task.type))
+      const creation = tasks.find(isCreationTask)
       const restore = creation !== undefined && isClaimedRestore(claim, creation) ? creation : undefined
-      if (restore?.state === 'running') yield* taskService.planStop(restore.upid).andThen((stop) => stop.apply(options))
+      if (restore?.state === 'running') {
+        // VMIDs are reused, so a task that the claim does not name may be another run's. The tags will tell.
+        if (claim.upid === undefined)
+          yield* taskService.wait(restore.upid, `restore of the test guest ${vmid}`, waitOptions)
+        else yield* taskService.planStop(restore.upid).andThen((stop) => stop.apply(options))
+      }
+
       for (const {upid} of tasks.filter((task) => task.state === 'running' && SHORT_TASK.test(task.type)))
         yield* taskService.wait(upid, `a task of the test guest ${vmid}`, options)
 
@@ -40,14 +44,14 @@ export class TestCleanupService extends Service {
       const read = await followingMigration(cluster, guest, (current) => guests.config(current))
       if (read.isErr()) return read.error.kind === 'not-found' ? ok(false) : err(read.error)
       const config = read.value
+      const tags = parseTags(String(config['tags'] ?? ''))
       const isLabeled =
-        testRunOf(parseTags(String(config['tags'] ?? ''))) === run ||
+        testRunOf(tags) === run ||
         String(config['description']).trim() === pendingTags(testGuestTags(run))['description']
-      // A restore writes the disks and the tags into the configuration together, at its end.
-      const isIncomplete = restore !== undefined && !Object.keys(config).some((key) => isDiskKey(type, key))
-      if (!isLabeled && !isIncomplete) return ok(false)
+      const removal = pve.service(TestGuestRemoval)
+      if (!isLabeled) return restore === undefined ? ok(false) : removal.deleteRemains(guest, restore.upid, options)
 
-      yield* await new TestGuests(pve, {vmids: TEST_VMIDS}, {waitOptions: () => options}).delete(guest)
+      yield* removal.delete({...guest, tags}, options)
       return ok(true)
     })
   }

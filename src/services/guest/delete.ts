@@ -207,7 +207,10 @@ export class DeleteService extends Service {
   }
 
   /** Disks with the guest's VMID on its node's storages that are not in its configuration. */
-  private async unreferenced(guest: Guest, named: readonly DeletedVolume[]): Promise<DeletedVolume[]> {
+  async unreferenced(
+    guest: Pick<Guest, 'node' | 'vmid'>,
+    named: readonly DeletedVolume[] = [],
+  ): Promise<DeletedVolume[]> {
     const {storages} = this
     const known = new Set(named.map(({volume}) => volume))
     const states = (await storages.list(guest.node)).unwrapOr([])

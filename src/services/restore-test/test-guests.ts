@@ -4,9 +4,9 @@ import {excludedDisks} from '../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {guestRef, parseTags, type Guest, type GuestType} from '../../domain/guest.js'
+import {guestRef, type Guest} from '../../domain/guest.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
-import {isVmidForbidden} from '../../repositories/failure.js'
+import {isVmidForbidden, isVmidTaken} from '../../repositories/failure.js'
 import {bootImages, isoDrives, vmOverrides} from '../../domain/restore-test/adapt.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
 import {hasAgent, WATCH_MINUTES} from '../../domain/restore-test/boot-watch.js'
@@ -23,9 +23,7 @@ import {BackupRepository} from '../../repositories/storage/backups.js'
 import {BackupInventoryService, type BackupPlaces} from '../backup/find.js'
 import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js'
 import {isRootLogin} from '../backup/restore-route.js'
-import {DeleteService} from '../guest/delete.js'
 import {PowerService} from '../guest/power.js'
-import {followingMigration} from '../lookup/follow-guest.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {ScreenshotService} from '../shell/screenshot.js'
@@ -35,6 +33,7 @@ import {BootService, type Boot, type BootOptions} from './boot.js'
 import {FitService, type Fit} from './fit.js'
 import {isolateGuest, type Isolation} from './isolate.js'
 import {applyPendingTags, pendingTags} from './pending-tags.js'
+import {TestGuestRemoval, type GuestAddress} from './removal.js'
 import {PROBE_MS, requireSsh, runScript, type TestAccess} from './scripts.js'
 
 type Async<T> = ResultAsync<T, Failure>
@@ -179,9 +178,9 @@ export class TestGuests extends Service {
       const done = await plan.apply(options)
       if (done.isErr()) {
         // The incomplete guest has no tags yet, so a later search by tag would not find it.
-        const {details = {}} = done.error
-        if (details['leftBehind'] === true)
-          await this.deleteRemains(type, Number(details['vmid']), String(details['node']))
+        const {details = {}, upid} = done.error
+        if (details['leftBehind'] === true && upid !== undefined && !isVmidTaken(done.error))
+          await this.deleteRemains({type, vmid: Number(details['vmid']), node: String(details['node'])}, upid)
         return err(isVmidForbidden(done.error) ? withRangeHint(done.error, vmids) : done.error)
       }
 
@@ -194,7 +193,7 @@ export class TestGuests extends Service {
       }
       const tagged = await this.withPendingTags(guest)
       // Tagging can fail if the datacenter restricts tags.
-      if (tagged.isErr()) await this.deleteRemains(type, guest.vmid, guest.node)
+      if (tagged.isErr()) await this.delete({...guest, tags: []})
       return tagged
     }
     const lacks = new Set([
@@ -268,26 +267,13 @@ export class TestGuests extends Service {
       .map(({png}) => png)
   }
 
-  /** Deletes the incomplete guest of a failed restore. */
-  async deleteRemains(type: GuestType, vmid: number, node: string): Promise<void> {
-    if (this.isInRange(vmid)) await this.delete({vmid, type, node, status: 'stopped', template: false, tags: []})
+  private async deleteRemains(guest: GuestAddress, upid: string): Promise<void> {
+    await this.pve.service(TestGuestRemoval).deleteRemains(guest, upid, this.access.waitOptions())
   }
 
-  /**
-   * Deletes a guest after its restore test, but only if it still has the test tags. Without them, either a user wants
-   * to keep it or another guest has reused its VMID.
-   */
+  /** Deletes a guest after its restore test, like `TestGuestRemoval.delete`. */
   async delete(guest: Guest): Promise<Result<void, Failure>> {
-    const read = await followingMigration(this.cluster, guest, (current) => this.guests.config(current))
-    if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
-    const tags = parseTags(String(read.value['tags'] ?? ''))
-    if (guest.tags.some((tag) => !tags.includes(tag))) return ok(undefined)
-    const options = {unreferencedDisks: true, stopFirst: true, purge: true}
-    const deleted = await this.pve
-      .service(DeleteService)
-      .plan(guest, options, {backups: undefined, replications: undefined})
-      .andThen((plan) => plan.apply(this.access.waitOptions()))
-    return deleted.map(() => undefined)
+    return await this.pve.service(TestGuestRemoval).delete(guest, this.access.waitOptions())
   }
 }
 

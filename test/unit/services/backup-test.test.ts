@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {err, ok, okAsync, ResultAsync} from 'neverthrow'
+import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import type {Claim} from '../../../src/domain/restore-test/claim.js'
 import {reservedVmids} from '../../../src/domain/restore-test/rules.js'
 import {failure, type Failure} from '../../../src/domain/failure.js'
@@ -9,8 +9,11 @@ import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {TestCleanupService} from '../../../src/services/backup-test/cleanup.js'
 import {Trial} from '../../../src/services/backup-test/trial.js'
+import {TestVmidService} from '../../../src/services/backup-test/vmids.js'
 import {DeleteService} from '../../../src/services/guest/delete.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
+import {TestGuestRemoval} from '../../../src/services/restore-test/removal.js'
+import {TaskService} from '../../../src/services/task/tasks.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const taskFailure = (line: string) =>
@@ -39,6 +42,7 @@ describe('the steps of a backup test', () => {
   it('the cleanup deletes a guest only if its tags or its restore task match the claim', async () => {
     const claim: Claim = {run: 'r1', vmid: 900_001, type: 'qemu', node: 'a', user: 'ann@pve', claimedMs: 0}
     const task = {
+      upid: 'ours',
       type: 'qmrestore',
       id: '900001',
       user: 'ann@pve!cli',
@@ -60,9 +64,55 @@ describe('the steps of a backup test', () => {
       pve.stub(Inventory).isFree.returns(okAsync(false))
       pve.stub(GuestRepository).config.returns(okAsync(config))
       const deletion = pve.stub(DeleteService).plan.returns(okAsync({apply: () => okAsync({})} as never))
+      pve.stub(DeleteService).unreferenced.resolves([])
       await new TestCleanupService(pve).remove(claim, {deadline: 0})
       expect(deletion.called, JSON.stringify([config, tasks])).to.equal(isDeleted)
     }
+  })
+
+  it('a stale claim neither stops nor deletes the restore of a later run with the same VMID', async () => {
+    const claim: Claim = {run: 'r1', vmid: 900_000, type: 'qemu', node: 'a', user: 'ann@pve', claimedMs: 0}
+    const startedAt = '1970-01-01T00:00:01Z'
+    const later = {upid: 'later', type: 'qmrestore', id: '900000', user: 'ann@pve', startedAt, state: 'running'}
+    for (const upid of ['ours', undefined]) {
+      const pve = new StubPve()
+      pve.stub(TaskRepository).list.returns(okAsync([later] as never))
+      pve.stub(Inventory).isFree.returns(okAsync(false))
+      pve.stub(GuestRepository).config.returns(okAsync({}))
+      const {planStop, wait} = pve.stub(TaskService)
+      wait.returns(okAsync({} as never))
+      const deletion = pve.stub(DeleteService).plan
+      expect(await new TestCleanupService(pve).remove({...claim, upid}, {deadline: 0})).to.deep.equal(ok(false))
+      expect([planStop.called, deletion.called]).to.deep.equal([false, false])
+    }
+  })
+
+  it('the disks of a killed restore are deleted only if no other disk has its VMID', async () => {
+    const own = {volume: 'lvm:vm-900000-disk-0'}
+    for (const disks of [[own], [own, {volume: 'nas:900000/vm-900000-disk-0.raw'}]]) {
+      const pve = new StubPve()
+      pve.stub(GuestRepository).config.returns(okAsync({}))
+      pve.stub(TaskRepository).list.returns(okAsync([{upid: 'ours', type: 'qmrestore', state: 'failed'}] as never))
+      pve.stub(TaskService).log.returns(okAsync([`new volume ID is '${own.volume}'`]))
+      const {plan, unreferenced} = pve.stub(DeleteService)
+      unreferenced.resolves(disks)
+      plan.returns(okAsync({apply: () => okAsync({})} as never))
+      await new TestGuestRemoval(pve).deleteRemains({type: 'qemu', vmid: 900_000, node: 'a'}, 'ours', {deadline: 0})
+      expect(plan.firstCall.args[1].unreferencedDisks).to.equal(disks.length === 1)
+    }
+  })
+
+  it('a test guest gets the lowest VMID without a guest or disks, or any if reuse is forbidden', async () => {
+    const pve = new StubPve()
+    const {checkNewVmid} = pve.stub(Inventory)
+    checkNewVmid.callsFake((vmid) => (vmid === 901 ? errAsync(failure('vmid-conflict', 'exists')) : okAsync()))
+    pve.stub(DeleteService).unreferenced.callsFake(async ({vmid}) => (vmid === 902 ? [{volume: 'nas:disk'}] : []))
+    const reserve = () => new TestVmidService(pve).reserve({first: 900, last: 999}, 'a', new Set([900]))
+    expect(await reserve()).to.deep.equal(ok(903))
+
+    const retired = failure('refused', 'used before', {details: {reason: 'vmid-used-before'}})
+    checkNewVmid.callsFake((vmid) => (vmid === 910 ? okAsync() : errAsync(retired)))
+    expect(await reserve()).to.deep.equal(ok(910))
   })
 
   it('a live restore ends after the boot and says so, unless its task fails first', async () => {

@@ -17,6 +17,7 @@ import {ConsoleService} from '../../../../../src/services/shell/console.js'
 import {BackupRestoreService} from '../../../../../src/services/backup/restore.js'
 import {ConfigService} from '../../../../../src/services/guest-config/config.js'
 import {DeleteService} from '../../../../../src/services/guest/delete.js'
+import {TaskRepository} from '../../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {makePlan} from '../../../../../src/services/operation/plan.js'
 import {AgentService} from '../../../../../src/services/shell/agent.js'
@@ -265,25 +266,27 @@ describe('test guests', () => {
     })
   }
 
-  it('deleting a test guest leaves nothing behind, and does not touch other guests', async () => {
-    const {did, guests} = setUp()
-    for (const vmid of [899, 900, 909, 910]) await guests.deleteRemains('qemu', vmid, 'a')
-    expect(did).to.deep.equal(['delete 900', 'delete 909'].map((action) => `${action} and all that belongs to it`))
+  it('a test guest is not deleted while a disk of somebody else is attached to it', async () => {
+    const {did, guests} = setUp([{scsi0: 'lvm:vm-900-disk-0', unused0: 'nas:900/vm-900-disk-0.qcow2'}])
+    expect((await guests.delete(guest(900)))._unsafeUnwrapErr().message).to.contain('nas:900/vm-900-disk-0.qcow2')
+    expect(did).to.deep.equal([])
   })
 
   it('a failed restore into the sandbox deletes its incomplete guest, and no other', async () => {
     const {did, pve} = setUp()
     const restore = pve.stub(BackupRestoreService)
+    pve.stub(TaskRepository).list.returns(okAsync([{upid: 'ours', type: 'qmrestore', state: 'failed'}] as never))
+    pve.stub(DeleteService).unreferenced.resolves([])
     for (const details of [
       {leftBehind: true, vmid: 900, node: 'a'},
       {vmid: 901, node: 'a'},
     ]) {
-      const apply = () => errAsync(failure('task-failed', 'no space', {details}))
+      const apply = () => errAsync(failure('task-failed', 'no space', {details, upid: 'ours'}))
       restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply})) as never)
       expect((await restoreInSandbox(pve))._unsafeUnwrapErr().message).to.equal('no space')
     }
 
-    expect(did).to.deep.equal(['delete 900 and all that belongs to it'])
+    expect(did).to.deep.equal(['delete 900'])
   })
 
   it('a copy is sent to the cluster only under the name of a vzdump archive of the same guest type', () => {

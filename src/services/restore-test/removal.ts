@@ -1,0 +1,76 @@
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
+import {volumesToDelete} from '../../domain/device/deletion.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {isDiskKey} from '../../domain/guest-config/keys.js'
+import {parseTags, topicOf, type Guest} from '../../domain/guest.js'
+import {isCreationTask} from '../../domain/restore-test/test-guest.js'
+import {DeleteService} from '../guest/delete.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import type {WaitOptions} from '../operation/wait-options.js'
+import {Service} from '../service.js'
+import {TaskService} from '../task/tasks.js'
+
+export type GuestAddress = Pick<Guest, 'node' | 'type' | 'vmid'>
+
+/**
+ * Deletes test guests with the disks that their restore made. Other disks may have the same VMID, for example on a
+ * storage that another cluster shares.
+ */
+export class TestGuestRemoval extends Service {
+  /**
+   * Deletes a guest, but only if it still has `guest.tags`. Without them, either a user wants to keep it or another
+   * guest has reused its VMID. Fails with `refused` if the guest has unused disks.
+   */
+  delete(guest: Guest, waitOptions: WaitOptions): ResultAsync<void, Failure> {
+    const {cluster, guests} = this
+    const destroy = () => this.destroy(guest, false, waitOptions)
+    return safeTry(async function* () {
+      const read = await followingMigration(cluster, guest, (current) => guests.config(current))
+      if (read.isErr()) return read.error.kind === 'not-found' ? ok(undefined) : err(read.error)
+      const tags = parseTags(String(read.value['tags'] ?? ''))
+      if (guest.tags.some((tag) => !tags.includes(tag))) return ok(undefined)
+
+      // A backup has no unused disks, but a restore adds every other disk with the VMID as one.
+      const unused = volumesToDelete(guest, read.value).filter(({key}) => key?.startsWith('unused'))
+      if (unused.length === 0) return ok(yield* destroy())
+      const volumes = unused.map(({volume}) => volume).join(', ')
+      return fail('refused', `that would also delete ${volumes}, which the restore did not make`, {
+        hint: `On the node, remove the "unused" lines from the guest's configuration file. Then run: homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid} --force`,
+      })
+    })
+  }
+
+  /**
+   * Deletes the incomplete guest of a restore task that has ended. Returns false if there is none, or if the VMID has
+   * been taken again.
+   */
+  deleteRemains(address: GuestAddress, upid: string, waitOptions: WaitOptions): ResultAsync<boolean, Failure> {
+    const {guests, pve, taskList} = this
+    const {node, type, vmid} = address
+    const guest: Guest = {vmid, type, node, status: 'stopped', template: false, tags: []}
+    const destroy = (unreferencedDisks: boolean) => this.destroy(guest, unreferencedDisks, waitOptions)
+    return safeTry(async function* () {
+      const read = await guests.config(guest)
+      if (read.isErr()) return read.error.kind === 'not-found' ? ok(false) : err(read.error)
+      // A restore writes the disks and the tags into the configuration together, at its end.
+      if (Object.keys(read.value).some((key) => isDiskKey(type, key))) return ok(false)
+      const creations = (yield* taskList.list(node, {vmid})).filter(isCreationTask)
+      if (creations[0]?.upid !== upid || creations.some(({state}) => state === 'running')) return ok(false)
+
+      // A restore that was killed leaves its disks. Without Datastore.Allocate, they can only be deleted all at once.
+      const disks = await pve.service(DeleteService).unreferenced(guest)
+      const log = disks.length === 0 ? [] : yield* pve.service(TaskService).log(upid)
+      const isOwn = (volume: string) => log.includes(`new volume ID is '${volume}'`)
+      yield* destroy(disks.length > 0 && disks.every(({volume}) => isOwn(volume)))
+      return ok(true)
+    })
+  }
+
+  private destroy(guest: Guest, unreferencedDisks: boolean, waitOptions: WaitOptions): ResultAsync<void, Failure> {
+    return this.pve
+      .service(DeleteService)
+      .plan(guest, {unreferencedDisks, stopFirst: true, purge: true}, {backups: undefined, replications: undefined})
+      .andThen((plan) => plan.apply(waitOptions))
+      .map(() => undefined)
+  }
+}

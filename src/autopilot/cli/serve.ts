@@ -6,6 +6,7 @@ import {Flags, type Interfaces} from '@oclif/core'
 import {CommandError} from '../../cli/command-error.js'
 import {textFlag} from '../../cli/flags.js'
 import {failure} from '../../domain/failure.js'
+import {THEME_STYLE} from '../../domain/text/theme.js'
 import {NO_CHANNEL} from '../core/settings/notification.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 
@@ -122,7 +123,7 @@ export function dashboardUrls(serverUrl: string, flags: ServeFlags): string[] {
  */
 export function dashboardAssets(root: string): Readonly<Record<'script' | 'style', string>> {
   const asset = (name: string): string => fs.readFileSync(path.join(root, 'dist/dashboard', name), 'utf8')
-  return {script: asset('script.js'), style: asset('style.css')}
+  return {script: asset('script.js'), style: THEME_STYLE + asset('style.css')}
 }
 
 /** Returns the warnings about the config file that the daemon prints when it starts. */

@@ -1,87 +1,81 @@
+import {THEME_STYLE} from '../../domain/text/theme.js'
+
 /** The style sheet of the report. Printing always uses the light colors. */
-export const REPORT_STYLE = `
-:root {
-  color-scheme: light dark;
-  --page: #f5f6f7;
-  --card: #fff;
-  --line: #dcdfe3;
-  --text: #1b1f24;
-  --muted: #59626d;
-  --good: #17703f;
-  --warn: #8a5a00;
-  --bad: #bb2424;
-}
-@media screen and (prefers-color-scheme: dark) {
-  :root {
-    --page: #111418;
-    --card: #1a1f25;
-    --line: #323a44;
-    --text: #e8ebef;
-    --muted: #a1abb7;
-    --good: #5ccb8a;
-    --warn: #e5b454;
-    --bad: #ff8b84;
-  }
-}
-* {
-  box-sizing: border-box;
+export const REPORT_STYLE = `${THEME_STYLE}
+:where(article *, p) {
   min-width: 0;
   margin: 0;
 }
-body {
-  max-width: 70rem;
-  margin: auto;
-  padding: clamp(1rem, 4vw, 2.5rem);
-  background: var(--page);
-  color: var(--text);
-  font:
-    15px/1.5 system-ui,
-    sans-serif;
+header {
+  margin: 2rem 0 1.25rem;
   overflow-wrap: anywhere;
 }
 h1 {
-  font-size: clamp(1.6rem, 5vw, 2.2rem);
-  line-height: 1.25;
-  letter-spacing: -0.02em;
+  margin: 0.375rem 0 0.75rem;
 }
-h2,
-.totals b {
-  font-size: 1.2rem;
-}
-.quiet,
-small,
-dt {
+dt,
+footer {
   color: var(--muted);
-  font-size: 0.85rem;
+  font-size: 0.8125rem;
 }
-.date {
+footer,
+table + h2 {
+  margin: 2.5rem 0 1rem;
+}
+h3 {
+  font-size: 1.125rem;
+}
+.date,
+.age {
   white-space: nowrap;
 }
-.booted {
+.good {
   --tone: var(--good);
 }
-.unconfirmed {
+.warn {
   --tone: var(--warn);
 }
-.failed {
+.bad {
   --tone: var(--bad);
 }
-.skipped {
+.idle {
   --tone: var(--muted);
 }
-.totals {
-  display: grid;
-  grid-template-columns: repeat(auto-fit, minmax(9rem, 1fr));
-  gap: 1rem;
-  margin: 1.25rem 0 1.75rem;
-  padding: 0;
-}
-.totals li {
-  display: grid;
-  align-content: start;
-  padding-top: 0.4rem;
-  border-top: 4px solid;
+.state {
   color: var(--tone);
+  font-weight: 600;
+}
+.state::before {
+  content: '';
+  display: inline-block;
+  width: 0.625em;
+  height: 0.625em;
+  margin-right: 0.5em;
+  border: 0.3125em solid;
+  border-radius: 50%;
+  box-sizing: border-box;
+}
+.totals {
+  display: flex;
+  flex-wrap: wrap;
+  gap: 0.25rem 1.5rem;
+  margin: 0;
+  padding: 0;
+  list-style: none;
+}
+tbody th,
+.result {
+  overflow-wrap: anywhere;
+}
+tbody th {
+  width: 24%;
+}
+tbody small {
+  display: block;
+  font-weight: 400;
+}
+.age small {
+  display: none;
 }
 article {
   display: flex;
@@ -91,11 +85,12 @@ article {
   padding: 1.25rem;
   border: 1px solid var(--line);
   border-radius: 10px;
-  background: var(--card);
+  background: var(--surface);
   overflow: hidden;
   break-inside: avoid;
+  scroll-margin-top: 1rem;
 }
-article.failed {
+article.bad {
   border-color: var(--bad);
 }
 article > div {
@@ -108,14 +103,6 @@ article > div {
   flex-wrap: wrap;
   align-items: center;
   gap: 0.2rem 0.7rem;
-}
-.badge {
-  padding: 0 0.6rem;
-  border: 1px solid;
-  border-radius: 1rem;
-  color: var(--tone);
-  font-size: 0.85rem;
-  font-weight: 600;
 }
 .reason,
 .hint,
@@ -185,6 +172,29 @@ pre {
     monospace;
 }
 @media screen and (max-width: 48rem) {
+  thead {
+    display: none;
+  }
+  tbody tr {
+    display: grid;
+    grid-template-columns: 2fr 3fr;
+    gap: 0.125rem 1rem;
+    padding: 0.625rem 0;
+    border-bottom: 1px solid var(--line);
+  }
+  tbody :is(th, td) {
+    width: auto;
+    padding: 0;
+    border: 0;
+  }
+  .age {
+    color: var(--muted);
+    font-size: 0.8125rem;
+    white-space: normal;
+  }
+  .age small {
+    display: inline;
+  }
   article {
     flex-direction: column;
     align-items: stretch;
@@ -204,12 +214,12 @@ pre {
 }
 @media print {
   :root {
+    color-scheme: light;
     --page: #fff;
     font-size: 12px;
   }
   body {
     padding: 0;
-    font-size: 1rem;
   }
   pre.screen,
   .hint {

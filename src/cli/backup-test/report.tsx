@@ -1,20 +1,21 @@
 import {createHash} from 'node:crypto'
 import {raw} from 'hono/html'
+import type {GuestAudit} from '../../domain/audit/report.js'
 import {guestNoun, nameOf} from '../../domain/guest.js'
-import type {BackupTest, TestResult} from '../../domain/restore-test/result.js'
-import {counted} from '../../domain/text/lines.js'
+import type {BackupTest} from '../../domain/restore-test/result.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {printable, printableLines} from '../output/text-width.js'
+import {headlineOf, reportRows, TONES, WORST_FIRST, type ReportRow, type RowState} from './report-rows.js'
 import {REPORT_STYLE} from './report-style.js'
 
-const WORST_FIRST: readonly TestResult[] = ['failed', 'unconfirmed', 'skipped', 'booted']
-const MEANINGS: Readonly<Record<TestResult, string>> = {
-  failed: 'The restore, the start or a check failed.',
-  unconfirmed: 'Started, but nothing proves that it booted.',
-  skipped: 'The test could not run.',
-  booted: 'Restored, started, and responded.',
+/** The states that do not read well after a number. */
+const AFTER_COUNT: Partial<Record<RowState, string>> = {
+  'no backup': 'without a backup',
+  'backup problem': 'with a backup problem',
+  'data left out': 'with data left out',
 }
+const DETAIL_CHARACTERS = 160
 const CONSOLE_LINES = 16
 const CONSOLE_CHARACTERS = 2000
 
@@ -23,18 +24,20 @@ export interface ReportContext {
   readonly cluster: string
   /** In ms since 1970. */
   readonly now: number
+  /** The guests of the audit. With them, the report also shows guests without a test, and the audit's problems. */
+  readonly guests?: readonly GuestAudit[] | undefined
 }
 
 /**
- * Returns one HTML document with the worst results first. It embeds its pictures, runs no script and loads nothing.
- * Import this module lazily, because it loads hono.
+ * Returns one HTML document that starts with a table of all guests, worst first. It embeds its pictures, runs no script
+ * and loads nothing. Import this module lazily, because it loads hono.
  */
-export function reportHtml(tests: readonly BackupTest[], {cluster, now}: ReportContext): string {
+export function reportHtml(tests: readonly BackupTest[], {cluster, guests = [], now}: ReportContext): string {
   const styleHash = createHash('sha256').update(REPORT_STYLE).digest('base64')
   const policy = `default-src 'none'; img-src data:; style-src 'sha256-${styleHash}'; base-uri 'none'; form-action 'none'`
-  const withResult = (result: TestResult) => tests.filter((test) => test.result === result)
-  const results = WORST_FIRST.filter((result) => withResult(result).length > 0)
-  const headline = headlineOf(withResult('booted').length, tests.length)
+  const rows = reportRows(tests, guests)
+  const totals = WORST_FIRST.map((state) => ({state, count: rows.filter((row) => row.state === state).length}))
+  const headline = printable(headlineOf(rows))
   const page = (
     <html lang="en">
       <head>
@@ -47,28 +50,27 @@ export function reportHtml(tests: readonly BackupTest[], {cluster, now}: ReportC
       <body>
         <header>
           <p class="quiet">
-            Backup test of <b>{printable(cluster)}</b> · <span class="date">{utcTime(now)}</span>
+            Backup tests of <b>{printable(cluster)}</b> · <span class="date">{utcTime(now)}</span>
           </p>
           <h1>{headline}</h1>
           <ul class="totals">
-            {results.map((result) => (
-              <li class={result}>
-                <b>
-                  {withResult(result).length} {result}
-                </b>
-                <small>{MEANINGS[result]}</small>
-              </li>
-            ))}
+            {totals
+              .filter(({count}) => count > 0)
+              .map(({count, state}) => (
+                <li class={`state ${TONES[state]}`}>
+                  {count} {AFTER_COUNT[state] ?? state}
+                </li>
+              ))}
           </ul>
         </header>
         <main>
-          {results.flatMap(withResult).map((test) => (
-            <Card test={test} />
-          ))}
+          {rows.length > 0 && <GuestTable rows={rows} now={now} />}
+          {tests.length > 0 && <h2>Tests</h2>}
+          {rows.map((row, index) => row.test && <Card id={`test-${index}`} row={row} test={row.test} />)}
         </main>
         <footer class="quiet">
-          Created by <code>homelab proxmox backup test</code>, which restores each backup as a temporary guest and
-          starts it without a network. The original guests are not changed.
+          Each test restores a backup as a temporary guest, and starts it without a network. The original guests are not
+          changed. Unconfirmed means that the guest started, but nothing proves that it booted.
         </footer>
       </body>
     </html>
@@ -76,24 +78,72 @@ export function reportHtml(tests: readonly BackupTest[], {cluster, now}: ReportC
   return `<!doctype html>\n${String(page)}\n`
 }
 
-function headlineOf(booted: number, total: number): string {
-  if (total === 0) return 'No backups were tested'
-  if (booted < total) return `${booted} of ${counted(total, 'guest')} booted from backup`
-  return total === 1 ? 'The guest booted from backup' : `All ${total} guests booted from backup`
+function GuestTable({now, rows}: {readonly rows: readonly ReportRow[]; readonly now: number}) {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>Guest</th>
+          <th>Result</th>
+          <th>Tested</th>
+          <th>Backup made</th>
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map(({backupTime, detail, guest, state, test}, index) => (
+          <tr class={TONES[state]}>
+            <th scope="row">
+              {test === undefined ? (
+                printable(nameOf(guest))
+              ) : (
+                <a href={`#test-${index}`}>{printable(nameOf(guest))}</a>
+              )}
+              <small>
+                {guestNoun(guest.type)} {guest.vmid}
+              </small>
+            </th>
+            <td class="result">
+              <span class="state">{state}</span>
+              <small>{shortened(printable(detail))}</small>
+            </td>
+            <Age label="Tested" time={test?.result === 'skipped' ? undefined : test?.testedAt} now={now} />
+            <Age label="Backup made" time={backupTime} now={now} />
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  )
+}
+
+/** The label replaces the table's header on a narrow screen. */
+function Age({label, now, time}: {readonly label: string; readonly time: string | undefined; readonly now: number}) {
+  if (time === undefined) return <td class="age" />
+  const ms = Date.parse(time)
+  const [age] = formatDuration((now - ms) / 1000).split(' ')
+  return (
+    <td class="age" title={utcTime(ms)}>
+      <small>{label} </small>
+      {now - ms < 60_000 ? 'just now' : `${age} ago`}
+    </td>
+  )
+}
+
+function shortened(text: string): string {
+  return text.length > DETAIL_CHARACTERS ? `${text.slice(0, DETAIL_CHARACTERS)}…` : text
 }
 
 interface TestProps {
   readonly test: BackupTest
 }
 
-function Card({test}: TestProps) {
+function Card({id, row, test}: TestProps & {readonly id: string; readonly row: ReportRow}) {
   const {backup, hint, keptAs, node, reason, restore, result, type, vmid} = test
   return (
-    <article class={result}>
+    <article id={id} class={TONES[row.state]}>
       <div>
         <div class="title">
-          <h2>{printable(nameOf(test))}</h2>
-          <span class="badge">{result}</span>
+          <h3>{printable(nameOf(row.guest))}</h3>
+          <span class="state">{row.state}</span>
           <span class="quiet">
             {guestNoun(type)} {vmid}
             {node !== undefined && result !== 'skipped' && `, tested on ${printable(node)}`}
@@ -109,6 +159,7 @@ function Card({test}: TestProps) {
           <Note label="Removed for the test" lines={test.removed} />
           {keptAs !== undefined && <Note label="Kept as" lines={[`${guestNoun(type)} ${keptAs}`]} />}
           {backup !== undefined && <Note label="Backup" lines={[backup.volume]} />}
+          <Note label="Test" lines={[`${result}, ${utcTime(Date.parse(test.testedAt))}`]} />
         </dl>
       </div>
       <Screen test={test} />

@@ -10,6 +10,9 @@ import type {GuestRef} from '../guest.js'
  */
 export type TestResult = 'booted' | 'failed' | 'skipped' | 'unconfirmed'
 
+/** The reason of a test that was skipped because the guest has no backup. */
+export const NO_BACKUP = 'no backup of this guest was found'
+
 /** The test of one backup. VMID and name are those of the original guest. All text may come from a hostile guest. */
 export interface BackupTest extends GuestRef {
   readonly result: TestResult

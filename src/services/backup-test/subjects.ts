@@ -6,6 +6,7 @@ import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {findGuestsByName, guestRef, type GuestRef} from '../../domain/guest.js'
 import {checkSingleSelection, type GuestChoice} from '../../domain/guest/choose.js'
+import {NO_BACKUP} from '../../domain/restore-test/result.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
 import {BackupAuditService} from '../audit/audit.js'
 import {BackupInventoryService} from '../backup/find.js'
@@ -68,7 +69,7 @@ function newestOf({backups, guest}: GuestFacts): Subject {
   const subject = {guest: guestRef(guest), homeNode: guest.node, ...defined({older})}
   if (newest === undefined) {
     const hint = `To make one: homelab proxmox backup run ${guest.vmid}`
-    return {...subject, backup: fail('not-found', 'no backup of this guest was found', {hint})}
+    return {...subject, backup: fail('not-found', NO_BACKUP, {hint})}
   }
 
   if (newest.detailsHidden) {

@@ -7,7 +7,7 @@ import * as network from '../../src/domain/entry/network.js'
 import {loadSchema, type MethodSchema, type PropertySchema} from '../../src/schema/schema.js'
 
 const kinds = Object.entries({...access, ...cluster, ...network}) as [string, EntryKind][]
-const schemas = [loadSchema('8.4'), loadSchema('9.2')]
+const schemas = [loadSchema('8.4'), loadSchema('9.2'), loadSchema('9.3')]
 
 /** The API base path of the firewall entries for each kind of owner. */
 const BASES = {

@@ -50,13 +50,15 @@ describe('node requirements of a guest', () => {
       ide2: 'a:vm-1-cloudinit,media=cdrom',
       ide3: 'b:iso/x.iso,media=cdrom',
     }
+    const copied = {bytes: 4 * GIB, writtenBytes: 4 * GIB}
     const clone = (copies: Parameters<typeof cloneNeeds>[2]) => cloneNeeds('qemu', config, copies)
-    expect(clone({linked: false})).to.deep.equal([{storage: 'a', bytes: 4 * GIB}])
-    expect(clone({linked: false, storage: 'b'})).to.deep.equal([{storage: 'b', bytes: 4 * GIB}])
-    expect(clone({linked: true, storage: 'b'})).to.deep.equal([{storage: 'a', bytes: 0}])
+    expect(clone({linked: false})).to.deep.equal([{storage: 'a', ...copied}])
+    expect(clone({linked: false, storage: 'b'})).to.deep.equal([{storage: 'b', ...copied}])
+    expect(clone({linked: true, storage: 'b'})).to.deep.equal([{storage: 'a', bytes: 0, writtenBytes: 0}])
     const grown = {key: 'scsi0', bytes: 6 * GIB}
-    expect(clone({linked: true, grown})).to.deep.equal([{storage: 'a', bytes: 2 * GIB}])
-    expect(clone({linked: false, grown: {...grown, bytes: GIB}})).to.deep.equal([{storage: 'a', bytes: 4 * GIB}])
+    expect(clone({linked: true, grown})).to.deep.equal([{storage: 'a', bytes: 2 * GIB, writtenBytes: 0}])
+    expect(clone({linked: false, grown})).to.deep.equal([{storage: 'a', ...copied, bytes: 6 * GIB}])
+    expect(clone({linked: false, grown: {...grown, bytes: GIB}})).to.deep.equal([{storage: 'a', ...copied}])
   })
 
   it('a guest needs free space for new disks, and the storages of existing volumes', () => {

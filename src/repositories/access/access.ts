@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {Secret} from '../../domain/text/secret.js'
-import {asNumber, requestAndParse, requestChange, requestRecord, requestRows, type Fields} from '../reply.js'
+import {requestAndParse, requestChange, requestRecord} from '../reply.js'
 import {Repository} from '../repository.js'
 
 const versionReply = z.looseObject({version: z.string()})
@@ -41,20 +41,6 @@ export class AccessRepository extends Repository {
       () => this.token(userid, name).$post({comment, privsep: privilegeSeparation, ...defined({expire})}),
       newToken,
     ).map((reply) => ({id: reply['full-tokenid'], secret: new Secret(reply.value)}))
-  }
-
-  /**
-   * When a token expires, in ISO 8601; undefined if it never does, or if the login may not see it. `GET /access/users`
-   * needs only Sys.Audit, whereas a token needs User.Modify to read its own entry.
-   */
-  tokenExpiry(id: string): ResultAsync<string | undefined, Failure> {
-    const [user, name] = id.split('!')
-    return requestRows('list the API tokens', () => this.api.access.users.$get({full: true})).map((users) => {
-      const tokens = users.find(({userid}) => userid === user)?.['tokens']
-      const token = Array.isArray(tokens) ? (tokens as Fields[]).find(({tokenid}) => tokenid === name) : undefined
-      const expiry = new Date((asNumber(token?.['expire']) ?? 0) * 1000)
-      return expiry.getTime() > 0 ? expiry.toISOString() : undefined
-    })
   }
 
   deleteToken(userid: string, name: string): ResultAsync<void, Failure> {

@@ -2,7 +2,7 @@ import type {ResultAsync} from 'neverthrow'
 
 import type {Grant, Role, SubjectType} from '../../domain/access/grant.js'
 import type {Failure} from '../../domain/failure.js'
-import {asFlag, asText, requestChange, requestRows, type Fields} from '../reply.js'
+import {asFlag, asNumber, asText, requestChange, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
 
 /** The access control list: `/access/acl`. */
@@ -43,6 +43,20 @@ export class GrantRepository extends Repository {
   /** The users that the login may see, with their tokens; `GET /access/users`. */
   users(): ResultAsync<Fields[], Failure> {
     return requestRows('list the users', () => this.api.access.users.$get({full: true}))
+  }
+
+  /**
+   * When a token expires, in ISO 8601; undefined if it never does, or if the login may not see it. `GET /access/users`
+   * needs only Sys.Audit, whereas a token needs User.Modify to read its own entry.
+   */
+  tokenExpiry(id: string): ResultAsync<string | undefined, Failure> {
+    const [user, name] = id.split('!')
+    return this.users().map((users) => {
+      const tokens = users.find(({userid}) => userid === user)?.['tokens']
+      const token = Array.isArray(tokens) ? (tokens as Fields[]).find(({tokenid}) => tokenid === name) : undefined
+      const expiry = new Date((asNumber(token?.['expire']) ?? 0) * 1000)
+      return expiry.getTime() > 0 ? expiry.toISOString() : undefined
+    })
   }
 
   /** Names of all users, groups or tokens; `GET /access/groups`, `GET /access/users`. */

@@ -81,7 +81,7 @@ export class AccessService extends Service {
 
   /** When a token expires, in ISO 8601; undefined if it never does, or if that cannot be read. */
   tokenExpiry(tokenId: string): Promise<string | undefined> {
-    return this.access.tokenExpiry(tokenId).unwrapOr(undefined)
+    return this.grants.tokenExpiry(tokenId).unwrapOr(undefined)
   }
 
   /** Changes a user's password. Needs a password login, not an API token. */

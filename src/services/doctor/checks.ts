@@ -30,7 +30,7 @@ import {tokenFindings} from '../../domain/doctor/token-rules.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {nameOf} from '../../domain/guest.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
-import {AccessRepository} from '../../repositories/access/access.js'
+import {GrantRepository} from '../../repositories/access/grants.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
@@ -308,7 +308,7 @@ function tokenExpiry(facts: Facts): ResultAsync<Diagnosis[], Failure> {
   const {pve, settings} = facts
   if (!settings.login.includes('!')) return okAsync([])
   return facts
-    .within(pve.repository(AccessRepository).tokenExpiry(settings.login), SEVERAL_REQUESTS)
+    .within(pve.repository(GrantRepository).tokenExpiry(settings.login), SEVERAL_REQUESTS)
     .map((expiresAt) => tokenFindings(settings.login, expiresAt, pve.serverClock.now()))
     .orElse((failed) => ok([notChecked('permissions', failed, settings.login)]))
 }

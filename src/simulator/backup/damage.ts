@@ -1,7 +1,7 @@
 import {die} from '../kernel/pve-error.js'
+import {volumeKey, type VolumeRecord} from '../kernel/state.js'
 import {storageConfig} from '../storage/volumes.js'
 
-import type {VolumeRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
 /**
@@ -23,6 +23,25 @@ export function checkReadable(world: World, {damage, encrypted, storage}: Volume
   if (key === undefined) die(`${failed} missing key - manifest was created with key ${keyId(encrypted)}`)
   if (String(key) !== encrypted)
     die(`${failed} wrong key - manifest's key ${keyId(encrypted)} does not match provided key ${keyId(String(key))}`)
+}
+
+/**
+ * Returns a new snapshot on a backup server, with the lost chunk of the snapshot that it builds on. After a failed
+ * verification, the chunk is uploaded again instead. That repairs the older snapshots too, but they stay `failed`.
+ */
+export function withLostChunk(world: World, snapshot: VolumeRecord): VolumeRecord {
+  const volumes = world.store.of('volumes')
+  const group = [...volumes.values()]
+    .filter(
+      ({format, storage, vmid}) => storage === snapshot.storage && vmid === snapshot.vmid && format === snapshot.format,
+    )
+    .sort((a, b) => b.ctime - a.ctime)
+  const [base] = group
+  if (base?.damage === undefined || base.damage === 'empty') return snapshot
+  if (base.verification !== 'failed') return {...snapshot, damage: base.damage}
+  for (const older of group.filter(({damage}) => damage !== 'empty'))
+    volumes.update(volumeKey(older), {damage: undefined})
+  return snapshot
 }
 
 const keyId = (fingerprint: string): string => fingerprint.split(':', 8).join(':')

@@ -1,3 +1,4 @@
+import {withLostChunk} from './damage.js'
 import {GIB, MIB} from '../../domain/units.js'
 import {checkLock, checkWritable, guestLabel, setOptions} from '../guest/guests.js'
 import {die, PveError} from '../kernel/pve-error.js'
@@ -161,7 +162,8 @@ async function writeArchive(
   if (guest.type === 'qemu') await saveDisks(dump, disks, guest)
   else await saveFiles(dump, data)
 
-  const volume = newArchive(dump, guest, disks, ctime)
+  const created = newArchive(dump, guest, disks, ctime)
+  const volume = isServer(destination) ? withLostChunk(world, created) : created
   if (storage && !hasRoom(world, storage, node, volume.size)) failForSpace(task, guest, path)
   if (guest.type === 'lxc') task.log(totalsLine(dump, data))
   if (guest.type === 'lxc' && isRunning && mode === 'suspend') task.log('INFO: resuming guest')

@@ -78,7 +78,7 @@ export type ClusterFault =
   /** A new certificate on one node or on all. */
   | {readonly kind: 'certificate'; readonly node?: string}
 
-/** Kinds of damage to a backup. On a backup server, `empty` is an unreadable manifest, and the others are a lost chunk. */
+/** Kinds of damage to a backup. On a backup server, `empty` is an unreadable manifest, and the others are a lost chunk, which later snapshots inherit. */
 export const BACKUP_DAMAGES = ['truncated', 'bit-flip', 'empty'] as const
 export type BackupDamage = (typeof BACKUP_DAMAGES)[number]
 

@@ -46,8 +46,13 @@ describe('damage to guest backups', () => {
   })
 
   it('rolls back an in-place restore of a damaged backup, and leaves no unfinished restore', async () => {
-    await cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
-    const {error} = await run('backup restore proxy --in-place --yes', 11)
+    const [{id}] = await run('backup list')
+    await run('backup run')
+    // The safety copy would inherit a lost chunk of the newest snapshot.
+    const volumes = cluster.simulator.world.store.of('volumes')
+    const [key] = [...volumes.entries()].find(([, {volid}]) => volid === id)!
+    volumes.update(key, {damage: 'bit-flip'})
+    const {error} = await run(`backup restore proxy --backup ${id} --in-place --yes`, 11)
     expect(error.message).to.contain('was restored from its safety copy and is running again')
     await run('backup run')
   })

@@ -173,6 +173,16 @@ describe('simulated backups that go wrong', () => {
         .and.not.have.property('verification')
     })
 
+    it('passes a lost chunk on to new snapshots until a verification has failed', async () => {
+      await faults.add({kind: 'backup-damage', vmid: 202, storage: 'pbs'})
+      await backUp('pbs')
+      await faults.add({kind: 'backup-verify', storage: 'pbs'})
+      const inherited = await newest('pbs')
+      expect(inherited.verification.state).to.equal('failed')
+      await backUp('pbs')
+      expect(await restore(inherited.volid)).to.equal('OK')
+    })
+
     it('needs the key of a snapshot', async () => {
       const {encrypted, volid} = await newest('pbs')
       expect(await api.call('GET', '/storage/pbs')).to.include({'encryption-key': encrypted})

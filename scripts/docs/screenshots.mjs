@@ -18,7 +18,7 @@ const SESSION = [
   'homelab vm create web ubuntu-22.04 --cores 4 --memory 8GiB --start',
   'homelab vm list -l status=running',
   'homelab autopilot backup run dns proxy',
-  'homelab autopilot restore-test dns',
+  'homelab autopilot backup test dns',
 ]
 const TESTED_SERVICES = ['db', 'git', 'proxy', 'web']
 /** The eight ANSI colors. Bright colors use the same values. */

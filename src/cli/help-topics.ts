@@ -18,7 +18,7 @@ export const FIRST_STEPS = {
   'AUTOMATE BACKUPS, UPDATES AND MONITORING': [
     ['Set up the autopilot', 'autopilot init'],
     ['Back up your services now', 'autopilot backup run'],
-    ['Test that backups restore', 'autopilot restore-test'],
+    ['Test that backups restore', 'autopilot backup test'],
     ['Run all jobs on a schedule', 'autopilot install'],
     ['Check services and backups', 'autopilot status'],
     ['Log in to the dashboard', 'autopilot dashboard'],
@@ -47,7 +47,7 @@ export const TOPIC_GROUPS = new Map<string, Readonly<Record<string, readonly str
       'EVERYDAY COMMANDS': ['status', 'backup', 'restore', 'dashboard'],
       'SET UP AND CHANGE': ['init', 'add', 'remove', 'rename', 'schedule', 'edit', 'validate', 'estimate'],
       'RUN IN THE BACKGROUND': ['install', 'uninstall', 'deploy', 'serve', 'logs', 'runs', 'resume'],
-      'PREPARE FOR A DISASTER, AND RECOVER': ['recovery-kit', 'restore-test', 'drill', 'recover'],
+      'PREPARE FOR A DISASTER, AND RECOVER': ['recovery-kit', 'drill', 'recover'],
       'MONITORING AND ALERTS': ['check', 'ack', 'ignore', 'mute', 'unmute', 'notify'],
       'UPDATE AND CONTROL SERVICES': ['update', 'rollback', 'upgrade-nodes', 'start', 'stop'],
     },

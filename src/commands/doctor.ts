@@ -1,7 +1,7 @@
 import {BaseCommand} from '../cli/base-command.js'
 import {findingsText, paintSeverities} from '../cli/doctor/text.js'
 import {choicesFlag, durationFlag} from '../cli/flags.js'
-import {lastTests} from '../cli/backup-test/history.js'
+import {TestFiles} from '../cli/backup-test/history.js'
 import type {Finding, Severity} from '../domain/doctor/finding.js'
 import {EXIT_CODES} from '../domain/failure.js'
 import type {CheckName} from '../services/doctor/checks.js'
@@ -45,7 +45,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
       timeoutMs: flags.timeout ?? TIMEOUT_MS,
       login: login?.kind === 'token' ? login.id : (login?.username ?? ''),
       auditIgnore,
-      backupTests: lastTests(this.environment, endpoints),
+      backupTests: new TestFiles(this.environment, endpoints).list(),
       ...(ssh !== undefined && {ssh}),
     })
     this.progress.start('check the cluster')

@@ -223,7 +223,7 @@ const MEANT: Readonly<Record<string, string>> = {
   'vm add disk db 10G': 'proxmox vm disk add NAME DISK',
   'vm iso db debian.iso': 'proxmox vm config set NAME ide2=STORAGE:iso/FILE,media=cdrom',
   'vm eject db': 'proxmox vm config set NAME ide2=none,media=cdrom',
-  'backup verify db': 'autopilot restore-test',
+  'backup verify db': 'autopilot backup test',
   'storage free': 'proxmox storage usage',
   'firewall enable': 'proxmox firewall options set --enabled',
   'firewall off': 'proxmox firewall options set --no-enabled',

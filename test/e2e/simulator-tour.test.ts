@@ -107,7 +107,7 @@ describe('a trial with the simulator', () => {
     expect(await output('autopilot update dns --check')).not.to.contain('openssl')
 
     await homelab('autopilot backup run dns')
-    expect(await output('autopilot restore-test dns')).to.contain('systemd')
+    expect(await output('autopilot backup test dns')).to.contain('booted in')
     expect(await output('lxc list')).not.to.contain('test-dns')
   })
 

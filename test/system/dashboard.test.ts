@@ -8,9 +8,9 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 import {chromium, type Browser, type BrowserContextOptions, type Page} from 'playwright-core'
 
-import type {TestGuest} from '../../src/autopilot/core/drivers/restorer.js'
-import {saveScreenshot} from '../../src/autopilot/restore/restore-tests/screenshots.js'
-import type {RunningTest} from '../../src/autopilot/restore/restore-tests/trial.js'
+import {TestFiles} from '../../src/cli/backup-test/history.js'
+import type {AppEnvironment} from '../../src/config/locations.js'
+import {backupTest} from '../helpers/backup-tests.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
@@ -57,7 +57,7 @@ const WIDTH_WITH_LONG_NAMES = `(() => {
 /** Nothing is checked: what the pages show was recorded before. */
 const SERVICES = [
   {name: 'db', type: 'vm', health_checks: []},
-  {name: 'git', type: 'vm', depends_on: 'db', health_checks: []},
+  {name: 'git', type: 'vm', vmid: 101, depends_on: 'db', health_checks: []},
   {name: 'ci', type: 'vm', storage: 'local', health_checks: []},
   {name: 'dns', type: 'lxc', health_checks: []},
   {name: 'proxy', type: 'lxc', health_checks: []},
@@ -73,17 +73,16 @@ const PAST = [
   ...['internet connection', 'Proxmox VE API', 'cluster quorum'].map((name) => ({name})),
 ] as const
 
-/** Records weekly restore tests of `git`, each with a screenshot. */
-async function recordRestoreTests(database: Database, stateFolder: string): Promise<void> {
+/** Records weekly restore tests of `git`, and a screenshot. */
+function recordRestoreTests(database: Database, record: TestFiles): void {
   const png: Uint8Array = fs.readFileSync(path.join(ROOT, 'docs/images/terminal.png'))
+  record.add(backupTest({vmid: 101, name: 'git', screenshot: png}))
   for (let weeks = 12; weeks > 0; weeks--) {
     const time = Date.now() - weeks * 7 * DAY_MS
     const run = `${time}-test`
     const state = new AutopilotState(database, () => time, process.pid)
     state.addRun(run, 'restore-test', ['git'])
     state.startStep(run, 'git')._unsafeUnwrap()
-    const trial = {autopilot: {installation: {stateFolder}}, run, service: {name: 'git'}, signal: {aborted: false}}
-    await saveScreenshot(trial as RunningTest, {screenshot: async () => png} as TestGuest)
     state.endStep(run, 'git', 'ok', {seconds: 200 - 10 * weeks, checks: ['systemd']})
     state.endRun(run)
   }
@@ -118,7 +117,8 @@ describe('dashboard', () => {
     fs.writeFileSync(path.join(home, 'homelab-autopilot.yaml'), JSON.stringify(file).replace('PHOTOS', photos))
     const database = Database.open(path.join(home, 'state/autopilot/autopilot.db'), await loadSqlite())._unsafeUnwrap()
     recordPast(database, PAST, Date.now())
-    await recordRestoreTests(database, path.join(home, 'state/autopilot'))
+    const environment = {dataDir: path.join(home, 'state'), env: {}, unique: () => 'unique'} as AppEnvironment
+    recordRestoreTests(database, new TestFiles(environment, cluster.env['HOMELAB_ENDPOINTS']!.split(',')))
     const text = 'git: down: https://git.lan answered 502'
     const messages = new Messages(database, Date.now, process.pid)
     messages.add(

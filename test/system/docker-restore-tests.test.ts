@@ -105,7 +105,7 @@ describeAsRoot('Docker services', () => {
     fs.writeFileSync(secret, 'changed\n')
     fs.rmSync(lab.source, {recursive: true})
 
-    expect(await restoreTest()).to.equal('works after 0s; 3 containers; http://shop.lan/page')
+    expect(await restoreTest()).to.equal('restored in 0s; 3 containers; http://shop.lan/page')
   })
 
   it('a container from docker run is tested, fails without its data, and is not started if it needs its host', async () => {
@@ -114,7 +114,7 @@ describeAsRoot('Docker services', () => {
     const script = `[ -f /data/page ] || exit 0; ${STAY}`
     run('--detach', '--name=notes', `--volume=${lab.source}:/data`, 'box', script)
     await succeeded(lab.backUp())
-    expect(await restoreTest()).to.equal('works after 0s; 1 container')
+    expect(await restoreTest()).to.equal('restored in 0s; 1 container')
 
     docker.run('docker', 'rm', '--force', 'notes')
     run('--detach', '--name=notes', `--volume=${lab.source}:/data`, '--pid=host', 'box', STAY)

@@ -44,7 +44,7 @@ describe('a restore test with an HTTP check', () => {
   it('a restore test passes if the website of the restored guest works', async () => {
     const {exitCode, result} = await lab.run('restore-test')
     expect(exitCode, JSON.stringify(result)).to.equal(0)
-    expect(result.results[0].checks).to.have.length(2)
+    expect(result.results[0].checks[0]).to.contain('1 check passed')
   })
 
   it('a restore test fails if the website of the restored guest returns an error', async () => {

@@ -85,7 +85,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
     'restore-test': {
       label: 'Test a restore',
       fits: isBackedUp,
-      ...run('restore-test', ['restore-test'], async (service, autopilot) =>
+      ...run('restore-test', ['backup', 'test'], async (service, autopilot) =>
         (await autopilot.part(RestoreTests).preview(service)).map((preview) => testPreviewText(preview)),
       ),
     },

@@ -143,10 +143,18 @@ export async function simulatorOf(
   settings: Pick<AutopilotSettings, 'context' | 'file' | 'login'>,
   typed: string | undefined,
 ): Promise<Result<string | undefined, Failure>> {
-  const {login} = settings
-  const withoutPassword = {...settings, ...(login && {login: {endpoints: login.endpoints}})}
-  const context = await clusterContext(environment, withoutPassword, typed)
+  const context = await contextWithoutSecrets(environment, settings, typed)
   return context.map((found) => (isSimulator(environment, found) ? found.name : undefined))
+}
+
+/** Like `clusterContext`, but leaves out the password, because reading it may run a command. */
+export function contextWithoutSecrets(
+  environment: AppEnvironment,
+  settings: Pick<AutopilotSettings, 'context' | 'file' | 'login'>,
+  typed: string | undefined,
+): Promise<Result<ContextSettings, Failure>> {
+  const {login} = settings
+  return clusterContext(environment, {...settings, ...(login && {login: {endpoints: login.endpoints}})}, typed)
 }
 
 function isSimulator(

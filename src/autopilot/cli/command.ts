@@ -2,6 +2,7 @@ import path from 'node:path'
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 
 import {Args, Flags, type Interfaces} from '@oclif/core'
+import {TestFiles} from '../../cli/backup-test/history.js'
 import {BaseCommand} from '../../cli/base-command.js'
 import {countFlag, textFlag, waitFlags} from '../../cli/flags.js'
 import {globalFlags} from '../../cli/global-flags.js'
@@ -17,7 +18,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
-import {Autopilot, type FolderUse} from '../core/autopilot.js'
+import {Autopilot, type FolderUse, type Installation} from '../core/autopilot.js'
 import {Catalog} from '../core/state/catalog.js'
 import {stateAlert} from '../core/alert.js'
 import {Outbox} from '../notifications/outbox.js'
@@ -50,7 +51,7 @@ import {isSimulated, simulatedHosts} from './simulation.js'
 import {transferLines, transferStep} from './output/transfers.js'
 import {isLocal, type TypedCommand} from './remote/command-line.js'
 import {deploymentOf, type DeploymentRecord} from './remote/records.js'
-import {clusterContext, simulatorOf} from './cluster-context.js'
+import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
 import {loadForwarding, WIRING} from '../wiring.js'
 import {localZone} from '../../domain/time/zone.js'
@@ -364,6 +365,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const flags = this.globals as {readonly 'poll-interval'?: number}
     const autopilot: Autopilot = new Autopilot({
       ...WIRING,
+      ...(await this.#backupTests(settings)),
       settings,
       folderUse,
       programs,
@@ -408,6 +410,20 @@ export abstract class AutopilotCommand extends BaseCommand {
     if (this.#isRebuilding) await expectCopyDisks(autopilot)
     this.#isRebuilding = false
     return autopilot
+  }
+
+  /** Returns what the autopilot shares with `backup test`, or nothing if it has no cluster. */
+  async #backupTests(settings: AutopilotSettings): Promise<Pick<Installation, 'renderTestReport' | 'testRecord'>> {
+    const found = await contextWithoutSecrets(this.environment, settings, this.globals.context)
+    if (found.isErr()) return {}
+    const {endpoints, name} = found.value
+    return {
+      testRecord: new TestFiles(this.environment, endpoints),
+      renderTestReport: async (tests, audit) => {
+        const {reportHtml} = await import('../../cli/backup-test/report.js')
+        return reportHtml(tests, {...audit, cluster: name, now: this.runtime.now()})
+      },
+    }
   }
 
   /**

@@ -1,5 +1,8 @@
 import type {Result} from 'neverthrow'
 import type {IgnoreRule} from '../../domain/audit/ignore.js'
+import type {GuestAudit} from '../../domain/audit/report.js'
+import type {TestRecord} from '../../domain/restore-test/recorded.js'
+import type {BackupTest} from '../../domain/restore-test/result.js'
 import type {Failure} from '../../domain/failure.js'
 import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import type {Pve, Timing} from '../../repositories/pve.js'
@@ -76,6 +79,10 @@ export interface Installation extends Wiring {
    * no bundles are stored.
    */
   readonly bundle?: (autopilot: Autopilot, destination: DestinationSettings) => Promise<Result<BundleContent, Failure>>
+  /** The tests of Proxmox guests, shared with `backup test` on this machine. Absent if there is no cluster. */
+  readonly testRecord?: TestRecord
+  /** Returns the HTML report of `backup test`. */
+  renderTestReport?(tests: readonly BackupTest[], audit: {readonly guests?: readonly GuestAudit[]}): Promise<string>
   /** Opens a new connection to the cluster named in the config file. */
   connect(): Promise<Result<Pve, Failure>>
   /** Returns the name of the user or API token that logs in to the cluster. */
@@ -124,6 +131,10 @@ export class Autopilot {
 
   get catalog(): Catalog {
     return this.installation.catalog
+  }
+
+  get testRecord(): TestRecord | undefined {
+    return this.installation.testRecord
   }
 
   get drivers(): Drivers {

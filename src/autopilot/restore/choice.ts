@@ -1,6 +1,7 @@
 /** Chooses the backup for `restore`, `recover` and the dashboard. Restore tests and rollbacks do not use this. */
 import {ok, safeTry} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
+import {conclusiveTest, type RecordedTest} from '../../domain/restore-test/recorded.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Async} from '../core/drivers/payload.js'
 import {isWithin} from '../core/programs/paths.js'
@@ -31,6 +32,8 @@ interface Problem {
   readonly component?: Component | undefined
   /** True if a disk or path is configured to be left out. That can last for months, so it never selects an old backup. */
   readonly isExclusion?: boolean
+  /** True for a failed test. All data may be there nevertheless, as when only a health check has failed. */
+  readonly isTest?: boolean
 }
 
 /**
@@ -47,14 +50,15 @@ export function chooseForRestore(
   const find = path === undefined || isInCluster(service) ? undefined : pathFinder(autopilot, service, path)
   return safeTry(async function* () {
     const {found, newest} = yield* searchBackups(autopilot, service, request)
+    const tests = isInCluster(service) ? autopilot.testRecord?.list() : undefined
     if (request.id !== undefined) {
-      const {problem} = await chooseAmong([newest], newest, find)
+      const {problem} = await chooseAmong([newest], newest, find, tests)
       return ok({backup: newest, ...defined({problem})})
     }
 
     const {before = Infinity} = request
     const backups = found.filter(({time}) => time <= before)
-    const choice = await chooseAmong(backups, newest, find)
+    const choice = await chooseAmong(backups, newest, find, tests)
     const hasPath = find === undefined || (await find(choice.backup)) !== undefined
     if (request.from !== undefined || (hasPath && choice.isIncomplete !== true)) return ok(choice)
 
@@ -64,7 +68,7 @@ export function chooseForRestore(
       backups.push(...copies.filter(({time}) => time <= before))
     }
 
-    return ok(await chooseAmong(backups, newest, find))
+    return ok(await chooseAmong(backups, newest, find, tests))
   })
 }
 
@@ -73,14 +77,20 @@ export function chooseForRestore(
  * with the path, or else `newest`.
  * @param backups ordered by destination, closest first
  * @param newest the result of `selectBackup`; a backup of another origin or of less trust never replaces it
+ * @param tests the recorded tests of Proxmox guests, latest first
  */
-export async function chooseAmong(backups: readonly Backup[], newest: Backup, find?: PathFinder): Promise<Choice> {
+export async function chooseAmong(
+  backups: readonly Backup[],
+  newest: Backup,
+  find?: PathFinder,
+  tests: readonly RecordedTest[] = [],
+): Promise<Choice> {
   const reasons = new Map<Backup, string>()
   for (const backup of backups)
     if (backup.state === 'damaged' && isNewer(backup, newest)) reasons.set(backup, 'it is damaged')
   const choose = (backup: Backup, problems: readonly Problem[], path?: string): Choice => {
-    const isRequested = ({component, isExclusion}: Problem): boolean =>
-      !isExclusion && (path === undefined || pathsOf(component).some((own) => isWithin(own, path)))
+    const isRequested = ({component, isExclusion, isTest}: Problem): boolean =>
+      !isExclusion && !isTest && (path === undefined || pathsOf(component).some((own) => isWithin(own, path)))
     const problem = problems.find(isRequested) ?? problems[0]
     return {
       backup,
@@ -101,6 +111,7 @@ export async function chooseAmong(backups: readonly Backup[], newest: Backup, fi
     }
 
     const problems = problemsOf(backup, backups).filter((problem) => path === undefined || concerns(problem, path))
+    problems.push(...testProblems(backup, tests))
     const serious = problems.filter(({isExclusion}) => !isExclusion)
     if (serious[0] !== undefined) {
       reasons.set(backup, serious[0].message)
@@ -147,6 +158,11 @@ function problemsOf(backup: Backup, all: readonly Backup[]): Problem[] {
   const isEmpty = components.some(({files}) => files === 0) && !components.some(hasFiles)
   if (isEmpty && older.some(hasFiles)) problems.push({message: 'it has no files'})
   return problems
+}
+
+function testProblems({id}: Backup, tests: readonly RecordedTest[]): Problem[] {
+  const test = conclusiveTest(tests.filter(({backup}) => backup?.volume === id))
+  return test?.result === 'failed' ? [{message: `it failed its test: ${test.reason}`, isTest: true}] : []
 }
 
 function pathsOf(component: Component | undefined): readonly string[] {

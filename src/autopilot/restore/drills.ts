@@ -4,6 +4,7 @@ import {drillReport, isManual, stepNames, type Drill, type DrillReport} from '..
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {Step} from '../core/state/state.js'
+import {isNotTestable} from '../backup/catalog/test-outcome.js'
 import {testLimitation, RestoreTests, type RestoreTestResult} from './restore-tests/runs.js'
 import {Runs, type Notice, type RunOptions} from '../core/runs/service-runs.js'
 
@@ -80,7 +81,7 @@ export class Drills extends Runs<Target, 'drill', DrillOptions> {
   }
 
   protected notice(result: Result<Practised, Failure>): Notice | undefined {
-    return result.isErr() && this.autopilot.settings.restoreTests.onFailure
+    return result.isErr() && !isNotTestable(result.error) && this.autopilot.settings.restoreTests.onFailure
       ? {event: 'restore_test_failed', failure: result.error}
       : undefined
   }

@@ -8,6 +8,8 @@ import type {Facts} from './dashboard/data/facts.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {Outbox} from '../notifications/outbox.js'
 
+const TEST_VALUES = {booted: 1, restored: 1, failed: 0, skipped: undefined, unconfirmed: undefined}
+
 const DAY_SECONDS = 86_400
 const ALL = -1
 /** How long a scrape waits for the cluster. Prometheus times out after 10 seconds by default. */
@@ -180,10 +182,7 @@ export class Metrics {
       ]),
       backup_size_bytes: services.map(({labels, sizeBytes}) => [labels, sizeBytes]),
       audit_findings: [...auditGroups.values()].map((group) => [group[0]!, group.length]),
-      restore_test_ok: services.map(({labels, restoreTest}) => [
-        labels,
-        restoreTest === 'ok' || restoreTest === 'failed' ? Number(restoreTest === 'ok') : undefined,
-      ]),
+      restore_test_ok: services.map(({labels, testResult}) => [labels, testResult && TEST_VALUES[testResult]]),
       restore_test_timestamp_seconds: services.map(({labels, restoreTestedAt}) => [
         labels,
         scaled(restoreTestedAt && Date.parse(restoreTestedAt), 1 / 1000),

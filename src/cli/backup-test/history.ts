@@ -1,106 +1,116 @@
-/**
- * The results of backup tests on this machine. Each result is a file of its own, so concurrent runs need no lock.
- * Contexts that share an endpoint share their results.
- */
-import {randomUUID} from 'node:crypto'
+import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import * as z from 'zod/mini'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
-import {defined} from '../../domain/defined.js'
-import {groupBy} from '../../domain/group-by.js'
-import type {RecordedTest} from '../../domain/restore-test/recorded.js'
+import {conclusiveTest, currentTest, type RecordedTest, type TestRecord} from '../../domain/restore-test/recorded.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
 
-/** More than one, so that testing older backups after a failure does not erase the failure. */
+/** `restore` avoids the backups that have failed a test, so more than the last test is kept. */
 const BACKUPS_PER_GUEST = 10
 const MAX_REASON_LENGTH = 500
 
+const texts = z.prefault(z.array(z.string()), [])
 const stored = z.object({
   endpoints: z.array(z.string()),
-  test: z.object({
+  // The object is loose, so that it keeps the optional fields that only the report shows.
+  test: z.looseObject({
     vmid: z.int(),
-    name: z.optional(z.string()),
     type: z.enum(['lxc', 'qemu']),
-    result: z.enum(['booted', 'failed', 'unconfirmed']),
+    result: z.enum(['booted', 'failed', 'skipped', 'unconfirmed']),
     reason: z.string(),
     testedAt: z.iso.datetime(),
-    backup: z.object({time: z.string(), volume: z.string()}),
+    backup: z.optional(z.looseObject({time: z.string(), volume: z.string()})),
+    leftOut: texts,
+    removed: texts,
+    warnings: texts,
   }),
 })
 
 interface Entry {
   readonly file: string
-  readonly test: RecordedTest
+  readonly test: BackupTest
 }
 
 /**
- * Saves the results, except those of skipped tests, and deletes outdated ones.
- * @param endpoints the endpoints of the context, which identify the cluster
- * @returns a warning if the results could not be saved
+ * Stores each test in a file of its own, so that concurrent runs need no lock. Contexts that share an endpoint share
+ * their tests.
  */
-export function recordTests(
-  environment: AppEnvironment,
-  endpoints: readonly string[],
-  tests: readonly BackupTest[],
-): string | undefined {
-  const folder = folderOf(environment)
-  try {
-    fs.mkdirSync(folder, {recursive: true, mode: 0o700})
-    for (const test of tests) {
-      if (test.result === 'skipped' || test.backup === undefined) continue
-      // Parsing drops the other fields, such as the screenshot.
-      const record = stored.parse({endpoints, test: {...test, reason: test.reason.slice(0, MAX_REASON_LENGTH)}})
-      const file = path.join(folder, `${test.vmid}-${randomUUID()}.json`)
-      replaceFile(file, `${JSON.stringify(record)}\n`, environment.unique())
+export class TestFiles implements TestRecord {
+  readonly #folder: string
+
+  constructor(
+    private readonly environment: AppEnvironment,
+    private readonly endpoints: readonly string[],
+  ) {
+    this.#folder = path.join(stateFolder(environment), 'backup-tests')
+  }
+
+  add({screenshot, ...complete}: BackupTest): string | undefined {
+    const test = {...complete, reason: complete.reason.slice(0, MAX_REASON_LENGTH)}
+    const text = `${JSON.stringify({endpoints: this.endpoints, test})}\n`
+    const file = path.join(this.#folder, `${test.vmid}-${createHash('sha256').update(text).digest('hex')}.json`)
+    try {
+      fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
+      replaceFile(file, text, this.environment.unique())
+      if (screenshot !== undefined) fs.writeFileSync(pictureOf(file), screenshot, {mode: 0o600})
+      prune(this.#entries(`${test.vmid}-`))
+      return undefined
+    } catch (error) {
+      return `cannot save the results of the test in ${this.#folder}: ${(error as Error).message}`
     }
+  }
 
-    prune(readEntries(folder, endpoints))
-    return undefined
-  } catch (error) {
-    return `cannot save the results for the backup audit in ${folder}: ${(error as Error).message}`
+  list(): BackupTest[] {
+    return this.#entries().map(({test}) => test)
+  }
+
+  screenshotFile({testedAt, vmid}: RecordedTest): string | undefined {
+    const entry = this.#entries(`${vmid}-`).find(({test}) => test.testedAt === testedAt)
+    return entry !== undefined && fs.existsSync(pictureOf(entry.file)) ? pictureOf(entry.file) : undefined
+  }
+
+  /** Returns the readable files of this cluster, latest test first. */
+  #entries(prefix = ''): Entry[] {
+    try {
+      return fs
+        .readdirSync(this.#folder)
+        .filter((name) => name.startsWith(prefix) && name.endsWith('.json'))
+        .flatMap((name) => readEntry(path.join(this.#folder, name), this.endpoints) ?? [])
+        .sort((a, b) => Date.parse(b.test.testedAt) - Date.parse(a.test.testedAt))
+    } catch {
+      return []
+    }
   }
 }
 
-/** Returns the last result of each recently tested backup of a cluster, latest test first. Omits unreadable files. */
-export function lastTests(environment: AppEnvironment, endpoints: readonly string[]): RecordedTest[] {
-  try {
-    return readEntries(folderOf(environment), endpoints).map(({test}) => test)
-  } catch {
-    return []
-  }
-}
-
-function folderOf(environment: AppEnvironment): string {
-  return path.join(stateFolder(environment), 'backup-tests')
-}
-
-function readEntries(folder: string, endpoints: readonly string[]): Entry[] {
-  return fs
-    .readdirSync(folder)
-    .filter((name) => name.endsWith('.json'))
-    .flatMap((name) => readEntry(path.join(folder, name), endpoints) ?? [])
-    .sort((a, b) => Date.parse(b.test.testedAt) - Date.parse(a.test.testedAt))
+function pictureOf(file: string): string {
+  return file.replace(/\.json$/, '.png')
 }
 
 function readEntry(file: string, endpoints: readonly string[]): Entry | undefined {
   try {
     const record = stored.parse(JSON.parse(fs.readFileSync(file, 'utf8')))
     const isSameCluster = record.endpoints.some((endpoint) => endpoints.includes(endpoint))
-    return isSameCluster ? {file, test: defined(record.test)} : undefined
+    return isSameCluster ? {file, test: record.test as BackupTest} : undefined
   } catch {
     // The file is damaged, or another run has just pruned it.
     return undefined
   }
 }
 
+/** Keeps the tests that decide a guest's state, its last attempt, and the last verdict on each recent backup. */
 function prune(latestFirst: readonly Entry[]): void {
-  for (const entries of groupBy(latestFirst, ({test}) => test.vmid).values()) {
-    const kept = new Set<string>()
-    for (const {file, test} of entries) {
-      if (kept.has(test.backup.volume) || kept.size === BACKUPS_PER_GUEST) fs.rmSync(file, {force: true})
-      else kept.add(test.backup.volume)
-    }
+  const tests = latestFirst.map(({test}) => test)
+  const current = currentTest(tests)
+  const needed = new Set([tests[0], current, conclusiveTest(tests)])
+  const volumes = new Set<string | undefined>()
+  for (const {file, test} of latestFirst) {
+    const isConclusive = test.result === 'booted' || test.result === 'failed'
+    const isRecent = isConclusive && !volumes.has(test.backup?.volume) && volumes.size < BACKUPS_PER_GUEST
+    if (isRecent) volumes.add(test.backup?.volume)
+    if (test !== current) fs.rmSync(pictureOf(file), {force: true})
+    if (!isRecent && !needed.has(test)) fs.rmSync(file, {force: true})
   }
 }

@@ -21,6 +21,11 @@ export async function checkWritable(command: BaseCommand, file: string): Promise
 export async function writeReport(command: BaseCommand, file: string, tests: readonly BackupTest[]): Promise<void> {
   const {reportHtml} = await import('./report.js')
   const html = reportHtml(tests, {cluster: (await command.settings()).name, now: command.runtime.now()})
+  await saveReport(command, file, html)
+}
+
+/** Saves a rendered report, as `writeReport` does. */
+export async function saveReport(command: BaseCommand, file: string, html: string): Promise<void> {
   const {path, sink} = await command.unwrap(localSink(command.runtime, file, REPORT_NAME))
   await sink.write(Buffer.from(html))
   await command.unwrap(sink.commit())

@@ -89,7 +89,11 @@ export default class AutopilotStatus extends AutopilotCommand {
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
         {key: 'backupTime', format: asTime, default: false},
         {key: 'updates', align: 'right', default: rows.some(({updates}) => updates !== undefined)},
-        {key: 'restoreTest', header: 'RESTORE TEST', default: isOne || rows.some(({notTestable}) => notTestable)},
+        {
+          key: 'testResult',
+          header: 'RESTORE TEST',
+          default: isOne || rows.some(({restoreTest = 'ok'}) => restoreTest !== 'ok'),
+        },
         {key: 'restoreTestPartial', header: 'PARTLY TESTED', default: isOne && rows[0]?.restoreTestPartial === true},
         {key: 'restoreTestedAt', header: 'RESTORE TESTED', format: asTime, default: isOne},
         {key: 'restoreSeconds', header: 'RESTORE', format: asUptime, align: 'right', default: false},

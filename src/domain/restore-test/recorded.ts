@@ -1,10 +1,60 @@
-import type {Backup} from '../backup/backup.js'
-import type {BackupTest, TestResult} from './result.js'
+import {groupBy} from '../group-by.js'
+import type {BackupTest} from './result.js'
 
-/** The part of a test that this machine keeps for the audit. */
-export interface RecordedTest extends Pick<BackupTest, 'name' | 'reason' | 'testedAt' | 'type' | 'vmid'> {
-  readonly result: Exclude<TestResult, 'skipped'>
-  readonly backup: Pick<Backup, 'time' | 'volume'>
+/** The part of a test that the audit needs. */
+export type RecordedTest = Pick<BackupTest, 'backup' | 'name' | 'reason' | 'result' | 'testedAt' | 'type' | 'vmid'>
+
+/** The tests of one cluster's guests on this machine, whichever command ran them. */
+export interface TestRecord {
+  /** Saves a test, and deletes outdated ones. Returns a warning if it could not be saved. */
+  add(test: BackupTest): string | undefined
+  /** Returns the tests without their screenshots, latest first. */
+  list(): BackupTest[]
+  /** Returns the path of a test's PNG file, if it has one. */
+  screenshotFile(test: RecordedTest): string | undefined
+}
+
+interface DatedTest {
+  readonly result: string
+  readonly testedAt: string
+  readonly backup?: {readonly time: string}
+}
+
+/**
+ * Returns the test that all outputs show for a guest: that of the newest tested backup. A failure stays until the same
+ * or a later backup passes. A skipped test is returned only if there is no other.
+ * @param tests the tests of one guest, latest first
+ */
+export function currentTest<T extends DatedTest>(tests: readonly T[]): T | undefined {
+  const conclusive = conclusiveTest(tests)
+  if (conclusive?.result === 'failed') return conclusive
+  return newestBackupFirst(tests).find(({result}) => result !== 'skipped') ?? tests[0]
+}
+
+/**
+ * Returns the test of the newest backup that has passed or failed.
+ * @param tests the tests of one guest, latest first
+ */
+export function conclusiveTest<T extends DatedTest>(tests: readonly T[]): T | undefined {
+  return newestBackupFirst(tests).find(({result}) => result !== 'skipped' && result !== 'unconfirmed')
+}
+
+/** Returns the `currentTest` of each VMID. */
+export function currentTests<T extends RecordedTest>(tests: readonly T[]): T[] {
+  return [...groupBy(tests, ({vmid}) => vmid).values()].flatMap((own) => currentTest(own) ?? [])
+}
+
+/** Says how to get rid of a failed test. Later snapshots on a backup server reuse a lost chunk until a verification fails. */
+export function repairAdvice(isOnBackupServer: boolean): string {
+  return isOnBackupServer
+    ? 'First verify the snapshots on the backup server, also those already verified, because new backups reuse damaged data. Then back up and test again'
+    : 'Fix the cause, then back up and test again'
+}
+
+function newestBackupFirst<T extends DatedTest>(tests: readonly T[]): T[] {
+  // A backup with a date in the future must not outrank all later ones.
+  const timeOf = ({backup, testedAt}: T): number => Math.min(Date.parse(backup?.time ?? testedAt), Date.parse(testedAt))
+  return tests.toSorted((a, b) => timeOf(b) - timeOf(a))
 }
 
 /** True if a backup of the guest that is not newer than this one has booted. The name guards against a reused VMID. */
@@ -14,5 +64,5 @@ export function hasBootedBefore(
 ): boolean {
   return tests
     .filter((test) => test.vmid === vmid && test.type === type && test.name === (name ?? test.name))
-    .some((test) => test.result === 'booted' && backup !== undefined && test.backup.time <= backup.time)
+    .some((test) => test.result === 'booted' && backup && test.backup && test.backup.time <= backup.time)
 }

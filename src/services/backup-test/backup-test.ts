@@ -8,6 +8,8 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {nameOf, topicOf, type Guest, type GuestRef} from '../../domain/guest.js'
 import type {GuestChoice} from '../../domain/guest/choose.js'
+import type {VmidSpan} from '../../domain/guest/vmid.js'
+import {currentTest, hasBootedBefore, repairAdvice, type RecordedTest} from '../../domain/restore-test/recorded.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
 import {TEST_VMIDS} from '../../domain/restore-test/test-guest.js'
 import {unknownStorage} from '../../domain/storage/choose.js'
@@ -45,8 +47,14 @@ export interface BackupTestOptions
   readonly keep: boolean
   /** True to rule out live restores. */
   readonly full: boolean
-  /** True if this backup of the guest, or an earlier one, has passed a test. */
-  hasBootedBefore?(test: GuestRef & Pick<BackupTest, 'backup'>): boolean
+  /** The ID in the tags of the test guests. Default: a random one. */
+  readonly run?: string
+  /** Default: `TEST_VMIDS`. */
+  readonly vmids?: VmidSpan
+  /** How long a test guest keeps running after its test, in ms. */
+  readonly lingerMs?: number
+  /** The recorded tests of this cluster, latest first. */
+  readonly earlierTests?: readonly RecordedTest[]
   onTested?(test: BackupTest): void
 }
 
@@ -81,7 +89,7 @@ interface RestoreProgress {
 
 /** One run of `backup test`. */
 export class BackupTestService extends Service {
-  readonly #run = Math.floor(this.clock.random() * 2 ** 48).toString(16)
+  readonly #run: string
   readonly #testGuests: TestGuests
 
   constructor(
@@ -89,7 +97,8 @@ export class BackupTestService extends Service {
     private readonly options: BackupTestOptions,
   ) {
     super(pve)
-    this.#testGuests = new TestGuests(pve, {...options, vmids: TEST_VMIDS}, options)
+    this.#run = options.run ?? Math.floor(this.clock.random() * 2 ** 48).toString(16)
+    this.#testGuests = new TestGuests(pve, {vmids: TEST_VMIDS, ...options}, options)
   }
 
   /** Deletes the test guests of killed runs of this machine, and returns their VMIDs. Failures are warnings. */
@@ -148,13 +157,14 @@ export class BackupTestService extends Service {
     if (backup.isErr()) return err(backup.error)
     const {bandwidthKib, bootTimeoutMs, full, keep, pool} = this.options
     const {shared, sizeBytes, verified, volume} = backup.value
+    const earlier = currentTest(this.options.earlierTests?.filter((test) => test.vmid === guest.vmid) ?? [])
     const planned = await this.#testGuests.plan({
       run: this.#run,
       name: nameOf(guest),
       volume,
       places: shared ? {} : {node: backup.value.node},
-      // A live restore could miss the damage that a verification has found.
-      full: full || keep || verified === false,
+      // A live restore could miss the damage that a verification or an earlier test has found.
+      full: full || keep || verified === false || earlier?.result === 'failed',
       ...defined({node}),
       ...more,
     })
@@ -191,7 +201,7 @@ export class BackupTestService extends Service {
   }
 
   private async test(subject: Subject, node: string, reserved: Set<number>, races = 0): Promise<BackupTest> {
-    const {claims, keep} = this.options
+    const {claims, keep, lingerMs = 0} = this.options
     const waitOptions = this.options.waitOptions()
     const isInterrupted = (): boolean => waitOptions.signal?.aborted === true
     if (isInterrupted()) return this.resultOf(subject, INTERRUPTED)
@@ -214,8 +224,8 @@ export class BackupTestService extends Service {
       if (keep) claims.remove(claim)
     }
     const guest: Guest = {vmid, name, type, node, status: 'stopped', template: false, tags: []}
-    const hasBootedBefore = this.options.hasBootedBefore?.(describe(subject))
-    const options = {...this.options, hasBootedBefore, onIsolated, original, waitOptions}
+    const hasBooted = hasBootedBefore(this.options.earlierTests ?? [], describe(subject))
+    const options = {...this.options, hasBootedBefore: hasBooted, onIsolated, original, waitOptions}
     const trial = new Trial(this.pve, this.#testGuests, plan, guest, options)
     const verdict = await trial.run()
     if (restore.conflict !== undefined) {
@@ -225,6 +235,7 @@ export class BackupTestService extends Service {
 
     const hasEnded = !isInterrupted()
     if (!isKept || !hasEnded) {
+      if (hasEnded && lingerMs > 0) await this.clock.sleep(lingerMs, waitOptions.signal)
       const cleaned = await this.cleanUp({...claim, upid: restore.upid})
       if (cleaned.isOk()) reserved.delete(vmid)
       else trial.warnings.push(`the test guest ${vmid} was not deleted`)
@@ -251,7 +262,7 @@ export class BackupTestService extends Service {
     reserved: Set<number>,
     isSilent: boolean,
   ): Promise<Result<{readonly claim: Claim; readonly plan: TestGuestPlan}, Failure>> {
-    const chosen = await this.pve.service(TestVmidService).reserve(TEST_VMIDS, node, reserved)
+    const chosen = await this.pve.service(TestVmidService).reserve(this.options.vmids ?? TEST_VMIDS, node, reserved)
     if (chosen.isErr()) return err(chosen.error)
     const vmid = chosen.value
 
@@ -300,17 +311,25 @@ export class BackupTestService extends Service {
   }
 
   private resultOf(subject: Subject, verdict: Verdict): BackupTest {
-    const older = verdict.result === 'failed' ? subject.older : undefined
     return {
       ...describe(subject),
       ...verdict,
-      ...(older && {hint: `To test the next older backup: homelab proxmox backup test ${shellWord(older.volume)}`}),
+      ...defined({hint: verdict.result === 'failed' ? failureHint(subject) : undefined}),
       testedAt: new Date(this.clock.now()).toISOString(),
       leftOut: [],
       removed: [],
       warnings: [],
     }
   }
+}
+
+function failureHint({backup, older}: Subject): string | undefined {
+  const isOnBackupServer = backup.isOk() && parseBackupVolume(backup.value.volume)?.server === true
+  const hints = [
+    isOnBackupServer && repairAdvice(true),
+    older && `To test the next older backup: homelab proxmox backup test ${shellWord(older.volume)}`,
+  ]
+  return hints.filter(Boolean).join('. ') || undefined
 }
 
 function describe({backup, guest}: Subject): GuestRef & Pick<BackupTest, 'backup'> {

@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import type {NamedCheck} from '../../domain/restore-test/check.js'
 import {reasonOf} from '../../domain/restore-test/rules.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
@@ -39,7 +40,7 @@ type Observations = {
 
 export interface TrialOptions {
   /** Shell commands that must succeed in the guest. */
-  readonly checks: readonly string[]
+  readonly checks: readonly (NamedCheck | string)[]
   /** The time limit for the boot, and for each check. */
   readonly bootTimeoutMs: number
   readonly waitOptions: WaitOptions
@@ -244,35 +245,46 @@ export class Trial extends Service {
 
   private async runChecks(guest: Guest, evidence: string): Promise<Verdict> {
     const {observed, options} = this
-    for (const command of options.checks) {
-      const ran = await this.runCheck(guest, command)
+    let count = 0
+    for (const given of options.checks) {
+      const check: NamedCheck = typeof given === 'string' ? {name: given, script: given, judge: ok} : given
+      const command = check.name
+      const ran = await this.runCheck(guest, check)
       if (ran.isErr()) {
-        if (hasCheckFailed(ran.error)) return {result: 'failed', reason: `check "${command}": ${ran.error.message}`}
+        const reason = `check "${command}": ${ran.error.message}`
+        if (hasCheckFailed(ran.error)) return this.bootFailure(reason)
+        if (check.isOptional === true) {
+          this.warnings.push(`cannot run the ${reason}`)
+          continue
+        }
+
         return {
           result: 'unconfirmed',
           reason: `${evidence}, but the check "${command}" could not run: ${ran.error.message}`,
-          hint: '--exec needs /bin/sh in the guest. A VM also needs a guest agent that this login may run commands with',
+          hint: 'A check needs /bin/sh in the guest. A VM also needs a guest agent that this login may run commands with',
         }
       }
 
+      count++
       observed.consoleText = `${observed.consoleText ?? ''}\n# ${command}\n${ran.value.slice(-OUTPUT_LENGTH)}`.trim()
     }
 
-    const passed = options.checks.length === 0 ? '' : `, and ${counted(options.checks.length, 'check')} passed`
+    const passed = count === 0 ? '' : `, and ${counted(count, 'check')} passed`
     // Most healthy containers are degraded. The units that matter are named in a warning.
     return {result: 'booted', reason: (evidence === DEGRADED ? 'systemd is running' : evidence) + passed}
   }
 
-  private runCheck(guest: Guest, command: string): Promise<Result<string, Failure>> {
+  private runCheck(guest: Guest, check: NamedCheck): Promise<Result<string, Failure>> {
     const {clock, options} = this
     let last = failure('interrupted', 'interrupted')
     const poll = async (): Promise<Result<string, Failure> | undefined> => {
-      const ran = await this.testGuests.execute(guest, command, options.bootTimeoutMs)
+      const executed = await this.testGuests.execute(guest, check.script, options.bootTimeoutMs)
+      const ran = executed.andThen((output) => check.judge(output))
       if (ran.isOk()) return ran
       last = ran.error
       return hasCheckFailed(last) || last.details?.['reason'] === 'agent-not-answering' ? undefined : ran
     }
-    const deadline = clock.now() + Math.min(CHECK_RETRY_MS, options.bootTimeoutMs)
+    const deadline = clock.now() + Math.min(check.retryMs ?? CHECK_RETRY_MS, options.bootTimeoutMs)
     return until(poll, {clock, deadline, late: () => err(last), pauseMs: PAUSE_MS, signal: this.signal})
   }
 

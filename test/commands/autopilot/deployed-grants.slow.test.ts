@@ -238,7 +238,7 @@ describe('the API privileges of a deployed autopilot', () => {
     await ends(lab.inContainer('backup', 'run'))
     await lab.cluster.simulator.faults.add({kind: 'fail', method: 'PUT', path: '/nodes/*/lxc/*/config'})
     const before = [...store().of('guests').values()].length
-    expect((await lab.inContainer('restore-test', 'dns')).stdout).to.contain('not testable')
+    expect((await lab.inContainer('restore-test', 'dns')).stdout).to.contain('skipped')
     expect([...store().of('guests').values()]).to.have.length(before)
   })
 

@@ -292,7 +292,7 @@ describe('a hypervisor plugin', () => {
     expect(limitations.map(({feature}: {feature: string}) => feature)).to.deep.equal(['restore-test', 'rollback'])
     await succeed('backup', 'run')
     expect((await run('restore-test', 'web')).stdout)
-      .to.contain('not testable')
+      .to.contain('skipped')
       .and.contain('does not implement test_boot')
     configure({update: {strategy: 'plugin'}})
     expect(await failure('validate', '--online')).to.contain('cannot roll back updates')

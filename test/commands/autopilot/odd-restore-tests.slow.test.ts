@@ -39,7 +39,7 @@ describe('restore tests of guests with devices, bind mounts and raw LXC options'
     expect(tests).to.have.length.of.at.least(15)
     const failures = tests.flatMap(({error, target}) => (error ? `${target}: ${error.message}` : []))
     // One VM uses an ISO image as a disk, which cannot be restored. The other shows no sign of its boot.
-    for (const text of failures) expect(text, text).to.match(/^(?:desktop-test|vm-107): not testable: /)
+    for (const text of failures) expect(text, text).to.match(/^(?:desktop-test|vm-107): (?:skipped|unconfirmed): /)
 
     const after: typeof before = await run('status')
     expect(after.map(({name, state}) => [name, state])).to.deep.equal(before.map(({name, state}) => [name, state]))

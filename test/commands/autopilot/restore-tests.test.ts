@@ -1,25 +1,21 @@
 import {expect} from 'chai'
 import {UpdateLab} from '../../helpers/update-lab.js'
 
-/** Defects of a backup, and the phase that detects each. */
+/** Defects of a backup, and the result of its test. */
 const BROKEN: Readonly<
-  Record<string, {readonly phase: string; readonly check?: object; prepare(lab: UpdateLab): unknown}>
+  Record<string, {readonly verdict: string; readonly check?: object; prepare(lab: UpdateLab): unknown}>
 > = {
   'its archive is damaged': {
-    phase: 'restore',
+    verdict: 'failed',
     prepare: (lab) =>
       lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmrestore', text: 'vma: invalid header'}),
   },
   'there is no room for it': {
-    phase: 'restore',
+    verdict: 'skipped',
     prepare: (lab) => lab.cluster.simulator.faults.add({kind: 'storage-full', storage: 'local-lvm'}),
   },
-  'its thin disks could fill the storage, which others need': {
-    phase: 'restore',
-    prepare: (lab) => configureInBackups(lab, {scsi0: 'local-lvm:vm-100-disk-0,size=20T'}),
-  },
   'it was deleted': {
-    phase: 'choose',
+    verdict: 'skipped',
     prepare(lab) {
       const {store} = lab.cluster.simulator.world
       for (const [key, {content}] of store.of('volumes').entries())
@@ -27,29 +23,24 @@ const BROKEN: Readonly<
     },
   },
   'it cannot be isolated': {
-    phase: 'isolate',
+    verdict: 'skipped',
     prepare: (lab) => configureInBackups(lab, {hugelink: '1'}),
   },
   'its VM cannot be started': {
-    phase: 'start',
+    verdict: 'failed',
     prepare: (lab) => lab.cluster.simulator.faults.add({kind: 'task-fail', type: 'qmstart', text: 'kvm: exit code 1'}),
   },
-  'it does not boot, or has no agent': {phase: 'boot', prepare: (lab) => lab.guests.write(99_000, {dead: ''})},
   'a disk is missing in it': {
-    phase: 'check',
+    verdict: 'failed',
     check: {type: 'command', command: ['sh', '-c', 'test -d "$DISK/photos"']},
     prepare() {},
   },
   'its database does not start': {
-    phase: 'check',
+    verdict: 'failed',
     check: {type: 'database', command: ['sh', '-c', 'echo cannot connect to the server >&2; exit 2']},
     prepare() {},
   },
-  'nothing listens on its port': {phase: 'check', check: {type: 'tcp', host: 'db.lan', port: 1}, prepare() {}},
-  'a unit of systemd has failed': {
-    phase: 'check',
-    prepare: (lab) => lab.guests.write(99_000, {units: 'postgresql.service loaded failed failed'}),
-  },
+  'nothing listens on its port': {verdict: 'failed', check: {type: 'tcp', host: 'db.lan', port: 1}, prepare() {}},
 }
 
 function configureInBackups(lab: UpdateLab, options: object): void {
@@ -61,10 +52,7 @@ function configureInBackups(lab: UpdateLab, options: object): void {
   }
 }
 
-/** The cases of `BROKEN` that say nothing about the backup. */
-const NOT_TESTABLE = /no room|thin disks|cannot be isolated/
-
-describe('autopilot restore-test', () => {
+describe('autopilot backup test', () => {
   let lab: UpdateLab
   beforeEach(async () => {
     lab = await UpdateLab.start()
@@ -78,30 +66,43 @@ describe('autopilot restore-test', () => {
     lab.configureTest({type: 'command', command: ['true']})
     expect((await lab.run('backup', 'run')).exitCode).to.equal(0)
     configureInBackups(lab, {protection: 1})
-    const {exitCode, result} = await lab.run('restore-test')
+    const {exitCode, result} = await lab.run('backup', 'test')
     expect(exitCode, JSON.stringify(result)).to.equal(0)
-    expect(result.results[0].checks).to.have.length(2)
+    expect(result.results[0].checks[0]).to.contain('1 check passed')
     expect(testGuests()).to.deep.equal([])
     const runtime = {now: () => lab.now}
     const status = await lab.cluster.run(['autopilot', 'status', 'db'], {configDir: lab.folder.path, runtime})
-    expect(status.stdout).to.match(/^Restore test +ok\nRestore tested +\d{4}-/m)
+    expect(status.stdout).to.match(/^Restore test +booted\nRestore tested +\d{4}-/m)
   })
 
-  for (const [what, {check, phase, prepare}] of Object.entries(BROKEN)) {
+  it('shares its results with backup test, and tests a damaged backup instead of an older one', async () => {
+    lab.configureTest()
+    await lab.run('backup', 'run')
+    await lab.run('backup', 'run')
+    await lab.cluster.simulator.faults.add({kind: 'backup-damage', vmid: 100})
+    const client = (...words: string[]) =>
+      lab.cluster.run(['proxmox', 'backup', ...words, '--json'], {
+        configDir: lab.folder.path,
+        runtime: {now: () => lab.now},
+      })
+    expect((await lab.run('restore-test', 'db')).exitCode).to.equal(10)
+
+    await lab.run('backup', 'run')
+    expect((await client('audit', '100')).stdout).to.contain('test-failed')
+    expect((await client('test', '100', '--yes')).exitCode).to.equal(0)
+    expect((await lab.run('status')).result[0].testResult).to.equal('booted')
+  })
+
+  for (const [what, {check, prepare, verdict}] of Object.entries(BROKEN)) {
     it(`reports a backup when ${what}`, async () => {
       lab.configureTest(check)
       await lab.run('backup', 'run')
       await prepare(lab)
-      const {exitCode, result} = await lab.run('restore-test')
-      expect(exitCode).not.to.equal(0)
-      expect(result.results[0].error.details?.phase, JSON.stringify(result)).to.equal(phase)
+      const {exitCode, result} = await lab.run('backup', 'test')
+      expect(result.results[0].result, JSON.stringify(result)).to.equal(verdict)
+      expect(exitCode).to.equal(verdict === 'failed' ? 10 : 9)
       const [status] = (await lab.run('status')).result
-      if (NOT_TESTABLE.test(what)) {
-        expect(status)
-          .to.include({state: 'ok', restoreTest: 'not-testable'})
-          .and.not.to.have.property('restoreTestedAt')
-        expect(result.results[0].error.details.reason).to.equal('not-testable')
-      } else expect(status).to.include({state: 'problem', restoreTest: 'failed'})
+      expect(status).to.include({testResult: verdict, restoreTest: verdict === 'failed' ? 'failed' : 'not-testable'})
       expect(testGuests()).to.deep.equal([])
     })
   }

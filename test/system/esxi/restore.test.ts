@@ -155,7 +155,7 @@ describe('restores of ESXi VMs', () => {
   it('a restore test does not pass only because a VM without VMware Tools stays powered on', async () => {
     await backedUp({}, (vm) => vm.write('wiped', 0))
     const now = (): number => Date.now() + lab.pauses.length * 200_000
-    expect((await lab.run('restore-test web', 10, {now})).stdout).to.match(/not testable.*no sign that it has booted/)
+    expect((await lab.run('restore-test web', 9, {now})).stdout).to.match(/unconfirmed.*no sign that it has booted/)
     expect(lab.host.folders).to.deep.equal(['web'])
   })
 

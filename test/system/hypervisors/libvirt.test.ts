@@ -196,7 +196,7 @@ describeAsRoot('libvirt', () => {
       // Only the pauses between two looks at the console are skipped, during which no program is running.
       let skippedMs = 0
       lab.timing = {...lab.timing, now: () => Date.now() + skippedMs, sleep: async (ms) => void (skippedMs += ms * 50)}
-      expect((await test('hang')).message).to.match(/^not testable: .*no sign that it has booted/)
+      expect((await test('hang')).message).to.match(/^unconfirmed: .*no sign that it has booted/)
       expect([host.domains(), fs.readdirSync(folder)]).to.deep.equal([[name], ['disk.img']])
     })
 

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {lastTests, recordTests} from '../../../src/cli/backup-test/history.js'
+import {TestFiles} from '../../../src/cli/backup-test/history.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {BackupTest} from '../../../src/domain/restore-test/result.js'
 import {backup, hoursAgo} from '../../helpers/audit-facts.js'
@@ -13,8 +13,8 @@ const CLUSTER = ['https://pve1:8006', 'https://pve2:8006']
 describe('the saved results of backup tests', () => {
   let environment: AppEnvironment
   let folder: string
-  const record = (changes: Partial<BackupTest> = {}) => recordTests(environment, CLUSTER, [backupTest(changes)])
-  const results = (endpoints = CLUSTER) => lastTests(environment, endpoints).map(({result}) => result)
+  const record = (changes: Partial<BackupTest> = {}) => new TestFiles(environment, CLUSTER).add(backupTest(changes))
+  const results = (endpoints = CLUSTER) => new TestFiles(environment, endpoints).list().map(({result}) => result)
 
   beforeEach(() => {
     const dataDir = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-results-'))
@@ -29,11 +29,12 @@ describe('the saved results of backup tests', () => {
     expect(results(['https://other:8006'])).to.deep.equal([])
   })
 
-  it('keeps the latest result of a backup, whichever run saves last, and ignores skips', () => {
+  it('keeps the latest result of a backup, whichever run saves last, and the last skip', () => {
     record({result: 'failed', testedAt: hoursAgo(2)})
     record({testedAt: hoursAgo(3)})
+    record({result: 'skipped', testedAt: hoursAgo(1.5)})
     record({result: 'skipped'})
-    expect(results()).to.deep.equal(['failed'])
+    expect(results()).to.deep.equal(['skipped', 'failed'])
   })
 
   it('keeps the results of ten backups per guest', () => {
@@ -42,10 +43,14 @@ describe('the saved results of backup tests', () => {
     expect(results()).to.have.length(11).and.to.include('failed')
   })
 
-  it('saves neither the screen nor the console', () => {
-    record({screenshot: new Uint8Array(1), consoleText: 'login:'})
-    const [file = ''] = fs.readdirSync(folder)
-    expect(fs.readFileSync(path.join(folder, file), 'utf8')).not.to.match(/screenshot|login:/)
+  it('keeps the console, and only the screenshot of the test that counts', () => {
+    record({screenshot: Buffer.from('old'), backup: backup(34), testedAt: hoursAgo(30)})
+    record({screenshot: Buffer.from('new'), consoleText: 'login:'})
+    const files = new TestFiles(environment, CLUSTER)
+    const [latest, earlier] = files.list()
+    expect(latest).to.include({consoleText: 'login:', bootSeconds: 21})
+    expect(fs.readFileSync(files.screenshotFile(latest!)!, 'utf8')).to.equal('new')
+    expect(files.screenshotFile(earlier!)).to.equal(undefined)
   })
 
   it('ignores a damaged result file', () => {

@@ -154,6 +154,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'test-failed': [
     ['the newest backup', 'problem', {options: {tests: [failedTest]}}],
+    ['a newer backup is untested', 'problem', {options: {tests: [{...failedTest, backup: backup(34)}]}}],
     ['an older backup booted afterwards', 'problem', {options: {tests: [olderBooted, failedTest]}}],
     [
       'a manual backup of an excluded guest',
@@ -221,7 +222,9 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
 
 const HEALTHY: Record<string, Case> = {
   'a nightly job': {},
-  'a failed test of an older backup': {options: {tests: [{...failedTest, backup: backup(34)}]}},
+  'a failed test of an older backup, if a later one has booted': {
+    options: {tests: [{...failedTest, backup: backup(58)}, olderBooted]},
+  },
   'a backup that booted in its second test': {options: {tests: [{...olderBooted, backup: backup()}, failedTest]}},
   'a weekly job': {jobs: [{schedule: 'sun 02:00'}], runs: [task(154)], backups: [backup(154)]},
   'a job that was due five minutes ago': {jobs: [{schedule: '11:55'}], runs: [task(24)], backups: [backup(24)]},

@@ -1,4 +1,6 @@
 import type {AuditCode} from '../../../domain/audit/codes.js'
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {defined} from '../../../domain/defined.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
@@ -10,7 +12,7 @@ import {isPlaceholder, type Finding, type Receipt, type Condition} from '../../c
 import {untestedDumps} from './load-history.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {problemOf} from './verdict.js'
-import {testHistory} from './test-outcome.js'
+import {hasPassed, testHistory, type ServiceTest, type ServiceTestResult, type TestView} from './test-outcome.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
@@ -44,14 +46,13 @@ export interface ServiceStatus {
   readonly findings?: readonly FindingStatus[]
   /** Number of updates that the last check found. */
   readonly updates?: number
-  /**
-   * Result of the last restore test, including tests in disaster recovery drills. It stays `failed` until a test
-   * passes.
-   */
+  /** The result of the restore test that counts. It stays `failed` until a later backup passes a test. */
+  readonly testResult?: ServiceTestResult
+  /** The former form of `testResult`, for scripts. `not-testable` means that `notTestable` is set. */
   readonly restoreTest?: 'failed' | 'not-testable' | 'ok'
-  /** Why the last restore test could not run. This does not mean that the backup is faulty. */
+  /** Why the last restore test was skipped or unconfirmed. This does not mean that the backup is faulty. */
   readonly notTestable?: string
-  /** Time and duration of the last restore test that passed or failed. */
+  /** Time and duration of the test of `testResult`, unless it was skipped. */
   readonly restoreTestedAt?: string
   readonly restoreSeconds?: number
   /** Set if the last restore test passed without starting the service, or without checking one of its databases. */
@@ -91,21 +92,18 @@ export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kin
   readonly holdExpiresAt?: string
 }
 
-interface StatusView extends CatalogView {
-  readonly state: AutopilotState
-}
-
 const iso = (time: number): string => new Date(time).toISOString()
 
 /** Returns the status of all services from recorded data, without sending requests. `refreshTargets` updates that data. */
 export function serviceStatus(
-  view: StatusView,
+  view: TestView,
   now: number,
   checked: ReadonlyMap<string, Health> = new Map(),
 ): ServiceStatus[] {
   const {catalog, settings, state} = view
   const updates = state.updates()
   const allFindings = catalog.openFindings()
+  const recorded = view.testRecord?.list()
   return settings.services.map((service) => {
     const {name, type} = service
     const isBackedUp = service.backup || service.isGone === true
@@ -120,13 +118,14 @@ export function serviceStatus(
     const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
-    const {obstacle, tested} = testHistory(state, name)
+    const {current, latest} = testHistory(view, service, recorded)
     const isDatedAhead = backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
 
     const problems = [
       interruptedRestore(state, name),
       health?.state === 'maintenance' ? undefined : health?.problem,
       stepProblem(failedStep(state, service, catalog.owningJob(primary) && stored.newest?.time)),
+      current?.result === 'failed' && !service.isGone ? testProblem(current) : undefined,
       backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
       findings.find(({severity}) => severity === 'problem')?.message,
       // The findings are only a cache. They may be newer than the newest backup that still exists.
@@ -154,6 +153,7 @@ export function serviceStatus(
         ...copied.flatMap(({status, target}) => evidenceOf(view, target, status)),
         ...(health ? [{what: `health checks: ${health.state}`, at: iso(health.checkedAt)}] : []),
       ],
+      ...testStatus(current, latest),
       ...defined({
         leftOut: nonEmpty([...excluded, ...unsaved]),
         warnings: nonEmpty(stored.newest?.warnings ?? []),
@@ -162,11 +162,6 @@ export function serviceStatus(
         backupAgeSeconds: stored.ageSeconds,
         sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
         updates: updates.get(name)?.filter((update) => update.state === undefined).length,
-        restoreTest: testResult(tested, obstacle),
-        notTestable: obstacle,
-        restoreTestedAt: tested?.endedAt === undefined ? undefined : iso(tested.endedAt),
-        restoreSeconds: tested?.result?.seconds,
-        restoreTestPartial: tested?.result?.partial,
         notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
         health: health?.state,
         checkedAt: health && iso(health.checkedAt),
@@ -248,7 +243,7 @@ export function findingStatus(finding: Finding): FindingStatus {
 }
 
 /**
- * Checks a service's latest backup, update and restore test, and returns the first that failed or was abandoned.
+ * Checks a service's latest backup and update, and returns the first that failed or was abandoned.
  * Ignores backups that could not run and will be retried, for example because the host was offline.
  * @param jobBackupAt time of a Proxmox job's newest backup in ms since 1970, which supersedes earlier failed backups
  */
@@ -260,16 +255,31 @@ export function failedStep(
   if (isGone) return undefined
   const attempt = state.lastAttempt(name, 'backup')
   const backup = (attempt?.startedAt ?? 0) < jobBackupAt ? undefined : attempt
-  const steps = [backup, newestStep(state, name, 'update', 'rollback'), testHistory(state, name).tested]
+  const steps = [backup, newestStep(state, name, 'update', 'rollback')]
   return steps.find(
     (step) =>
       step !== undefined && step.outcome !== 'ok' && (step.state === 'done' || !state.activeRuns().has(step.run)),
   )
 }
 
-function testResult(tested: ServiceStep | undefined, obstacle: string | undefined): ServiceStatus['restoreTest'] {
-  if (tested?.outcome === 'failed') return 'failed'
-  return obstacle === undefined ? tested && 'ok' : 'not-testable'
+function testProblem({backup, reason}: ServiceTest): string {
+  if (backup === undefined) return reason
+  const advice = repairAdvice(parseBackupVolume(backup.volume)?.server === true)
+  return `the backup of ${backup.time} failed its test: ${reason}. ${advice}`
+}
+
+function testStatus(current: ServiceTest | undefined, latest: ServiceTest | undefined): Partial<ServiceStatus> {
+  if (current === undefined) return {}
+  const obstacle = [latest, current].find((test) => test?.result !== 'failed' && !hasPassed(test))
+  const otherwise = obstacle === undefined ? 'ok' : 'not-testable'
+  return defined({
+    testResult: current.result,
+    restoreTest: current.result === 'failed' ? 'failed' : otherwise,
+    notTestable: obstacle && [obstacle.reason, obstacle.hint].filter(Boolean).join('. '),
+    restoreTestedAt: current.result === 'skipped' ? undefined : current.testedAt,
+    restoreSeconds: current.seconds,
+    restoreTestPartial: current.partial,
+  } as const)
 }
 
 /**

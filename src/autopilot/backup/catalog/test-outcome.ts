@@ -1,14 +1,20 @@
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
+import type {GuestRef} from '../../../domain/guest.js'
+import {currentTest, type TestRecord} from '../../../domain/restore-test/recorded.js'
+import type {BackupTest, TestResult} from '../../../domain/restore-test/result.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import type {CatalogView} from './target-status.js'
 import {ENVIRONMENT_FAILURES} from '../../../domain/restore-test/blame.js'
 import {isUnreachableFailure} from '../../core/settings/run.js'
 import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 
-// A restore test passes, fails, or is not testable. It counts as failed only if there is evidence that the backup
-// itself is at fault.
+// A restore test counts as failed only if there is evidence that the backup itself is at fault.
 
 /** The reason code that marks the error of a restore test as "could not run" rather than "failed". */
 const NOT_TESTABLE = 'not-testable'
-export const NOT_TESTABLE_PREFIX = 'not testable: '
 
 /**
  * Marks a restore test failure as "could not test", as opposed to "bad backup". An unreachable-host failure is returned
@@ -25,42 +31,114 @@ export function isNotTestable(failed: Failure): boolean {
   )
 }
 
-export interface TestHistory {
-  /**
-   * The latest restore test that passed or failed. Tests that could not run are skipped, so that they do not hide an
-   * earlier failure.
-   */
-  readonly tested?: ServiceStep<'drill' | 'restore-test'>
-  /** Why the latest restore test could not run. */
-  readonly obstacle?: string
+/** A failure after the start of the restored service leaves it `unconfirmed`, unless the backup is at fault. */
+export function verdictOfFailure(failed: Failure): Exclude<TestResult, 'booted'> {
+  if (!isNotTestable(failed)) return 'failed'
+  const hasStarted = ['boot', 'check'].includes(String(failed.details?.['phase']))
+  return hasStarted && !isUnreachableFailure(failed) ? 'unconfirmed' : 'skipped'
+}
+
+/** Removes the verdict with which the message of a skipped or unconfirmed step begins. */
+export function withoutVerdict(message: string): string {
+  return message.replace(/^(?:skipped|unconfirmed): /, '')
+}
+
+/** The results of `backup test`, and `restored` for a folder or application that passed. */
+export type ServiceTestResult = TestResult | 'restored'
+
+export interface ServiceTest extends Pick<BackupTest, 'backup' | 'hint' | 'reason' | 'testedAt'> {
+  readonly result: ServiceTestResult
+  /** The time that the restore and the checks took. */
+  readonly seconds?: number
+  readonly partial?: true
+  /** The source: the record for a Proxmox guest, and the run's step for any other service. */
+  readonly recorded?: BackupTest
+  readonly step?: TestStep
+}
+
+type TestStep = ServiceStep<'drill' | 'restore-test'>
+
+export interface TestView extends CatalogView {
+  readonly state: AutopilotState
+  readonly testRecord?: TestRecord | undefined
+}
+
+export function hasPassed(test: Pick<ServiceTest, 'result'> | undefined): boolean {
+  return test?.result === 'booted' || test?.result === 'restored'
 }
 
 /**
- * Reads a service's past restore tests, including those run during disaster recovery drills. Ignores tests that are
- * still running.
+ * Returns the `currentTest` of a service and its latest attempt, including those of drills.
+ * @param recorded the list of the test record, if the caller has read it already
  */
-export function testHistory(state: AutopilotState, service: string): TestHistory {
-  const previous = (before?: string): ServiceStep<'drill' | 'restore-test'> | undefined => {
+export function testHistory(
+  view: TestView,
+  service: ServiceSettings,
+  recorded = view.testRecord?.list(),
+): {readonly current: ServiceTest | undefined; readonly latest: ServiceTest | undefined} {
+  const tests =
+    recorded !== undefined && isInCluster(service)
+      ? guestTests(view, service, recorded)
+      : testSteps(view.state, service.name)
+  return {current: currentTest(tests), latest: tests[0]}
+}
+
+/** Identifies the Proxmox guest of a service without a request. The name is absent if only the cluster knows it. */
+export function guestOfService({catalog, settings}: CatalogView, service: ServiceSettings): GuestRef | undefined {
+  const [newest] = catalog.replicas(primaryTarget(settings, service))
+  const vmid = service.vmid ?? parseBackupVolume(newest?.receipt.id ?? '')?.vmid
+  if (vmid === undefined) return undefined
+  const name = service.guestName ?? (service.vmid === undefined ? service.name : undefined)
+  return {vmid, type: service.type === 'lxc' ? 'lxc' : 'qemu', ...defined({name})}
+}
+
+function guestTests(view: TestView, service: ServiceSettings, recorded: readonly BackupTest[]): ServiceTest[] {
+  const guest = guestOfService(view, service)
+  const candidates = recorded.filter(({type, vmid}) => vmid === guest?.vmid && type === guest.type)
+  if (candidates.length === 0) return []
+  const volumes = new Set(view.catalog.replicas(primaryTarget(view.settings, service)).map(({receipt}) => receipt.id))
+  const name = guest?.name ?? view.state.guests().find((known) => known.service === service.name)?.name
+  // Once its backup has been pruned, only the name tells a test from that of an earlier guest with the same VMID.
+  return candidates
+    .filter(
+      (test) =>
+        volumes.has(test.backup?.volume ?? '') || name === undefined || test.name?.toLowerCase() === name.toLowerCase(),
+    )
+    .map((test) => ({...test, recorded: test, ...defined({seconds: secondsOf(test)})}))
+}
+
+/** Returns how long the restore and the boot took, or undefined if the guest did not boot. */
+export function secondsOf({bootSeconds, restoreSeconds = 0}: BackupTest): number | undefined {
+  return bootSeconds === undefined ? undefined : restoreSeconds + bootSeconds
+}
+
+/** Returns the finished tests of a service back to the last one that passed or failed, latest first. */
+function testSteps(state: AutopilotState, service: string): ServiceTest[] {
+  const previous = (before?: string): TestStep | undefined => {
     const test = state.lastStep(service, 'restore-test', before)
     const drill = state.lastStep(service, 'drill', before)
     return (test?.run ?? '') > (drill?.run ?? '') ? test : drill
   }
 
-  let history: TestHistory = {}
+  const tests: ServiceTest[] = []
   for (let step = previous(); step !== undefined; step = previous(step.run)) {
     if (step.state !== 'done' && state.activeRuns().has(step.run)) continue
-    const obstacle = obstacleOf(step)
-    if (obstacle === undefined) return {...history, tested: step}
-    history = {obstacle, ...history}
+    const test = testOfStep(step)
+    tests.push(test)
+    if (test.result === 'failed' || hasPassed(test)) break
   }
 
-  return history
+  return tests
 }
 
-function obstacleOf({outcome, result = {}, run, state}: ServiceStep<'drill' | 'restore-test'>): string | undefined {
-  if (state !== 'done') return `run ${run} has not finished`
-  const {hint, kind, message, reason} = result
-  const hasFailed = outcome === 'failed' && reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind)
-  if (outcome === 'ok' || hasFailed) return undefined
-  return [String(message).replace(NOT_TESTABLE_PREFIX, ''), hint].filter(Boolean).join('. ')
+function testOfStep(step: TestStep): ServiceTest {
+  const {endedAt, outcome, result: data = {}, run, startedAt, state} = step
+  const {hint, kind, message = '', partial, seconds} = data
+  const testedAt = new Date(endedAt ?? startedAt ?? 0).toISOString()
+  const test = {step, testedAt, reason: withoutVerdict(message), ...defined({hint, partial, seconds})}
+  if (state !== 'done') return {...test, result: 'skipped', reason: `run ${run} has not finished`}
+  if (outcome === 'ok') return {...test, result: data.result ?? 'restored'}
+  if (outcome === 'failed' && data.reason !== NOT_TESTABLE && !ENVIRONMENT_FAILURES.has(kind))
+    return {...test, result: 'failed'}
+  return {...test, result: message.startsWith('unconfirmed: ') ? 'unconfirmed' : 'skipped'}
 }

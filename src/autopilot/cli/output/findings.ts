@@ -62,7 +62,9 @@ function notLoadTestedLines(services: readonly ServiceStatus[]): string[] {
 
 /** Returns a line for each service whose last restore test could not run, with the reason. */
 function notTestableLines(services: readonly ServiceStatus[]): string[] {
-  return services.flatMap(({name, notTestable}) => (notTestable ? `${name} is not testable: ${notTestable}` : []))
+  return services.flatMap(({name, notTestable}) =>
+    notTestable ? `the last test of ${name} proved nothing: ${notTestable}` : [],
+  )
 }
 
 /**

@@ -7,7 +7,7 @@ import {shortBackupId} from '../../backup/catalog/selection.js'
 import type {BackupPreview, ServiceResult} from '../../backup/backup.js'
 import type {CopyResult} from '../../backup/copy.js'
 import {upgradedText, type UpgradedNode} from '../../updates/nodes/runs.js'
-import type {RestoreResult, TestGuest} from '../../core/drivers/restorer.js'
+import type {LeftoverGuest, RestoreResult} from '../../core/drivers/restorer.js'
 import {KEPT_IMAGES} from '../../platforms/docker/compose/types.js'
 import {testOutcome, type RestoreTestResult, type TestPreview} from '../../restore/restore-tests/runs.js'
 import type {PowerResult} from '../../platforms/power.js'
@@ -101,7 +101,7 @@ export function backupPreviewText({delete: expired, destination, service}: Backu
   return `would back up ${service} to ${destination}${pruned}`
 }
 
-/** Describes a planned test for `restore-test --dry-run`. */
+/** Describes a planned test for `backup test --dry-run`. */
 export function testPreviewText({backup, place, service}: TestPreview): string {
   const preview = `would test the restore of ${service} from ${shortBackupId(backup)}`
   return place === undefined ? preview : `${preview} in ${place}`
@@ -152,6 +152,6 @@ function withWarnings(text: string, warnings: readonly string[]): string {
   return [text, ...warnings.map((warning) => `  warning: ${warning}`)].join('\n')
 }
 
-export function sweptText({name}: TestGuest): string {
+export function sweptText({name}: LeftoverGuest): string {
   return `deleted the test guest ${name} left over from an earlier run`
 }

@@ -1,4 +1,6 @@
 import type {Difference} from '../../../domain/backup/differences.js'
+import type {BackupTest} from '../../../domain/restore-test/result.js'
+import type {NamedCheck} from '../../../domain/restore-test/check.js'
 import type {Subtree} from '../programs/tar-subtree.js'
 import type {Async, Payload, PayloadForm, ReadFailure} from './payload.js'
 import type {Backup, FileEntry} from '../state/catalog-records.js'
@@ -23,6 +25,8 @@ export interface Restorer {
    * files.
    */
   readonly sandbox?: Sandbox
+  /** Takes the place of `sandbox` for Proxmox guests. */
+  readonly tester?: GuestTester
   /**
    * True if the guest still exists on its hypervisor. For libvirt, its backed-up disk files must exist too. Implemented
    * only for non-Proxmox guests.
@@ -244,6 +248,38 @@ export interface RestoreFailure extends ReadFailure {
   readonly isPartial?: boolean
 }
 
+/** Options of `backup test` that replace the settings of the config file. */
+export interface TestOverrides {
+  readonly node?: string
+  readonly storage?: string
+  readonly pool?: string
+  readonly acceptedKeys?: readonly string[]
+  readonly bandwidthKib?: number
+  readonly memoryCeiling?: number
+  /** Shell commands that run after the health checks. */
+  readonly checks?: readonly string[]
+  readonly keep?: boolean
+  readonly full?: boolean
+  readonly bootTimeoutMs?: number
+  /** The time limit for each task, such as the restore. */
+  readonly timeoutMs?: number
+}
+
+export interface GuestTestRequest extends BackupData {
+  readonly checks: readonly NamedCheck[]
+  readonly run: string
+  readonly signal: AbortSignal
+  readonly overrides?: TestOverrides | undefined
+}
+
+export type LeftoverGuest = Pick<TestGuest, 'delete' | 'name'>
+
+/** Tests the backups of one Proxmox guest. */
+export interface GuestTester extends Pick<Sandbox, 'form' | 'list' | 'scope'> {
+  /** Fails only if the test cannot begin, for example because the backup cannot be sent to the cluster. */
+  test(request: GuestTestRequest): Async<BackupTest>
+}
+
 /** Boots the backups of one guest for restore tests, isolated from the network and from the original. */
 export interface Sandbox {
   /**
@@ -257,7 +293,7 @@ export interface Sandbox {
    */
   readonly form: PayloadForm
   /** Lists the temporary guests left over from the selected restore test runs. */
-  list(isSelected: (run: string) => boolean): Async<readonly TestGuest[]>
+  list(isSelected: (run: string) => boolean): Async<readonly LeftoverGuest[]>
   /**
    * Checks that a restore test is possible, and collects facts about the original guest for comparison with the test
    * guest. Also works if the original is stopped or deleted.
@@ -279,25 +315,15 @@ export interface OriginalGuestFacts {
   /**
    * Why a trial shell command could not run in the original guest before the restore test.
    * - `refused`: the guest agent responds, but does not run a shell.
-   * - `untried`: the Proxmox user lacks permission to use the guest agent.
    * - `unknown`: the guest could not be queried.
    */
-  readonly shell?: 'refused' | 'unknown' | 'untried'
-  /**
-   * Set if the Proxmox user may not run commands in the original guest. If a systemd unit fails in the restore test,
-   * the test then cannot check whether it fails in the original too.
-   */
-  readonly isForbidden?: true
+  readonly shell?: 'refused' | 'unknown'
 }
 
 export interface TestGuest {
   readonly name: string
   /** The name of the test guest in messages, such as `test-db (VM 900)`. */
   readonly label: string
-  /** The config keys of the host devices, disks and folders that were left out of the test guest. */
-  readonly lacks?: readonly string[]
-  /** Commands run in a container even if its init hangs, so only `watch` proves that it has booted. */
-  readonly isContainer?: true
   /**
    * Isolates the test guest. Fails with `refused` if it could still reach a network, a device or data that is not its
    * own.
@@ -306,13 +332,11 @@ export interface TestGuest {
   isolate(warn?: (text: string) => void): Async<void>
   start(): Async<void>
   /**
-   * Waits for evidence that the test guest has booted, and describes it. Used for containers, and for VMs in which
+   * Waits for evidence that the test guest has booted, and describes it. Used for VMs in which
    * commands cannot be run.
    */
   watch(signal: AbortSignal): Async<string>
   /** Runs a shell script in the guest, and returns its output. */
   execute(script: string): Async<string>
-  /** Returns the guest's screen as a PNG file, or undefined if it cannot be captured. */
-  screenshot?(): Promise<Uint8Array | undefined>
   delete(): Async<void>
 }

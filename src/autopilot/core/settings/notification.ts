@@ -52,6 +52,7 @@ export const EVENTS = {
   channel_failed: {severity: 'warning', title: 'delivery failed', topic: 'channel'},
   restore_test_success: {severity: 'info', title: 'restore tested', topic: 'restore-test', isEnd: true},
   restore_test_failed: {severity: 'critical', title: 'restore test failed', topic: 'restore-test'},
+  restore_test_overdue: {severity: 'warning', title: 'backups not tested'},
   summary: {severity: 'info', title: ''},
 } as const satisfies Readonly<Record<string, EventKind>>
 

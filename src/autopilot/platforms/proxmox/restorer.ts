@@ -27,7 +27,7 @@ import {checkEnabled, isDeployed, RESTORE_POOL} from './deployed.js'
 import {withOwnFlags} from './hints.js'
 import {checkVmidFree, recoverGuest} from './recover-guest.js'
 import {guestToOverwrite, planGuestRestore, restoreGuest} from './restore-guest.js'
-import {guestSandbox} from './sandbox.js'
+import {guestTester} from './sandbox.js'
 import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
 import {taskOptions} from './tasks.js'
 import {nodeShell} from './volume-files.js'
@@ -51,7 +51,7 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
     capabilities: {toFolder: false, asNewGuest: true, hasFiles: service.type === 'lxc'},
     planRestore: (request) => plan(autopilot, service, request).mapErr(explain),
     restore: (request, context) => restore(autopilot, service, request, context).mapErr(explain),
-    sandbox: guestSandbox(service, autopilot),
+    tester: guestTester(service, autopilot),
   }
 }
 

@@ -8,7 +8,7 @@ export interface TestCandidate {
 }
 
 /** Four weeks put a test into every calendar month. */
-const INTERVAL_DAYS: Readonly<Record<Priority, number>> = {high: 14, normal: 28, low: 28}
+export const INTERVAL_DAYS: Readonly<Record<Priority, number>> = {high: 14, normal: 28, low: 28}
 const RETRY_DAYS = 7
 
 /**

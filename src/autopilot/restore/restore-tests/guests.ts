@@ -5,16 +5,15 @@ import {isShellRefused} from '../../../domain/shell/shell-refused.js'
 import {until} from '../../../domain/time/until.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
-import {isNotTestable, notTestable, testHistory} from '../../backup/catalog/test-outcome.js'
+import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
 import type {InsideCheck} from '../../core/drivers/check.js'
 import {NO_SYSTEMD, systemCheck} from '../../monitoring/checks/systemd.js'
 import {CANNOT_CHECK} from '../../core/settings/health-check.js'
-import {saveScreenshot} from './screenshots.js'
 import {inPhase, type RunningTest} from './trial.js'
 import {insideCheck} from '../../platforms/check-kinds.js'
 
 const BOOT_MS = 600_000
-const CHECK_MS = 300_000
+export const CHECK_MS = 300_000
 const PAUSE_MS = 5000
 
 /**
@@ -25,15 +24,11 @@ export function testInSandbox(trial: RunningTest, sandbox: Sandbox): Async<reado
   const {autopilot, run, signal, stopwatch, warn} = trial
   const {delayMs, keep} = autopilot.settings.restoreTests
   return safeTry(async function* () {
-    // Delete any test guest left over from an interrupted attempt of this run. It cannot be in use, because a run tests
-    // one service at a time.
-    for (const leftover of await sandbox.list((owner) => owner === run).unwrapOr([])) await leftover.delete()
     const baseline = yield* sandbox.prepare().mapErr((failed) => inPhase('choose', notTestable(failed)))
     if (baseline.silent !== undefined) warn(bootOnlyWarning(baseline.silent))
 
     const guest = yield* stopwatch.measure('restore', () => sandbox.restore(run, trial, baseline))
     const tested = await bootAndCheck(trial, guest, baseline)
-    await saveScreenshot(trial, guest)
     if (keep || signal.aborted) return tested
     await autopilot.timing.sleep(delayMs, signal)
     const deleted = await guest.delete()
@@ -48,25 +43,14 @@ function bootOnlyWarning(reason: string): string {
 
 function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGuestFacts): Async<readonly string[]> {
   const {stopwatch, warn} = trial
-  const missingDevices = guest.lacks?.join(', ') ?? ''
-  // Do not blame the backup if the test guest lacks host devices: a NAS does not boot without its disks, and a Zigbee
-  // service fails without its USB stick.
-  const excuse = (failed: Failure): Failure =>
-    missingDevices === ''
-      ? failed
-      : notTestable({...failed, message: `${failed.message} (the test guest lacks ${missingDevices})`})
   return safeTry(async function* () {
     yield* stopwatch.measure('isolate', () => guest.isolate(warn).mapErr(notTestable))
-    if (missingDevices !== '') warn(`the guest is tested without ${missingDevices}`)
     yield* stopwatch.measure('start', () => guest.start())
-    const signOfLife = yield* stopwatch.measure('boot', () => boot(trial, guest, baseline)).mapErr(excuse)
+    const signOfLife = yield* stopwatch.measure('boot', () => boot(trial, guest, baseline))
     if (signOfLife !== undefined) return ok([signOfLife])
 
-    const checks = checksOf(trial, baseline.failedUnits)
-    const mayUnitsFail = baseline.isForbidden === true && !hadNoFailedUnits(trial)
-    const passed = yield* stopwatch
-      .measure('check', () => retry(trial, CHECK_MS, () => runChecks(guest, checks, mayUnitsFail)))
-      .mapErr(excuse)
+    const checks = [systemCheck(baseline.failedUnits), ...healthChecksOf(trial)]
+    const passed = yield* stopwatch.measure('check', () => retry(trial, CHECK_MS, () => runChecks(guest, checks)))
     if (passed.length > 0) return ok(passed)
     warn(
       'the guest has neither systemd nor health checks, so the test only boots it; add restore_testing.health_checks',
@@ -82,10 +66,9 @@ function bootAndCheck(trial: RunningTest, guest: TestGuest, baseline: OriginalGu
 async function boot(
   trial: RunningTest,
   guest: TestGuest,
-  {isForbidden, shell, silent}: OriginalGuestFacts,
+  {shell, silent}: OriginalGuestFacts,
 ): Promise<Result<string | undefined, Failure>> {
   if (silent !== undefined) return guest.watch(trial.signal)
-  if (guest.isContainer) return guest.watch(trial.signal).map(() => undefined)
   const respond = async (): Promise<Result<string | undefined, Failure>> => {
     const ran = await guest.execute('true')
     if (ran.isOk()) return ok(undefined)
@@ -99,43 +82,26 @@ async function boot(
   const booted = await retry(trial, BOOT_MS, respond)
   if (shell !== 'unknown') return booted
   return booted.mapErr((failed) =>
-    isForbidden
-      ? withoutOriginal(failed, guest)
-      : notTestable({
-          ...failed,
-          message: `${failed.message}. The backup may be fine, because the original guest does not answer either`,
-        }),
+    notTestable({
+      ...failed,
+      message: `${failed.message}. The backup may be fine, because the original guest does not answer either`,
+    }),
   )
 }
 
 /** Returns the health checks that a restore test runs inside the restored guest. */
-function checksOf({healthChecks, service}: RunningTest, failedUnits: readonly string[]): InsideCheck[] {
+export function healthChecksOf({healthChecks, service}: RunningTest): InsideCheck[] {
   // Skip `command` checks. They run on this machine or over SSH, so they would test the original instead of the test
   // guest.
   const chosen = service.restoreTest?.checks ?? healthChecks.filter(({type}) => type !== 'command')
-  return [systemCheck(failedUnits), ...chosen.flatMap((check) => insideCheck(check) ?? [])]
-}
-
-/**
- * True if the previous restore test found no failed systemd units. A unit that fails now is then a new problem, and not
- * normal for this guest.
- */
-function hadNoFailedUnits({autopilot, service}: RunningTest): boolean {
-  const {outcome, result} = testHistory(autopilot.state, service.name).tested ?? {}
-  return outcome === 'ok' && result?.checks?.includes(systemCheck().name) === true
+  return chosen.flatMap((check) => insideCheck(check) ?? [])
 }
 
 /**
  * Runs check scripts inside the test guest, and returns the names of those that passed. A script passes by printing
  * nothing.
- * @param mayUnitsFail true if the original guest might have failed systemd units too. A failed unit then makes the test
- * inconclusive instead of failing it.
  */
-async function runChecks(
-  guest: TestGuest,
-  checks: readonly InsideCheck[],
-  mayUnitsFail: boolean,
-): Promise<Result<string[], Failure>> {
+async function runChecks(guest: TestGuest, checks: readonly InsideCheck[]): Promise<Result<string[], Failure>> {
   const passed: string[] = []
   let obstacle: Failure | undefined
   for (const {name, script} of checks) {
@@ -148,31 +114,10 @@ async function runChecks(
     // guest.
     else if (output.startsWith(CANNOT_CHECK)) obstacle ??= notTestable(failed)
     else if (output === NO_SYSTEMD) continue
-    else if (mayUnitsFail && name === systemCheck().name) obstacle ??= withoutOriginal(failed, guest)
     else return err(failed)
   }
 
   return obstacle === undefined ? ok(passed) : err(obstacle)
-}
-
-/**
- * Marks a failed restore test as inconclusive. The original guest may be just as broken as the restored one, but the
- * autopilot is not allowed to check that.
- */
-function withoutOriginal(failed: Failure, {isContainer}: TestGuest): Failure {
-  if (isContainer) {
-    return notTestable({
-      ...failed,
-      message: `${failed.message}. The original container may have the same fault, but the autopilot cannot check it`,
-      hint: 'Check whether the original container has the same fault. To let the autopilot do that, allow SSH as root to its node',
-    })
-  }
-
-  return notTestable({
-    ...failed,
-    message: `${failed.message}. The original VM may have the same fault, but the autopilot is not allowed to check it`,
-    hint: 'Check whether the original VM has the same fault. To let the autopilot do that, set deploy.inspect_originals to true, then run: homelab autopilot deploy',
-  })
 }
 
 /**

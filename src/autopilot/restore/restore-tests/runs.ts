@@ -1,19 +1,27 @@
-import {ok, safeTry, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {formatDuration} from '../../../domain/time/duration.js'
+import type {BackupTest} from '../../../domain/restore-test/result.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
-import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
-import type {TestGuest} from '../../core/drivers/restorer.js'
+import type {LeftoverGuest, TestOverrides} from '../../core/drivers/restorer.js'
 import {UNSIGNED} from '../../backup/catalog/selection.js'
-import {isNotTestable, NOT_TESTABLE_PREFIX, notTestable} from '../../backup/catalog/test-outcome.js'
+import {
+  hasPassed,
+  isNotTestable,
+  notTestable,
+  secondsOf,
+  testHistory,
+  verdictOfFailure,
+} from '../../backup/catalog/test-outcome.js'
 import {targetStatus} from '../../backup/catalog/target-status.js'
-import {chooseBackup, openBackup} from '../../backup/lookup.js'
+import {openBackup} from '../../backup/lookup.js'
 import {ServiceRuns, type Notice, type RunOptions} from '../../core/runs/service-runs.js'
-import {isUnreachableFailure, timeOfRun} from '../../core/settings/run.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, isInCluster, primaryTarget, type Target} from '../../core/settings/target.js'
+import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {namedChecks, proofOf, remarksOf, unstartedTest} from './cluster-guests.js'
+import {backupToTest} from './subject.js'
 import {dueForTest, longestUntested, type TestCandidate} from './due.js'
 import {testInFolder} from './files.js'
 import {testInSandbox} from './guests.js'
@@ -23,6 +31,7 @@ import type {Backup} from '../../core/state/catalog-records.js'
 
 export interface RestoreTestResult extends TestProof {
   readonly service: string
+  readonly result: 'booted' | 'restored'
   readonly run: string
   readonly backup: string
   /** The destination that stores the tested backup. Set only if the restore test used a backup copy. */
@@ -36,11 +45,15 @@ export interface RestoreTestResult extends TestProof {
 
 export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'>
 
-/** Describes the result of a passed restore test, such as `works after 33s`. */
-export function testOutcome(result: Pick<RestoreTestResult, 'partial' | 'seconds'>): string {
-  const duration = formatDuration(result.seconds)
-  const limit = testLimitation(result)
-  return limit === undefined ? `works after ${duration}` : `restored in ${duration}: ${limit}`
+export interface TestRunOptions extends RunOptions {
+  readonly overrides?: TestOverrides
+}
+
+type TestOptions = Pick<TestRunOptions, 'onNote' | 'onPhase' | 'overrides' | 'signal'>
+
+/** Describes the result of a passed restore test, such as `booted in 33s`. */
+export function testOutcome(test: Pick<RestoreTestResult, 'partial' | 'result' | 'seconds'>): string {
+  return [`${test.result} in ${formatDuration(test.seconds)}`, testLimitation(test)].filter(Boolean).join(': ')
 }
 
 /**
@@ -51,10 +64,14 @@ export function testLimitation({partial}: Pick<RestoreTestResult, 'partial'>): s
   return partial ? 'files intact, service only partly tested' : undefined
 }
 
-/** Every fourth restore test of a service uses a copy destination instead of the primary one. */
-const COPY_INTERVAL = 4
-/** How many services `autopilot restore-test` tests if the user names none. */
+/** How many services `autopilot backup test` tests if the user names none. */
 const ON_REQUEST = 3
+
+interface Candidate extends TestCandidate {
+  readonly service: ServiceSettings
+  /** True if a test has failed, and there is a new backup since the last attempt. */
+  readonly needsRetest: boolean
+}
 
 declare module '../../core/runs/step-data.js' {
   interface RunData {
@@ -66,7 +83,7 @@ declare module '../../core/runs/step-data.js' {
  * Performs restore tests: restores the newest backups alongside the originals, without network access, and checks that
  * they work.
  */
-export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
+export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   protected readonly kind = 'restore-test'
   protected override readonly retriesMissedSteps = true
 
@@ -82,19 +99,26 @@ export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
   due(schedule: string): readonly ServiceSettings[] {
     const {catalog, settings, timing} = this.autopilot
     const services = settings.services.filter(({name}) => catalog.hasReplicas(name))
-    if (settings.restoreTests.perRound !== undefined) return this.choose(services)
     const now = timing.now()
     const nextRunAt = (nextScheduled(schedule, now / 1000, settings.timeZone) ?? Infinity) * 1000
-    return dueForTest(this.candidates(services), now, nextRunAt).map(({service}) => service)
+    const candidates = this.candidates(services)
+    const regular =
+      settings.restoreTests.perRound === undefined
+        ? dueForTest(candidates, now, nextRunAt).map(({service}) => service)
+        : this.choose(services)
+    const retests = candidates.filter(({needsRetest}) => needsRetest).map(({service}) => service)
+    return [...new Set([...retests, ...regular])]
   }
 
   /**
    * Deletes the test guests left over from finished restore tests on the hypervisors of these services. Returns the
    * deleted guests.
    */
-  sweep(services: readonly ServiceSettings[] = this.autopilot.settings.services): Async<readonly TestGuest[]> {
+  sweep(services: readonly ServiceSettings[] = this.autopilot.settings.services): Async<readonly LeftoverGuest[]> {
     const {drivers, state} = this.autopilot
-    const sandboxes = services.flatMap((service) => drivers.source(service).sandbox ?? [])
+    const sandboxes = services
+      .map((service) => drivers.source(service))
+      .flatMap(({sandbox, tester}) => tester ?? sandbox ?? [])
     const byScope = new Map(sandboxes.map((sandbox) => [sandbox.scope, sandbox]))
     // Delete a test guest only if its run is recorded here and has finished. Test guests of unknown runs may belong to
     // another installation.
@@ -104,7 +128,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
     }
 
     return safeTry(async function* () {
-      const deleted: TestGuest[] = []
+      const deleted: LeftoverGuest[] = []
       for (const sandbox of byScope.values()) {
         for (const guest of yield* sandbox.list(isOver)) {
           yield* guest.delete()
@@ -125,72 +149,106 @@ export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
   }
 
   /** Runs a restore test on the newest backup of a service. Recovery drills also use this method. */
-  test(
+  test(run: string, service: ServiceSettings, options: TestOptions): Async<RestoreTestResult> {
+    return new ResultAsync(this.chooseAndTest(run, service, options)).mapErr((failed) => {
+      const verdict = verdictOfFailure(failed)
+      return verdict === 'failed' ? failed : notTestable({...failed, message: `${verdict}: ${failed.message}`})
+    })
+  }
+
+  private async chooseAndTest(
     run: string,
     service: ServiceSettings,
-    {onNote, onPhase, signal}: Pick<RunOptions, 'onNote' | 'onPhase' | 'signal'>,
-  ): Async<RestoreTestResult> {
+    {onNote, onPhase, overrides, signal}: TestOptions,
+  ): Promise<Result<RestoreTestResult, Failure>> {
     const {autopilot} = this
     const {drivers, settings, timing} = autopilot
     const {name} = service
-    const number = this.recordedTests(service)
-    return safeTry(async function* () {
-      const backup = yield* backupToTest(autopilot, service, number).mapErr((failed) => inPhase('choose', failed))
-      // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
-      // service.
-      if (backup.isUnauthenticated)
-        return fail('check-failed', `choose: ${backup.id} ${UNSIGNED}`, {details: {phase: 'choose'}})
+    const {sandbox, tester} = drivers.source(service)
+    const warnings: string[] = []
+    const warn = (text: string): void => {
+      warnings.push(text)
+      onNote?.(`${name}: ${text}`)
+    }
+    const record = (test: BackupTest | undefined): void => {
+      const problem = test && !signal.aborted ? autopilot.testRecord?.add(test) : undefined
+      if (problem !== undefined) warn(problem)
+    }
+    const unstarted = (failed: Failure, backup?: Backup): Result<never, Failure> => {
+      if (tester !== undefined) record(unstartedTest(autopilot, service, backup, failed))
+      return err(failed)
+    }
 
-      const warnings: string[] = []
-      const stopwatch = new Stopwatch(
-        () => timing.now(),
-        (phase) => onPhase?.(`${name}: ${phase}`),
-      )
-      const trial: RunningTest = {
-        autopilot,
-        run,
-        service,
-        backup,
-        open: () => openBackup(autopilot, service, backup),
-        healthChecks: settings.monitoring.services.find((monitored) => monitored.name === name)?.checks ?? [],
-        signal,
-        stopwatch,
-        warn(text) {
-          warnings.push(text)
-          onNote?.(`${name}: ${text}`)
-        },
-      }
-      const {sandbox} = drivers.source(service)
-      const tested = yield* sandbox === undefined
-        ? testInFolder(trial)
-        : testInSandbox(trial, sandbox).map((checks) => ({checks}))
+    const chosen = await backupToTest(autopilot, service, this.recordedTests(service))
+    if (chosen.isErr()) return unstarted(inPhase('choose', notTestable(chosen.error)))
+    const backup = chosen.value
+    // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
+    // service.
+    if (backup.isUnauthenticated)
+      return unstarted(inPhase('choose', failure('check-failed', `${backup.id} ${UNSIGNED}`)), backup)
 
-      const {phases, seconds} = stopwatch
-      const {targetMs = Infinity} = settings.restoreTests
-      if (seconds * 1000 > targetMs) {
-        const limit = formatDuration(targetMs / 1000)
-        const message = `${name} works, but its restore took ${formatDuration(seconds)}, more than the limit of ${limit}`
-        return fail('check-failed', message, {details: {phases}})
-      }
+    // Delete any test guest left over from an interrupted attempt of this run. It cannot be in use, because a run tests
+    // one service at a time.
+    const leftovers = await (tester ?? sandbox)?.list((owner) => owner === run).unwrapOr([])
+    for (const leftover of leftovers ?? []) await leftover.delete()
 
-      return ok({
-        service: name,
-        run,
-        backup: backup.id,
-        ...defined({place: backup.place}),
-        seconds,
-        phases,
-        ...tested,
-        ...(warnings.length > 0 && {warnings}),
-      })
-    }).mapErr((failed) =>
-      isObstacle(failed) ? notTestable({...failed, message: NOT_TESTABLE_PREFIX + failed.message}) : failed,
+    const stopwatch = new Stopwatch(
+      () => timing.now(),
+      (phase) => onPhase?.(`${name}: ${phase}`),
     )
+    const trial: RunningTest = {
+      autopilot,
+      run,
+      service,
+      backup,
+      open: () => openBackup(autopilot, service, backup),
+      healthChecks: settings.monitoring.services.find((monitored) => monitored.name === name)?.checks ?? [],
+      signal,
+      stopwatch,
+      warn,
+    }
+    let proof: Result<TestProof, Failure>
+    if (tester === undefined) {
+      proof = await (sandbox ? testInSandbox(trial, sandbox).map((checks) => ({checks})) : testInFolder(trial))
+      const tooSlow = this.tooSlow(service, stopwatch.seconds)
+      if (proof.isOk() && tooSlow !== undefined) return fail('check-failed', tooSlow)
+    } else {
+      onPhase?.(`${name}: restore`)
+      const tested = await tester.test({...trial, checks: namedChecks(trial), overrides})
+      if (tested.isErr()) return unstarted(tested.error, backup)
+      const tooSlow = tested.value.result === 'booted' ? this.tooSlow(service, secondsOf(tested.value)) : undefined
+      const test: BackupTest =
+        tooSlow === undefined ? tested.value : {...tested.value, result: 'failed', reason: tooSlow}
+      record(test)
+      for (const text of remarksOf(test)) warn(text)
+      Object.assign(stopwatch.phases, defined({restore: test.restoreSeconds, boot: test.bootSeconds}))
+      proof = proofOf(test)
+    }
+
+    return proof.map((passed) => ({
+      service: name,
+      result: (tester ?? sandbox) ? 'booted' : 'restored',
+      run,
+      backup: backup.id,
+      ...defined({place: backup.place}),
+      seconds: stopwatch.seconds,
+      phases: stopwatch.phases,
+      ...passed,
+      ...(warnings.length > 0 && {warnings}),
+    }))
+  }
+
+  /** Returns the reason why a test fails that took longer than the config file allows. */
+  private tooSlow({name}: ServiceSettings, seconds = 0): string | undefined {
+    const {targetMs = Infinity} = this.autopilot.settings.restoreTests
+    if (seconds * 1000 <= targetMs) return undefined
+    const limit = formatDuration(targetMs / 1000)
+    return `${name} works, but its restore took ${formatDuration(seconds)}, more than the limit of ${limit}`
   }
 
   protected notice(result: Result<RestoreTestResult, Failure>): Notice | undefined {
     const {onFailure, onSuccess} = this.autopilot.settings.restoreTests
-    if (result.isErr() && isObstacle(result.error)) return undefined
+    if (result.isErr() && isNotTestable(result.error)) return undefined
     if (result.isErr()) return onFailure ? {event: 'restore_test_failed', failure: result.error} : undefined
     const {backup, warnings = []} = result.value
     const text = [`${backup} ${testOutcome(result.value)}`, ...warnings].join('\n')
@@ -200,7 +258,7 @@ export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
   protected async work(
     run: string,
     service: ServiceSettings,
-    options: RunOptions,
+    options: TestRunOptions,
   ): Promise<Result<RestoreTestResult, Failure>> {
     if (options.isScheduled !== true || !isInCluster(service)) return this.test(run, service, options)
     const {autopilot} = this
@@ -213,55 +271,21 @@ export class RestoreTests extends ServiceRuns<'restore-test', RunOptions> {
       .andThen(() => this.test(run, service, options))
   }
 
-  private candidates(services: readonly ServiceSettings[]): (TestCandidate & {readonly service: ServiceSettings})[] {
+  private candidates(services: readonly ServiceSettings[]): Candidate[] {
+    const {autopilot} = this
+    const recorded = autopilot.testRecord?.list()
     return services.flatMap((service) => {
       if (!service.backup || service.restoreTest === undefined) return []
-      const step = this.autopilot.state.lastStep(service.name, this.kind)
-      const lastTest = step && {at: timeOfRun(step.run), hasPassed: step.outcome === 'ok'}
-      return {service, priority: service.restoreTest.priority, ...defined({lastTest})}
+      const {current, latest} = testHistory(autopilot, service, recorded)
+      const lastTest = latest && {at: Date.parse(latest.testedAt), hasPassed: hasPassed(latest)}
+      const newest = () =>
+        targetStatus(autopilot, primaryTarget(autopilot.settings, service), autopilot.timing.now()).newest
+      const needsRetest = current?.result === 'failed' && (newest()?.time ?? 0) > (lastTest?.at ?? 0)
+      return {service, needsRetest, priority: service.restoreTest.priority, ...defined({lastTest})}
     })
   }
 
   private recordedTests({name}: ServiceSettings): number {
     return this.autopilot.state.countSteps(name, this.kind)
   }
-}
-
-/**
- * True if a restore test could not be carried out. Excludes unreachable hosts, because the test is simply retried in
- * that case.
- */
-function isObstacle(failed: Failure): boolean {
-  return isNotTestable(failed) && !isUnreachableFailure(failed)
-}
-
-/**
- * Chooses the backup for a service's nth restore test. Some tests use a backup copy instead of the original, and these
- * rotate through the copy destinations.
- */
-function backupToTest(autopilot: Autopilot, service: ServiceSettings, number: number): Async<Backup> {
-  return safeTry(async function* () {
-    const targets = number % COPY_INTERVAL === 0 ? await testableCopies(autopilot, service) : []
-    const target = targets[(number / COPY_INTERVAL) % targets.length]
-    const copy = target && (await chooseBackup(autopilot, service, {from: target.destination.name}))
-    if (copy?.isOk() === true) return copy
-    return ok(yield* await chooseBackup(autopilot, service, {}))
-  })
-}
-
-/**
- * Returns the copy destinations that can be used for restore tests. For a guest, it skips any destination from which
- * the backup would first have to be uploaded to the hypervisor.
- */
-async function testableCopies({drivers, settings}: Autopilot, service: ServiceSettings): Promise<Target[]> {
-  const targets = copyTargets(settings, [service])
-  const {sandbox} = drivers.source(service)
-  if (sandbox === undefined) return targets
-  const testable: Target[] = []
-  for (const target of targets) {
-    const destination = await drivers.destination(target)
-    if (destination.isOk() && destination.value.accepts.includes(sandbox.form)) testable.push(target)
-  }
-
-  return testable
 }

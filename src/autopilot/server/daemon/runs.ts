@@ -3,6 +3,7 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
+import {reviewTests} from '../../restore/restore-tests/reminders.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {storeExport} from '../../backup/recovery-bundle.js'
 import type {RestoreJob} from '../../backup/restore.js'
@@ -116,6 +117,7 @@ export class DaemonRuns {
   private restoreTestJob(schedule: string): Job {
     const begin = () => {
       const tests = this.runs()['restore-test']
+      reviewTests(this.autopilot)
       const services = tests.due(schedule)
       if (services.length === 0) return async () => {}
       const run = tests.plan(services, true)

@@ -8,11 +8,12 @@ import {allCopyTargets} from '../../backup/copy.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../backup/verify.js'
 import {currentHealth} from '../../monitoring/current-health.js'
 import {nameList} from '../../core/settings/notification.js'
-import {primaryTargets} from '../../core/settings/target.js'
+import {isInCluster, primaryTargets} from '../../core/settings/target.js'
 
 const WEEK_MS = 7 * DAY_MS
 const MONTH_DAYS = 31
 const MAX_LISTED_PROBLEMS = 10
+const REPORT_LINE = 'The report with screenshots is on the dashboard, under Backups > Test report.'
 
 /** Returns the weekly summary. It is built from the same records as `autopilot status`, so the two always agree. */
 export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title: string} {
@@ -38,6 +39,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
     ...(settings.copies.length === 0 ? ['No backups were copied, because no copy destination is configured.'] : []),
     restoreTests(backedUp.filter(({restoreTestedAt}) => isThisWeek(restoreTestedAt))),
     ...bootedGuests(autopilot, backedUp),
+    ...(autopilot.testRecord?.list().length ? [REPORT_LINE] : []),
     ...quietChanges(autopilot, backedUp),
     ...(problems.length > 0 ? ['Open problems:'] : []),
     ...problems.slice(0, MAX_LISTED_PROBLEMS).map((problem) => `- ${problem}`),
@@ -73,25 +75,26 @@ function tally(label: string, services: readonly ServiceStatus[], isDone: (statu
 }
 
 function restoreTests(tested: readonly ServiceStatus[]): string {
-  const results = tested.map(({name, restoreTest, restoreTestPartial}) => {
-    if (restoreTest === 'ok') return restoreTestPartial ? `${name} partly passed` : `${name} passed`
-    return restoreTest === 'failed' ? `${name} failed` : `${name} could not be tested`
-  })
+  const results = tested.map(
+    ({name, restoreTestPartial, testResult}) => `${name} ${restoreTestPartial ? 'partly tested' : testResult}`,
+  )
   return `Restore tests: ${results.length === 0 ? 'none in the last 7 days' : nameList(results)}.`
 }
 
 /** Returns a line that counts the guests whose latest restore test booted them, or no line if no guest is tested. */
 function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly ServiceStatus[]): string[] {
-  const bootable = settings.services.filter((service) => service.restoreTest && drivers.source(service).sandbox)
+  const bootable = settings.services.filter(
+    (service) => service.restoreTest && (isInCluster(service) || drivers.source(service).sandbox),
+  )
   const guests = statuses.filter(({name}) => bootable.some((service) => service.name === name))
   if (guests.length === 0) return []
   const since = timing.now() - MONTH_DAYS * DAY_MS
   const booted = guests
-    .filter(({restoreTest, restoreTestPartial}) => restoreTest === 'ok' && !restoreTestPartial)
+    .filter(({testResult}) => testResult === 'booted' || testResult === 'restored')
     .filter(({restoreTestedAt}) => restoreTestedAt !== undefined && Date.parse(restoreTestedAt) >= since)
   const untestable = guests.filter(({restoreTest}) => restoreTest === 'not-testable').map(({name}) => name)
   const count = `Booted from a backup in the last month: ${booted.length} of ${counted(guests.length, 'guest')}.`
-  return [untestable.length === 0 ? count : `${count} Not testable: ${nameList(untestable)}.`]
+  return [untestable.length === 0 ? count : `${count} Skipped or unconfirmed: ${nameList(untestable)}.`]
 }
 
 /** Returns a line about the services that deleted or overwrote many files without a notice, or no line. */

@@ -3,7 +3,7 @@ import os from 'node:os'
 import type {Hono} from 'hono'
 
 import type {Autopilot} from '../../core/autopilot.js'
-import {lastScreenshot} from '../../restore/restore-tests/screenshots.js'
+import {testReport} from '../../restore/restore-tests/report.js'
 import type {Pages} from './actions.js'
 import type {DataSources} from '../api.js'
 import {openFindings} from './components/findings.js'
@@ -68,9 +68,20 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
   })
 
   app.get('/services/:name/screenshot', (c) => {
-    const screenshot = lastScreenshot(autopilot, c.req.param('name'))
+    const screenshot = facts.screenshot(c.req.param('name'))
     if (screenshot === undefined || site.access.isReadOnly) return c.notFound()
     return c.body(fs.readFileSync(screenshot.file), 200, {'Content-Type': 'image/png'})
+  })
+
+  app.get('/backups/report', async (c) => {
+    const html = site.access.isReadOnly ? undefined : await testReport(autopilot.fresh())
+    if (html === undefined) return c.notFound()
+    // The report embeds its style and pictures. Its own policy allows only that style.
+    c.header(
+      'Content-Security-Policy',
+      "default-src 'none'; img-src data:; style-src 'unsafe-inline'; frame-ancestors 'none'",
+    )
+    return c.html(html)
   })
 
   app.get('/backups', async (c) => {
@@ -83,6 +94,7 @@ export function addPages(app: Hono, autopilot: Autopilot, pages: Pages, sources:
         calendar={backupCalendar(autopilot, statuses)}
         destinations={destinationSummaries(autopilot, statuses)}
         forecasts={slow.forecasts.latest()}
+        hasReport={autopilot.testRecord !== undefined}
         scenarios={slow.survival.latest()}
         clock={clock()}
       />,

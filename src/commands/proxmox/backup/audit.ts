@@ -3,7 +3,7 @@ import {Result} from 'neverthrow'
 import {auditView} from '../../../cli/audit/text.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
-import {lastTests} from '../../../cli/backup-test/history.js'
+import {TestFiles} from '../../../cli/backup-test/history.js'
 import {parseIgnoreRule} from '../../../domain/audit/ignore.js'
 import type {AuditReport} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
@@ -62,7 +62,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
         ...defined({vmids, maxAgeMs: flags['max-age'], timeoutMs: flags.timeout}),
         ignore: [...auditIgnore, ...ignore],
         templates: flags.templates,
-        tests: lastTests(this.environment, endpoints),
+        tests: new TestFiles(this.environment, endpoints).list(),
         signal: this.signal,
         onProgress: (done, total) => this.progress.update('audit the backups', done / total),
       }),

@@ -9,12 +9,11 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {confirm} from '../../../cli/change.js'
 import type {FlagValues} from '../../../cli/list-command.js'
 import {ceilingOf} from '../../../cli/placement-flags.js'
-import {lastTests, recordTests} from '../../../cli/backup-test/history.js'
+import {TestFiles} from '../../../cli/backup-test/history.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {WATCH_MINUTES} from '../../../domain/restore-test/boot-watch.js'
-import {hasBootedBefore} from '../../../domain/restore-test/recorded.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import {BackupTestService, type BackupTestPlan} from '../../../services/backup-test/backup-test.js'
 
@@ -83,6 +82,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
   private async service(flags: FlagValues<typeof backupTestFlags>): Promise<BackupTestService> {
     const {endpoints, memoryCeiling, ssh} = await this.settings()
     const pve = await this.pve()
+    const record = new TestFiles(this.environment, endpoints)
     return new BackupTestService(pve, {
       ...defined({
         node: flags.node === 'auto' ? undefined : flags.node,
@@ -96,13 +96,13 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
       keep: flags.keep,
       full: flags.full,
       bootTimeoutMs: flags['boot-timeout'] ?? WATCH_MINUTES * 60_000,
+      earlierTests: record.list(),
       claims: new ClaimFiles(this.environment, endpoints),
       ssh: nodeShell(this.runtime, pve, ssh),
       waitOptions: () => this.waitOptions({...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS}),
-      hasBootedBefore: (test) => hasBootedBefore(lastTests(this.environment, endpoints), test),
       onTested: (test) => {
         // Each result is saved at once, so that a killed run does not lose hours of tests.
-        const problem = recordTests(this.environment, endpoints, [test])
+        const problem = record.add(test)
         if (problem !== undefined) void this.warning(problem)
         const reason = test.result === 'booted' ? '' : `: ${test.reason}`
         const result = oneLine(`${guestLabel(test)}: ${test.result}${reason}`)

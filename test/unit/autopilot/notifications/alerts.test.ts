@@ -268,7 +268,9 @@ describe('alerts', () => {
     for (const name of ['db', 'nas']) lab.state.startStep('test', name)._unsafeUnwrap()
     lab.state.endStep('test', 'db', 'ok', {seconds: 1})
     lab.state.endStep('test', 'nas', 'failed', {kind: 'permission'})
-    expect(weeklySummary(lab.autopilot).body).to.contain('in the last month: 1 of 3 guests. Not testable: nas.')
+    expect(weeklySummary(lab.autopilot).body).to.contain(
+      'in the last month: 1 of 3 guests. Skipped or unconfirmed: nas.',
+    )
     lab.clock.advance(32 * DAY_MS)
     expect(weeklySummary(lab.autopilot).body).to.contain('in the last month: 0 of 3 guests.')
   })

@@ -17,7 +17,6 @@ import type {Alert} from '../../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import {RestoreTests} from '../../../../src/autopilot/restore/restore-tests/runs.js'
-import {lastScreenshot} from '../../../../src/autopilot/restore/restore-tests/screenshots.js'
 import type {AutopilotSettings, ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import type {Target} from '../../../../src/autopilot/core/settings/target.js'
 import type {Database} from '../../../../src/autopilot/core/state/database.js'
@@ -148,29 +147,7 @@ describe('restore tests', () => {
     expect(result).to.deep.include({service: 'db', backup: 'db-1', seconds: 33, checks: ['systemd']})
     expect(phases).to.deep.equal({restore: 30, isolate: 1, start: 2, boot: 0, check: 0})
     expect(did).to.deep.equal(['restore', 'isolate', 'start', 'delete 900'])
-    expect(reported).to.deep.equal(['restore_test_success: db-1 works after 33s'])
-  })
-
-  it('a guest test replaces the screenshot before it deletes its guest, even if it fails', async () => {
-    const saved = () => lastScreenshot(new StubAutopilot({database, state, stateFolder}), 'db')?.file
-    replaced = {screenshot: async () => Buffer.from('login')}
-    await test()
-    const first = saved()!
-    inside = () => err(failure('task-failed', 'no answer'))
-    replaced = {screenshot: async () => Buffer.from(guests.has(900) ? 'panic' : 'deleted')}
-    expect(await test()).to.include({kind: 'check-failed'})
-    expect(fs.readFileSync(saved()!, 'utf8')).to.equal('panic')
-    expect(fs.existsSync(first)).to.equal(false)
-    replaced = {}
-    await test()
-    expect(saved()).to.equal(undefined)
-  })
-
-  it('a guest test passes with a warning if its screenshot cannot be saved', async () => {
-    fs.writeFileSync(path.join(stateFolder, 'screenshots'), '')
-    replaced = {screenshot: async () => Buffer.from('login')}
-    expect(await test()).to.include.keys('checks', 'warnings')
-    expect(guests.size).to.equal(0)
+    expect(reported).to.deep.equal(['restore_test_success: db-1 booted in 33s'])
   })
 
   it('a guest test stops at the first phase that fails', async () => {
@@ -179,10 +156,10 @@ describe('restore tests', () => {
     expect(phases).to.deep.equal(['db: restore', 'db: isolate', 'db: start'])
     expect(did).to.deep.equal(['restore', 'isolate', 'delete 900'])
     replaced = {isolate: () => broken('net0 is connected')}
-    expect(await test()).to.include({message: 'not testable: isolate: net0 is connected'})
+    expect(await test()).to.include({message: 'skipped: isolate: net0 is connected'})
     did = []
     replaced = {prepare: () => broken('no SSH')}
-    expect(await test()).to.include({message: 'not testable: choose: no SSH'})
+    expect(await test()).to.include({message: 'skipped: choose: no SSH'})
     expect(did).to.deep.equal([])
   })
 
@@ -206,47 +183,16 @@ describe('restore tests', () => {
     }
   })
 
-  it('a VM that does not boot fails, also if only a ping of the original is allowed', async () => {
-    inside = () => err(failure('task-failed', 'no agent'))
-    original = {failedUnits: [], shell: 'unknown', isForbidden: true}
-    expect(await test())
-      .to.have.property('hint')
-      .that.contains('deploy.inspect_originals')
-    original = {failedUnits: [], shell: 'untried', isForbidden: true}
-    expect(await test()).to.include({message: 'boot: no agent'})
-  })
-
-  it('a failed unit in a VM whose original may not be inspected counts once a test has passed', async () => {
-    original = {failedUnits: [], shell: 'untried', isForbidden: true}
-    const withFailedUnit = (script: string) => ok(script === 'true' ? '' : 'postgresql.service failed')
-    inside = withFailedUnit
-    await test()
-    expect(testHistory(state, 'db')).to.have.keys('obstacle')
-    expect(testHistory(state, 'db').obstacle).to.contain('deploy.inspect_originals')
-    inside = () => ok('')
-    await test()
-    inside = withFailedUnit
-    expect(await test()).to.include({message: 'check: systemd: postgresql.service failed'})
-  })
-
-  it('a failed check is no evidence if the test guest lacks a device of the original', async () => {
-    replaced = {lacks: ['usb0']}
-    inside = (script) => ok(script === 'true' ? '' : 'zigbee.service failed')
-    const message = 'not testable: check: systemd: zigbee.service failed (the test guest lacks usb0)'
-    expect(await test()).to.include({message})
-    expect(reported).to.deep.equal([])
-  })
-
   it('a restore test that cannot run does not clear an earlier failure', async () => {
     replaced = {start: () => broken('no init')}
     await test()
     replaced = {prepare: () => broken('no SSH')}
     await test()
-    const {obstacle, tested} = testHistory(state, 'db')
-    expect([obstacle, tested?.outcome]).to.deep.equal(['choose: no SSH', 'failed'])
+    const history = () => testHistory(new StubAutopilot({database, state}), db)
+    expect([history().latest?.reason, history().current?.result]).to.deep.equal(['choose: no SSH', 'failed'])
     replaced = {}
     await test()
-    expect(testHistory(state, 'db')).to.have.keys('tested').and.nested.include({'tested.outcome': 'ok'})
+    expect(history().current?.result).to.equal('booted')
   })
 
   it('a guest test warns first if a VM has no guest agent, and then watches its console', async () => {
@@ -266,7 +212,7 @@ describe('restore tests', () => {
   it('a guest test does not retry a check that cannot run', async () => {
     inside = (script) => (script === 'true' ? ok('') : ok('cannot check: curl is not installed\n'))
     const begun = clock.now()
-    expect(await test()).to.include({message: 'not testable: check: systemd: cannot check: curl is not installed'})
+    expect(await test()).to.include({message: 'unconfirmed: check: systemd: cannot check: curl is not installed'})
     expect(clock.now() - begun).to.equal((1 + 33) * SECOND)
   })
 

@@ -67,6 +67,7 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'POST /services/:name/do/:action': 'act',
 
   // The screen of a restored guest can show the contents of its backup.
+  'GET /backups/report': 'act',
   'GET /services/:name/screenshot': 'act',
 })
 

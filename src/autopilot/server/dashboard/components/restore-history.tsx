@@ -16,23 +16,23 @@ interface HistoryProps {
 /** Shows the screen at the end of the last restore test, and the durations of the passed tests. */
 export function RestoreHistory({clock, service}: HistoryProps) {
   const {name, restoreTimes} = service
-  const run = canAct() ? service.screenshotRun : undefined
+  const takenAt = canAct() ? service.screenshotAt : undefined
   const hasChart = restoreTimes.length > 1
-  if (run === undefined && !hasChart) return <></>
+  if (takenAt === undefined && !hasChart) return <></>
   return (
     <section aria-labelledby="restore-tests">
       <h2 id="restore-tests">Restore tests</h2>
       <div class="restore-history">
         {hasChart && <DurationChart service={service} clock={clock} />}
-        {run !== undefined && <Screenshot name={name} run={run} />}
+        {takenAt !== undefined && <Screenshot name={name} takenAt={takenAt} />}
       </div>
     </section>
   )
 }
 
-function Screenshot({name, run}: {readonly name: string; readonly run: string}) {
+function Screenshot({name, takenAt}: {readonly name: string; readonly takenAt: string}) {
   // The query makes an open page load the picture of a new test.
-  const url = `${servicePath(name, 'screenshot')}?run=${run}`
+  const url = `${servicePath(name, 'screenshot')}?at=${Date.parse(takenAt)}`
   return (
     <figure class="screenshot">
       <figcaption>Screen at the end of the last test</figcaption>

@@ -82,12 +82,12 @@ function Verdict({clock, isOffline, time, verdict}: VerdictProps) {
 }
 
 export function RestoreTestState({clock, service}: StateProps) {
-  const {backup, restoreTest, restoreTestPartial, restoreTestedAt} = service
-  if (restoreTest === 'not-testable') return <State tone="idle">not testable</State>
+  const {backup, restoreTestPartial, restoreTestedAt, testResult} = service
+  if (testResult === 'skipped' || testResult === 'unconfirmed') return <State tone="idle">{testResult}</State>
   if (restoreTestedAt === undefined) return <State tone="idle">{backup === 'off' ? 'off' : 'never'}</State>
   return (
-    <State tone={restoreTest === 'failed' ? 'bad' : 'good'}>
-      {restoreTest === 'failed' ? 'failed, ' : restoreTestPartial && 'partial, '}
+    <State tone={testResult === 'failed' ? 'bad' : 'good'}>
+      {testResult === 'failed' ? 'failed, ' : restoreTestPartial && 'partial, '}
       <Ago at={restoreTestedAt} clock={clock} />
     </State>
   )

@@ -6,7 +6,8 @@ import {defined} from '../../../../domain/defined.js'
 import {failure, type Failure} from '../../../../domain/failure.js'
 import {nextScheduled} from '../../../../domain/time/schedule.js'
 import {runHistory, runRow, runSteps, stepRow, type RunRow, type StepRow} from '../../../core/runs/history.js'
-import {lastScreenshot} from '../../../restore/restore-tests/screenshots.js'
+import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {testHistory} from '../../../backup/catalog/test-outcome.js'
 import {Transfers} from '../../../core/runs/transfers.js'
 import type {TransferStatus} from '../../../core/settings/transfer.js'
 import {currentHealth} from '../../../monitoring/current-health.js'
@@ -88,8 +89,8 @@ export interface ServiceDetails extends ServiceRow {
   readonly history: ServiceHistory
   /** The passed restore tests of the last year, oldest first. `time` is in ms since 1970. */
   readonly restoreTimes: readonly {readonly time: number; readonly seconds: number}[]
-  /** The run of the last restore test, if it took a screenshot. */
-  readonly screenshotRun?: string
+  /** The time of the restore test that counts, if it took a screenshot. */
+  readonly screenshotAt?: string
   /**
    * Set if the service's alerts are muted. Holds the end of the mute as an ISO 8601 time, or an empty string for "until
    * the service is healthy again".
@@ -130,13 +131,13 @@ export class Facts {
    * @param name return only this service
    */
   services(name?: string): ServiceRow[] {
-    const {catalog, state, timing} = this.autopilot
+    const {catalog, state, testRecord, timing} = this.autopilot
     const services = this.autopilot.settings.services.filter((service) => name === undefined || service.name === name)
     const settings = {...this.autopilot.settings, services}
     const checked = this.health()
     const rows = new Map(healthRows([...checked.values()], this.uptime()).map((row) => [row.name, row]))
     const busy = state.busy()
-    return serviceStatus({catalog, settings, state}, timing.now(), checked)
+    return serviceStatus({catalog, settings, state, testRecord}, timing.now(), checked)
       .map((status): ServiceRow => {
         const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
         const run = busy.get(status.name)
@@ -148,7 +149,7 @@ export class Facts {
           own ?? (outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined)
         const {problem: _, ...rest} = status
         const service = services.find((candidate) => candidate.name === status.name)
-        const failed = status.problem !== undefined && run === undefined && service && failedStep(state, service)
+        const failed = status.problem !== undefined && run === undefined && service && this.failedStep(service)
         const failure = failed ? failureOf(failed) : undefined
         return {...rest, ...defined({problem, failure, since, responseMs, uptime, cause, run})}
       })
@@ -205,7 +206,7 @@ export class Facts {
       })),
       runs: state.stepsOf(name, SERVICE_RUNS).map((step) => ({run: step.run, kind: step.kind, ...stepRow(step)})),
       restoreTimes: this.restoreTimes(name),
-      ...defined({screenshotRun: lastScreenshot(this.autopilot, name)?.run}),
+      ...defined({screenshotAt: this.screenshot(name)?.testedAt}),
       history: {
         range,
         from: new Date(from).toISOString(),
@@ -215,6 +216,20 @@ export class Facts {
         last: responses.length === 0 ? [] : health.checks(name, LAST_CHECKS),
       },
     })
+  }
+
+  /** Returns the PNG file of a Proxmox guest's test. An earlier test's picture is never shown next to a later result. */
+  screenshot(name: string): {readonly file: string; readonly testedAt: string} | undefined {
+    const {settings, testRecord} = this.autopilot
+    const service = settings.services.find((candidate) => candidate.name === name)
+    const test = service && testHistory(this.autopilot, service).current?.recorded
+    const file = test && testRecord?.screenshotFile(test)
+    return test === undefined || file === undefined ? undefined : {file, testedAt: test.testedAt}
+  }
+
+  private failedStep(service: ServiceSettings): ReturnType<typeof failedStep> {
+    const {current} = testHistory(this.autopilot, service)
+    return failedStep(this.autopilot.state, service) ?? (current?.result === 'failed' ? current.step : undefined)
   }
 
   private restoreTimes(service: string): ServiceDetails['restoreTimes'] {

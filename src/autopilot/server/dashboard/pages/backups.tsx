@@ -1,7 +1,7 @@
 import type {Scenario} from '../../../restore/survival/survival.js'
 import {Calendar} from '../components/calendar.js'
 import {Destinations, type DestinationsProps} from '../components/destinations.js'
-import {BackUpAllButton} from '../components/form.js'
+import {BackUpAllButton, canAct} from '../components/form.js'
 import {Pending} from '../components/indicators.js'
 import {Page} from '../components/layout.js'
 import {SurvivalTable} from '../components/survival.js'
@@ -13,9 +13,10 @@ interface BackupsProps extends DestinationsProps {
   /** Which backups would survive each disaster scenario. Undefined while that is still being computed. */
   readonly scenarios: readonly Scenario[] | undefined
   readonly clock: PageClock
+  readonly hasReport?: boolean
 }
 
-export function BackupsPage({calendar, clock, scenarios, ...destinations}: BackupsProps) {
+export function BackupsPage({calendar, clock, hasReport = false, scenarios, ...destinations}: BackupsProps) {
   if (calendar.rows.length === 0) {
     return (
       <Page title="Backups" section="/backups">
@@ -33,6 +34,13 @@ export function BackupsPage({calendar, clock, scenarios, ...destinations}: Backu
       </div>
       <p class="quiet">Backups at the primary destination, by day ({clock.timeZone}). Today is on the right.</p>
       <Calendar {...calendar} />
+      {hasReport && canAct() && (
+        <p>
+          <a href="/backups/report" target="_blank">
+            Test report
+          </a>
+        </p>
+      )}
       <section aria-labelledby="destinations">
         <div class="heading">
           <h2 id="destinations">Destinations</h2>

@@ -110,7 +110,7 @@ function protectionSummary(services: readonly ServiceView[]): string {
   if (backedUp.length === 0) return 'No service has backups enabled'
   const copies = backedUp.flatMap((service) => (service.copies ?? []).map((copy) => copyVerdict(service, copy)))
   const current = backedUp.filter((service) => backupVerdict(service) === 'ok').length
-  const tested = backedUp.filter(({restoreTest}) => restoreTest === 'ok').length
+  const tested = backedUp.filter(({testResult}) => testResult === 'booted' || testResult === 'restored').length
   const currentCopies = copies.filter((verdict) => verdict === 'ok').length
   return [
     `Backups ${current}/${backedUp.length}`,

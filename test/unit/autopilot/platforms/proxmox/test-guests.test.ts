@@ -3,16 +3,11 @@ import {err, errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import {failure} from '../../../../../src/domain/failure.js'
 import type {Guest} from '../../../../../src/domain/guest.js'
 import {GuestRepository} from '../../../../../src/repositories/guest/guests.js'
-import type {GuestAccess} from '../../../../../src/autopilot/core/programs/guest-programs.js'
 import {TestGuests} from '../../../../../src/services/restore-test/test-guests.js'
-import {inspectOriginal} from '../../../../../src/autopilot/platforms/proxmox/original.js'
 import {ContainerShellService} from '../../../../../src/services/shell/container-shell.js'
-import {guestSandbox} from '../../../../../src/autopilot/platforms/proxmox/sandbox.js'
-import {isNotTestable} from '../../../../../src/autopilot/backup/catalog/test-outcome.js'
 import {archiveNameOf} from '../../../../../src/autopilot/platforms/proxmox/staging.js'
 import {BackupRepository} from '../../../../../src/repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../../../src/services/backup/find.js'
-import {GuestService} from '../../../../../src/services/lookup/guests.js'
 import {ConsoleService} from '../../../../../src/services/shell/console.js'
 import {BackupRestoreService} from '../../../../../src/services/backup/restore.js'
 import {ConfigService} from '../../../../../src/services/guest-config/config.js'
@@ -22,8 +17,6 @@ import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {makePlan} from '../../../../../src/services/operation/plan.js'
 import {AgentService} from '../../../../../src/services/shell/agent.js'
 import {TaskListService} from '../../../../../src/services/task/list.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
 import {StubPve} from '../../../../helpers/stub-pve.js'
 
 const guest = (vmid: number, tags: readonly string[] = [], more: Partial<Guest> = {}): Guest => ({
@@ -78,13 +71,6 @@ describe('test guests', () => {
     return (await plan.restore())._unsafeUnwrap()
   }
 
-  function restoreInSandbox(pve: StubPve) {
-    const settings = {...DEFAULTS, restoreTests: {...DEFAULTS.restoreTests, vmids: {first: 900, last: 909}}}
-    const autopilot = new StubAutopilot({settings, connect: async () => ok(pve)})
-    const data = {backup: {} as never, open: () => okAsync({native: {hypervisor: 'proxmox', ref: 'nas:backup/x'}})}
-    return guestSandbox({name: 'db', type: 'vm'} as never, autopilot).restore('r1', data, {failedUnits: []})
-  }
-
   it('a test container falls back to SSH if its console rejects the login', async () => {
     const {pve} = setUp()
     pve.stub(ContainerShellService).run.callsFake(() => errAsync(failure('not-supported', 'no tokens')))
@@ -131,33 +117,6 @@ describe('test guests', () => {
     }
   })
 
-  it("a test guest is compared with its original's agent and failed units", async () => {
-    const db = {name: 'db', type: 'vm', vmid: 200} as never
-    const look = async (status: string, config: object, ping?: string) => {
-      const {agent, pve} = setUp([config])
-      pve.stub(GuestService).find.callsFake(() => okAsync(guest(200, [], {status} as never)))
-      agent.ping.callsFake(() =>
-        ping === undefined ? okAsync({}) : errAsync(failure('unreachable', 'silent', {details: {reason: ping}})),
-      )
-      agent.exec.callsFake(() => okAsync({exitCode: 0, stdout: Buffer.from('a.service failed\n')}) as never)
-      return inspectOriginal(pve, access as GuestAccess, db)
-    }
-    expect(await look('running', {agent: '1'})).to.deep.equal({failedUnits: ['a.service failed']})
-    expect(await look('stopped', {agent: 'enabled=1'})).to.deep.equal({failedUnits: [], shell: 'unknown'})
-    expect((await look('stopped', {})).silent).to.equal("the VM's guest agent is disabled")
-    expect((await look('running', {agent: '0'})).silent).to.equal("the VM's guest agent is disabled")
-    expect((await look('running', {agent: '1'}, 'agent-not-answering')).silent).to.contain('does not answer')
-  })
-
-  it('a test guest must answer a ping if its original does, even where commands are not allowed', async () => {
-    const {agent, pve} = setUp([{agent: '1'}])
-    pve.stub(GuestService).find.callsFake(() => okAsync(guest(200, [], {status: 'running'} as never)))
-    agent.ping.callsFake(() => okAsync({}))
-    agent.exec.callsFake(() => errAsync(failure('permission', 'denied')))
-    const baseline = await inspectOriginal(pve, access as GuestAccess, {name: 'db', type: 'vm', vmid: 200} as never)
-    expect(baseline).to.deep.equal({failedUnits: [], shell: 'untried', isForbidden: true})
-  })
-
   it('a test guest without an agent passes only if its console shows a login', async () => {
     const watch = async (shown: string, status = 'running') => {
       const {agent, guests, pve} = setUp()
@@ -185,39 +144,6 @@ describe('test guests', () => {
       'the serial console of the VM shows "Kernel panic" (0 s)',
     )
     expect(await watch('', 'stopped')).to.equal('the guest stopped after it was started (0 s)')
-  })
-
-  for (const [output, hasFailed, seconds] of [
-    ['systemd maintenance', true, 0],
-    ['systemd starting', true, 600],
-    ['', false, 60],
-  ] as const) {
-    it(`a container whose init says "${output}" ${hasFailed ? 'fails' : 'is not testable'}`, async () => {
-      const {pve} = setUp()
-      const apply = () => okAsync(guest(900, [], {type: 'lxc'}))
-      pve.stub(BackupRestoreService).plan.callsFake(() => okAsync({apply}) as never)
-      pve.stub(GuestRepository).status.callsFake(() => okAsync('running'))
-      pve.stub(ContainerShellService).run.callsFake(() => okAsync({exitCode: 0, output}))
-      const container = (await restoreInSandbox(pve))._unsafeUnwrap()
-      const startedMs = pve.clock.now()
-      const failed = (await container.watch(new AbortController().signal))._unsafeUnwrapErr()
-      expect(isNotTestable(failed)).to.equal(!hasFailed)
-      expect(pve.clock.now() - startedMs).to.equal(seconds * 1000)
-    })
-  }
-
-  it('a failed restore of a test guest names the setting that helps', async () => {
-    const {pve} = setUp()
-    const restore = pve.stub(BackupRestoreService)
-    for (const [details, setting] of [
-      [{reason: 'storage-full'}, 'restore_testing.storage'],
-      [{field: 'vmids'}, 'restore_testing.vmid_range'],
-      [{rejected: [{lacks: 'memory'}, {lacks: 'vmids'}]}, 'restore_testing.vmid_range'],
-      [{rejected: [{lacks: 'memory'}]}, 'the usual'],
-    ] as const) {
-      restore.plan.callsFake(() => errAsync(failure('no-capacity', 'full', {hint: 'the usual', details})) as never)
-      expect((await restoreInSandbox(pve))._unsafeUnwrapErr().hint).to.contain(setting)
-    }
   })
 
   it('a test guest loses the devices of its node, and is not started with any other connection', async () => {
@@ -272,8 +198,8 @@ describe('test guests', () => {
     expect(did).to.deep.equal([])
   })
 
-  it('a failed restore into the sandbox deletes its incomplete guest, and no other', async () => {
-    const {did, pve} = setUp()
+  it('a failed restore deletes its incomplete test guest, and no other', async () => {
+    const {did, guests, pve} = setUp()
     const restore = pve.stub(BackupRestoreService)
     pve.stub(TaskRepository).list.returns(okAsync([{upid: 'ours', type: 'qmrestore', state: 'failed'}] as never))
     pve.stub(DeleteService).unreferenced.resolves([])
@@ -283,7 +209,8 @@ describe('test guests', () => {
     ]) {
       const apply = () => errAsync(failure('task-failed', 'no space', {details, upid: 'ours'}))
       restore.plan.callsFake(() => okAsync(makePlan({preview: {}, apply})) as never)
-      expect((await restoreInSandbox(pve))._unsafeUnwrapErr().message).to.equal('no space')
+      const plan = (await guests.plan({run: 'r1', name: 'db', volume: 'nas:backup/x'}))._unsafeUnwrap()
+      expect((await plan.restore())._unsafeUnwrapErr().message).to.equal('no space')
     }
 
     expect(did).to.deep.equal(['delete 900'])

@@ -1,0 +1,36 @@
+import {EXIT_CODES, failureDocument} from '../../../domain/failure.js'
+import {oneLine} from '../../../domain/text/lines.js'
+import type {TargetResult} from '../../../services/operation/fan-out.js'
+import {verdictOfFailure, withoutVerdict} from '../../backup/catalog/test-outcome.js'
+import type {RestoreTestResult} from '../../restore/restore-tests/runs.js'
+import type {RunReport} from '../command.js'
+import {RESTORE_TESTS} from './runs.js'
+
+/** Returns the text, the JSON document and the exit code of restore tests, by the rules of `backup test`. */
+export function testsReport(tested: readonly TargetResult<RestoreTestResult>[]): RunReport {
+  const results = tested.map((test) => {
+    if (test.ok) return {target: test.target, ok: true, ...test.value}
+    const {error, target} = test
+    const reason = withoutVerdict(error.message)
+    return {target, ok: false, result: verdictOfFailure(error), reason, ...failureDocument(error)}
+  })
+  const count = (wanted: string): number => results.filter(({result}) => result === wanted).length
+  const summary = {
+    ok: results.filter(({ok}) => ok).length,
+    failed: count('failed'),
+    unconfirmed: count('unconfirmed'),
+    skipped: count('skipped'),
+  }
+  const lines = tested.map((test) => {
+    if (test.ok) return RESTORE_TESTS.done(test.value)
+    const {hint, message} = test.error
+    const line = oneLine(`${test.target}: ${verdictOfFailure(test.error)}: ${withoutVerdict(message)}`)
+    return hint === undefined ? line : `${line}\n  ${oneLine(hint)}`
+  })
+  const otherwise = summary.ok < results.length ? EXIT_CODES.partial : 0
+  return {
+    value: {results, summary},
+    text: lines.join('\n') || RESTORE_TESTS.nothing,
+    exitCode: summary.failed > 0 ? EXIT_CODES['check-failed'] : otherwise,
+  }
+}

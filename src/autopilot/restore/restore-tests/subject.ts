@@ -1,0 +1,53 @@
+import {ok, safeTry} from 'neverthrow'
+import {isInFuture} from '../../../domain/time/clock.js'
+import type {Autopilot} from '../../core/autopilot.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
+import {copyTargets, primaryTarget, type Target} from '../../core/settings/target.js'
+import type {Backup} from '../../core/state/catalog-records.js'
+import {isNewer} from '../../backup/catalog/selection.js'
+import {testHistory} from '../../backup/catalog/test-outcome.js'
+import {chooseBackup, knownBackups} from '../../backup/lookup.js'
+
+/** Every fourth restore test of a service uses a copy destination instead of the primary one. */
+const COPY_INTERVAL = 4
+
+/**
+ * Chooses the backup for a service's nth restore test: the newest one, even if it is damaged. Some tests use a copy of
+ * it, and these rotate through the copy destinations. Returns the failures of `chooseBackup`.
+ */
+export function backupToTest(autopilot: Autopilot, service: ServiceSettings, number: number): Async<Backup> {
+  return safeTry(async function* () {
+    const usable = await chooseBackup(autopilot, service, {})
+    const newest = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
+      .filter(({time}) => !isInFuture(time, autopilot.timing.now()))
+      .sort((a, b) => b.time - a.time)[0]
+    if (newest?.state === 'damaged' && !(usable.isOk() && isNewer(usable.value, newest))) return ok(newest)
+    const backup = yield* usable
+    if (newest !== undefined && isNewer(newest, backup)) return ok(newest)
+
+    const hasFailed = testHistory(autopilot, service).current?.result === 'failed'
+    const targets = number % COPY_INTERVAL === 0 && !hasFailed ? await testableCopies(autopilot, service) : []
+    const target = targets[(number / COPY_INTERVAL) % targets.length]
+    const copy = target && (await chooseBackup(autopilot, service, {from: target.destination.name}))
+    return copy?.isOk() === true && !isNewer(backup, copy.value) ? copy : ok(backup)
+  })
+}
+
+/**
+ * Returns the copy destinations that can be used for restore tests. For a guest, it skips any destination from which
+ * the backup would first have to be uploaded to the hypervisor.
+ */
+async function testableCopies({drivers, settings}: Autopilot, service: ServiceSettings): Promise<Target[]> {
+  const targets = copyTargets(settings, [service])
+  const source = drivers.source(service)
+  const sandbox = source.tester ?? source.sandbox
+  if (sandbox === undefined) return targets
+  const testable: Target[] = []
+  for (const target of targets) {
+    const destination = await drivers.destination(target)
+    if (destination.isOk() && destination.value.accepts.includes(sandbox.form)) testable.push(target)
+  }
+
+  return testable
+}

@@ -59,6 +59,7 @@ const EVENT_MEANINGS = {
   channel_failed: 'A notification channel cannot deliver notifications.',
   restore_test_success: 'A restore test passed.',
   restore_test_failed: 'A restore test failed.',
+  restore_test_overdue: 'No backup of a service was tested for two periods.',
 }
 
 /** Returns the keys that all types share, then one subsection per type. */

@@ -3,7 +3,9 @@ import {daysUntilFull, type StoragePoint} from './forecast.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import type {Guest} from '../../domain/guest.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import {TaskRepository} from '../../repositories/node/tasks.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {within} from '../../services/operation/within.js'
 import {Service} from '../../services/service.js'
@@ -16,6 +18,8 @@ export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {
   readonly storages: readonly GrowingStorage[]
   /** Unavailable storages of nodes that are online. */
   readonly unavailable: readonly NodeStorage[]
+  /** The VMIDs of the guests that are off while a backup of them is running, as in stop mode. */
+  readonly stoppedForBackup?: readonly number[]
 }
 
 export interface GrowingStorage extends NodeStorage {
@@ -47,15 +51,28 @@ export class ClusterHealth extends Service {
           (entry) => !entry.shared || usable.find(({storage}) => storage === entry.storage) === entry,
         )
         return ResultAsync.fromSafePromise(
-          Promise.all(distinct.map((entry) => this.withForecast(entry, minUsage))),
-        ).map((storages) => ({
+          Promise.all([
+            Promise.all(distinct.map((entry) => this.withForecast(entry, minUsage))),
+            this.stoppedForBackup(resources.guests),
+          ]),
+        ).map(([storages, stoppedForBackup]) => ({
           ...resources,
           storages,
           unavailable,
+          stoppedForBackup,
           quorate: cluster?.quorate ?? true,
         }))
       },
     )
+  }
+
+  /** The lock alone is no proof: a crash during a backup leaves it behind, and the guest then cannot start. */
+  private async stoppedForBackup(guests: readonly Guest[]): Promise<number[]> {
+    const locked = guests.filter(({lock, status}) => lock === 'backup' && status !== 'running')
+    if (locked.length === 0) return []
+    const tasks = await this.pve.repository(TaskRepository).recent().unwrapOr([])
+    const busyNodes = tasks.filter(({state, type}) => type === 'vzdump' && state === 'running').map(({node}) => node)
+    return locked.filter(({node}) => busyNodes.includes(node)).map(({vmid}) => vmid)
   }
 
   /**

@@ -16,7 +16,7 @@ import {isNameUnknown} from '../core/settings/known-guest.js'
 import {guestSelector, type ServiceChecks} from '../core/settings/settings.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestLabel} from '../../domain/guest.js'
+import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {Clock} from '../../domain/time/clock.js'
 import {resolveGuest} from '../../services/lookup/guests.js'
 import {ClusterWatch, type ClusterFacts} from './cluster-health.js'
@@ -314,8 +314,7 @@ export class Monitor {
     // If the cluster is unreachable, the guest's state is unknown, so rely on the service's other health checks.
     const isKnown = context.cluster?.isOk() === true || checks.length === 0
     const {clusterAt: at = this.autopilot.timing.now()} = context
-    if (guestHealth?.problem !== undefined && isKnown)
-      return {...service, dependsOn: needed, at, problem: guestHealth.problem}
+    if (guestHealth?.problem !== undefined && isKnown) return {...service, ...guestHealth, dependsOn: needed, at}
     const probed = await this.probeAll(checks, needed, context)
     return {...service, ...probed, ...(checks.length === 0 && {at})}
   }
@@ -446,7 +445,7 @@ function guestState(
   guest: NonNullable<ServiceChecks['guest']>,
   name: string,
   cluster: Result<ClusterFacts, Failure>,
-): Pick<Observation, 'dependsOn' | 'problem'> {
+): Pick<Observation, 'dependsOn' | 'isExpected' | 'problem'> {
   const [type, selector] = guestSelector({name, ...guest})
   const guests = cluster.map((facts) => facts.guests)
   return guests
@@ -454,9 +453,7 @@ function guestState(
     .match(
       (guest) => ({
         dependsOn: [monitored('node', guest.node)],
-        ...(guest.status === 'unknown'
-          ? {problem: `the state of ${guestLabel(guest)} is unknown, because node ${guest.node} does not report it`}
-          : guest.status !== 'running' && {problem: `${guestLabel(guest)} is ${guest.status}`}),
+        ...statusProblem(guest, cluster.unwrapOr(undefined)?.stoppedForBackup),
       }),
       ({message}) => {
         // A few minutes after a node fails, Proxmox VE lists its guests without their names. A guest that was not found
@@ -469,4 +466,16 @@ function guestState(
           : {dependsOn: nameless.map(({node}) => monitored('node', node)), problem: `the state of ${name} is unknown`}
       },
     )
+}
+
+function statusProblem(
+  guest: Guest,
+  stoppedForBackup: readonly number[] = [],
+): Pick<Observation, 'isExpected' | 'problem'> {
+  const label = guestLabel(guest)
+  if (guest.status === 'running') return {}
+  if (guest.status === 'unknown')
+    return {problem: `the state of ${label} is unknown, because node ${guest.node} does not report it`}
+  if (stoppedForBackup.includes(guest.vmid)) return {problem: `${label} is stopped for its backup`, isExpected: true}
+  return {problem: `${label} is ${guest.status}`}
 }

@@ -20,8 +20,12 @@ export interface Observation extends Monitored {
   readonly at: number
   /** Why the health check failed. Absent if it passed. */
   readonly problem?: string
+  /** True if the problem is part of normal operation, and so counts as maintenance. */
+  readonly isExpected?: boolean
   readonly responseMs?: number
 }
+
+type RootCause = Monitored & Pick<Observation, 'isExpected'>
 
 export interface HealthRules {
   readonly failureThreshold: number
@@ -67,11 +71,11 @@ export function evaluateHealth(
    * Follows the chain of failed dependencies to the root cause of an outage. If all dependencies are healthy, the
    * failed service or node is itself the cause.
    */
-  const rootOf = (failed: Monitored): Monitored => {
+  const rootOf = (failed: Monitored): RootCause => {
     const result = results.get(failed.name)
     if (result === undefined) return before.get(failed.name)?.cause ?? failed
     const broken = result.dependsOn.find((dependency) => fails(dependency))
-    return broken === undefined ? failed : rootOf(broken)
+    return broken === undefined ? result : rootOf(broken)
   }
 
   const health = observed.map((observation): Health => {
@@ -140,7 +144,7 @@ function changeOf(
 function next(
   observation: Observation,
   last: Health | undefined,
-  root: Monitored,
+  root: RootCause,
   rules: HealthRules,
 ): Pick<Health, 'count' | 'state'> {
   const {name, problem} = observation
@@ -152,7 +156,8 @@ function next(
   if (problem === undefined) return {state: 'up', count: 0}
   // Do not count failed health checks during maintenance or while a dependency is down. This gives the service time to
   // start afterwards.
-  if (rules.inMaintenance(observation) || rules.inMaintenance(root)) return {state: 'maintenance', count: 0}
+  if (root.isExpected || rules.inMaintenance(observation) || rules.inMaintenance(root))
+    return {state: 'maintenance', count: 0}
   if (root.name !== name) return {state: 'unreachable', count: 0}
   if (last?.state === 'unknown' && isUnchecked(observation)) return {state: 'unknown', count: 0}
   const count = (last?.state === 'failing' ? last.count : 0) + 1

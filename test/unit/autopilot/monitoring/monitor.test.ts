@@ -244,6 +244,15 @@ describe('monitoring', () => {
     ])
   })
 
+  it('a guest that is stopped for its backup is down only if it stays off afterwards', async () => {
+    const db = service('db', {guest: {type: 'vm'}})
+    lab.set(({guests}) => ({guests: [{...guests[0]!, status: 'stopped', lock: 'backup'}], stoppedForBackup: [100]}))
+    expect(await lab.check(db)).to.include({db: 'maintenance'})
+    expect(lab.reported).to.deep.equal([])
+    lab.set(() => ({stoppedForBackup: []}))
+    expect(await lab.check(db)).to.include({db: 'down'})
+  })
+
   it('reports stopped guests without trying them, and asks them if the cluster does not answer', async () => {
     const guests = ['db', 'web'].map((name) => service(name, {guest: {type: 'vm'}}))
     lab.set(({guests: [db, web]}) => ({guests: [{...db!, status: 'stopped'}, web!]}))

@@ -11,9 +11,13 @@ import {type KnownGuest} from '../../core/settings/known-guest.js'
 
 const MAX_TASKS = 1000
 
+/** Ends the default name of a guest that `autopilot restore` has restored beside its original. */
+export const RESTORED_SUFFIX = '-restored'
+
 /**
  * Removes the temporary guests of restore tests from a list of guests. A test tag alone is not enough to remove a
- * guest, because another user could put that tag on a real one.
+ * guest, because another user could put that tag on a real one. Also removes a restored copy, until the user renames it
+ * or connects its network.
  * @param vmids the VMID range reserved for test guests
  * @param backedUp guests that already have backups; these are never removed
  */
@@ -27,7 +31,8 @@ export async function withoutTestGuests(
     const {lock, tags, type, vmid} = guest
     const isReserved = vmid >= vmids.first && vmid <= vmids.last
     const isTagged = testRunOf(tags) !== undefined
-    if (!isReserved && !isTagged && lock !== 'create') return false
+    const isCopy = guest.name?.endsWith(RESTORED_SUFFIX) === true
+    if (!isReserved && !isTagged && !isCopy && lock !== 'create') return false
 
     const known = backedUp.filter((entry) => entry.vmid === vmid && entry.type === type)
     const read = await pve.repository(GuestRepository).config(guest)
@@ -38,7 +43,8 @@ export async function withoutTestGuests(
     // harmless, because such a guest has nothing to back up.
     const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
     if (isEmpty && (isReserved || lock === 'create')) return true
-    return isTagged && !isOnline(config) && (isReserved || (await wasRestored(pve, guest)))
+    if (isOnline(config)) return false
+    return (isTagged && isReserved) || ((isTagged || isCopy) && (await wasRestored(pve, guest)))
   }
 
   const others: Guest[] = []

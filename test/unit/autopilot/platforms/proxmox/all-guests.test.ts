@@ -82,6 +82,15 @@ describe('the guests of the cluster as services', () => {
     expect(await refresh()).to.deep.equal([])
   })
 
+  it('a restored copy becomes a service only when its network is connected', async () => {
+    const isolated = {scsi0: 'nas:1', net0: 'virtio,bridge=vmbr0,link_down=1'}
+    config = {100: isolated, 500: isolated}
+    guests = [guest(100, 'never-restored'), guest(500, 'web-restored')]
+    expect(await refresh()).to.deep.equal(['never-restored'])
+    config = {...config, 500: {...isolated, net0: 'virtio,bridge=vmbr0'}}
+    expect(await refresh()).to.deep.equal(['never-restored', 'web-restored'])
+  })
+
   it('tags and names do not hide a real guest', async () => {
     const tags = ['homelab-test', 'run-1']
     const disk = {scsi0: 'nas:1'}

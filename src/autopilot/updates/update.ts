@@ -141,7 +141,9 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (updater.isOk()) await this.deleteExpiredRollbackPoints(updater.value)
   }
 
-  protected notice(result: Result<UpdateResult, Failure>): Notice | undefined {
+  protected notice(result: Result<UpdateResult, Failure>, _name: string, options?: UpdateOptions): Notice | undefined {
+    // Nothing has changed, and the user who started the update sees the reason.
+    if (result.isErr() && result.error.kind === 'refused' && options?.isScheduled !== true) return undefined
     return result.match(
       ({updates, warnings = []}): Notice | undefined =>
         updates.length === 0

@@ -71,7 +71,11 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   /** Looks up the services or nodes of a recorded run by their names. */
   protected abstract targets(names: readonly string[]): Result<readonly Target[], Failure>
 
-  protected abstract notice(result: Result<ResultOf<Kind>, Failure>, name: string): Notice | undefined
+  protected abstract notice(
+    result: Result<ResultOf<Kind>, Failure>,
+    name: string,
+    options?: Options,
+  ): Notice | undefined
 
   async start(targets: readonly Target[], options: Options): Promise<RunResult<ResultOf<Kind>>> {
     return this.executeRun(this.plan(targets), targets, options)
@@ -262,7 +266,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     }
     const worked = await this.work(run, target, {...options, onPhase}, before as Step<Kind>)
     const result = worked.mapErr((failed) => (options.signal.aborted ? this.interrupted(name, failed) : failed))
-    const notice = this.notice(result, name)
+    const notice = this.notice(result, name, options)
     const topic = TOPICS[this.kind]
     let outcome: Outcome = 'ok'
     state.transaction(() => {

@@ -318,6 +318,13 @@ describe('updates', () => {
     expect(shop.kept).to.deep.equal([])
   })
 
+  it('a refused update sends an alert only if it was scheduled', async () => {
+    const checks = {name: 'shop', dependsOn: [], checks: []}
+    autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {checkOnce: async () => 'port 80 is closed'})
+    expect([await run(), told]).to.deep.equal(['refused', []])
+    expect([await run(true), told]).to.deep.equal(['refused', ['update_failed']])
+  })
+
   it('an update requires a healthy service', async () => {
     const checks = {name: 'shop', dependsOn: [], checks: []}
     autopilot = open({monitoring: {services: [checks]}}).with(Monitor, {checkOnce: async () => 'port 80 is closed'})

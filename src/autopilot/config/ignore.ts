@@ -4,6 +4,7 @@ import type {AppEnvironment} from '../../config/locations.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {adviceFor, canAcknowledge} from '../backup/catalog/findings.js'
+import {pathOfSubject} from '../backup/changes/wording.js'
 import {acknowledge} from '../backup/findings.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Async} from '../core/drivers/payload.js'
@@ -80,10 +81,16 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
     entry,
     line: `${setting}: ${inline([entry])}`,
     isListed: listed?.includes(entry) === true,
-    effect: isVolatile
-      ? `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up, but not checked for changes during a backup.`
-      : `The absence of ${inline(subject)} from the backups of ${service.name} will no longer be reported.`,
+    effect: effectOf(finding, setting, subject),
   })
+}
+
+function effectOf(finding: Finding, setting: IgnoreRule['setting'], subject: string): string {
+  if (setting === 'volatile')
+    return `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up, but not checked for changes during a backup.`
+  return finding.kind === 'component-empty'
+    ? `The present contents of ${inline(pathOfSubject(subject))} will be accepted. If it is emptied or replaced again, that will be reported.`
+    : `The absence of ${inline(subject)} from the backups of ${finding.service} will no longer be reported.`
 }
 
 /**

@@ -95,6 +95,7 @@ function continued(finding: Finding, context: ComponentContext): FindingDraft | 
     return hasVanished && hold !== undefined ? missingFinding(name, hold, context) : undefined
   }
 
+  if (finding.kind === 'component-empty' && notBackedUp.includes(finding.subject)) return undefined
   if (finding.kind === 'component-excluded')
     return component?.leftOut !== undefined && !component.isIntended ? finding : undefined
 
@@ -106,7 +107,6 @@ function continued(finding: Finding, context: ComponentContext): FindingDraft | 
   }
 
   if (finding.kind === 'component-missing' && finding.severity === 'notice') return undefined
-  if (notBackedUp.includes(name)) return undefined
   if (hold === undefined)
     return component.files === 0 && !component.mayBeEmpty && !isSkipped(name) ? finding : undefined
   const reference = isRestored ? previous : earlier.find(({run}) => run === hold.run)
@@ -151,12 +151,13 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
 function emptyFinding(component: Component, context: ComponentContext): FindingDraft | undefined {
   const {name, files, mayBeEmpty} = component
   const {isSkipped, notBackedUp, open, previous} = context
-  if (files === undefined || notBackedUp.includes(name)) return undefined
+  if (files === undefined) return undefined
   // The directory has just come back, so it rightly differs from the previous backup.
   if (open.some((finding) => finding.kind === 'component-empty' && componentOf(finding) === name)) return undefined
   const before = componentIn(previous, name)
   if (previous !== undefined && before !== undefined && before.leftOut === undefined && before.problem === undefined)
     return isReplaced(component, previous, context) ? replacedFinding(component, previous, context) : undefined
+  if (notBackedUp.includes(name)) return undefined
   if (files > 0 || mayBeEmpty || isSkipped(name) || (previous !== undefined && previous.components === undefined))
     return undefined
   return {
@@ -212,7 +213,8 @@ function replacedFinding(
     message: `${quotedPath(name)} ${what}`,
     nextStep: retryStep('Mount its disk, or restore its data', context),
     holds: [holdOf(reference)],
-    ignore: {setting: 'not_backed_up', subject: name},
+    // The entry names this event, so that it cannot hide an unmounted disk later.
+    ignore: {setting: 'not_backed_up', subject: subjectSince(name, reference)},
   }
 }
 

@@ -464,9 +464,16 @@ describe('inspection of components', () => {
     service.acknowledge()
     service.nights(2)
     expect(kinds(service)).to.deep.equal(['component-empty problem'])
-    service.notBackedUp = ['/photos']
+    service.notBackedUp = service.open.map(({ignore}) => ignore!.subject)
     service.backUp()
     expect(kinds(service)).to.deep.equal(['files-lost notice'])
+  })
+
+  it('not_backed_up does not hide that a folder with files has become an empty mount point', () => {
+    const service = twoDisks()
+    service.notBackedUp = ['/photos']
+    service.nights(3, () => unmount(service))
+    expect(kinds(service)).to.deep.equal(['component-empty problem'])
   })
 
   it('an unmounted disk is a problem even if its files are volatile', () => {

@@ -1,7 +1,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result, type ResultAsync} from 'neverthrow'
-import {isMap, type Document, type YAMLMap} from 'yaml'
+import {isMap, isSeq, type Document, type YAMLMap} from 'yaml'
 
 import {fail, failure, type Failure} from '../domain/failure.js'
 import {closest} from '../domain/text/suggest.js'
@@ -138,6 +138,22 @@ export function saveNodeDefaults(
 ): ResultAsync<void, Failure> {
   return editConfiguration(file, environment, (document) => {
     for (const [key, value] of Object.entries(defaults)) document.setIn(['contexts', name, 'nodes', node, key], value)
+    return ok()
+  })
+}
+
+/** Adds the entries that are missing to `audit.ignore` of a context. Fails like `editConfiguration`. */
+export function addAuditIgnore(
+  environment: AppEnvironment,
+  {file, name}: {readonly file: string; readonly name: string},
+  entries: readonly string[],
+): ResultAsync<void, Failure> {
+  const keys = ['contexts', name, 'audit', 'ignore']
+  return editConfiguration(file, environment, (document) => {
+    const present = document.getIn(keys)
+    const list = isSeq(present) ? present : document.createNode([])
+    for (const entry of entries) if (!list.toJSON().includes(entry)) list.add(entry)
+    document.setIn(keys, list)
     return ok()
   })
 }

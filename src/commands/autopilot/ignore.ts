@@ -2,16 +2,22 @@ import {Args} from '@oclif/core'
 
 import {canAcknowledge} from '../../autopilot/backup/catalog/findings.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {inline} from '../../autopilot/config/draft.js'
+import {applyAuditIgnore, planAuditIgnore} from '../../autopilot/config/ignore-audit.js'
 import {applyIgnore, planIgnore, previewIgnore} from '../../autopilot/config/ignore.js'
+import type {Autopilot} from '../../autopilot/core/autopilot.js'
+import type {Finding} from '../../autopilot/core/state/catalog-records.js'
 import type {Typed} from '../../cli/ask-missing.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
 import type {Question} from '../../cli/terminal/questions.js'
+import {fail} from '../../domain/failure.js'
 
 export default class AutopilotIgnore extends AutopilotCommand {
   static override summary = 'Declare the cause of a finding intended, in the config file.'
   static override description = [
     'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. A notice is then acknowledged, and a problem ends with the next backup.',
+    'A finding of the backup audit goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
     'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`. A deployed autopilot only prints the entry for you to add.',
   ].join('\n\n')
   static override examples = [
@@ -37,7 +43,9 @@ export default class AutopilotIgnore extends AutopilotCommand {
   protected override async questions({args, flags}: Typed): Promise<readonly Question[]> {
     const isAnswered = flags['path'] !== undefined || flags['yes'] === true
     if (isAnswered || typeof args['id'] !== 'string' || this.deploymentRecord() !== undefined) return []
-    const {choices, subject} = this.unwrap(planIgnore(await this.open(), args['id']))
+    const autopilot = await this.open()
+    if (auditFinding(autopilot, args['id']) !== undefined) return []
+    const {choices, subject} = this.unwrap(planIgnore(autopilot, args['id']))
     if (choices.length === 1) return []
     const folders = choices.map((folder) => ({value: folder, text: folder}))
     return [{key: '--path', ask: 'Folder to ignore:', choices: () => folders, usual: () => subject}]
@@ -46,6 +54,8 @@ export default class AutopilotIgnore extends AutopilotCommand {
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotIgnore)
     const autopilot = await this.open()
+    const audited = auditFinding(autopilot, args.id)
+    if (audited !== undefined) return this.ignoreAudited(autopilot, audited)
     const plan = this.unwrap(planIgnore(autopilot, args.id, flags.path))
     const {effect, entry, finding, isListed, line, service, setting} = plan
     const {file} = await this.unwrap(previewIgnore(autopilot, plan, this.environment))
@@ -75,4 +85,35 @@ export default class AutopilotIgnore extends AutopilotCommand {
       {text: [...(wasShown ? ['saved the entry'] : describe('added')), outcome].join('\n'), nameKey: 'id'},
     )
   }
+
+  private async ignoreAudited(autopilot: Autopilot, finding: Finding): Promise<object> {
+    const {flags} = await this.parse(AutopilotIgnore)
+    if (flags.path !== undefined) this.unwrap(fail('usage', `--path: finding ${finding.id} is not about a folder`))
+    const context = this.unwrap(await this.clusterContext(autopilot.settings))
+    const plan = this.unwrap(await planAuditIgnore(autopilot, finding, context))
+    const {file, name} = plan.context
+    const describe = (verb: string): string =>
+      [
+        `${verb} to audit.ignore of the context ${name} in ${file}:`,
+        ...plan.entries.map((entry) => `  ${inline(entry)}`),
+        'Another guest or another reason will still be reported.',
+      ].join('\n')
+    const result = {id: finding.id, context: name, file, setting: 'audit.ignore', entries: plan.entries}
+    if (flags['dry-run'])
+      return this.present({...result, changed: false, dryRun: true}, {text: describe('would add'), nameKey: 'id'})
+
+    const wasShown = this.prompt.possible && !flags.yes
+    if (wasShown) {
+      this.note(describe('would add'))
+      await confirm(this, 'Save these entries?', flags)
+    }
+
+    await this.unwrap(applyAuditIgnore(autopilot, plan, this.environment))
+    const text = `${wasShown ? 'saved the entries' : describe('added')}\nclosed ${finding.id}`
+    return this.present({...result, changed: true}, {text, nameKey: 'id'})
+  }
+}
+
+function auditFinding({catalog}: Autopilot, id: string): Finding | undefined {
+  return catalog.findings().find((finding) => finding.id === id && finding.audit !== undefined)
 }

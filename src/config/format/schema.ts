@@ -64,7 +64,10 @@ const defaults = z.strictObject(creation)
 const nodes = z.record(z.string(), defaults)
 
 const audit = {
-  ignore: optional(z.array(z.string()), 'Findings that are intended, each as `CODE` or `CODE:GUEST`.'),
+  ignore: optional(
+    z.array(z.string()),
+    'Findings that are intended, each as `CODE`, `CODE:GUEST` or `CODE:GUEST:REASON`.',
+  ),
 }
 
 const placement = {

@@ -1,17 +1,20 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import {findGuestsByName, type Guest} from '../guest.js'
+import {findGuestsByName} from '../guest.js'
 import {closest} from '../text/suggest.js'
 import {AUDIT_CODES, type AuditCode} from './codes.js'
+import type {Fault} from './finding.js'
 
 /** Declares a finding as intended. */
 export interface IgnoreRule {
   readonly code: AuditCode
   /** A name or VMID. Absent for all guests. */
-  readonly guest?: string
+  readonly guest?: string | undefined
+  /** The exact reason of the fault. Absent for any reason. */
+  readonly reason?: string
 }
 
-/** Parses `CODE` or `CODE:GUEST`. Fails with `usage` for an unknown code or an empty guest. */
+/** Parses `CODE`, `CODE:GUEST` or `CODE:[GUEST]:REASON`. Fails with `usage` for an unknown code or an empty part. */
 export function parseIgnoreRule(text: string): Result<IgnoreRule, Failure> {
   const [word = '', guest, ...rest] = text.split(':')
   const code = AUDIT_CODES.find((known) => known === word)
@@ -22,12 +25,23 @@ export function parseIgnoreRule(text: string): Result<IgnoreRule, Failure> {
     return fail('usage', `cannot ignore "${text}": "${word}" is not the code of a finding`, {hint, details})
   }
 
+  const reason = rest.join(':')
+  if (reason !== '') return ok(guest === '' ? {code, reason} : {code, guest, reason})
   if (guest === '' || rest.length > 0)
     return fail('usage', `cannot ignore "${text}"`, {hint: `Write ${code} or ${code}:GUEST`, details})
   return ok(guest === undefined ? {code} : {code, guest})
 }
 
-export function isIgnored(rules: readonly IgnoreRule[], code: AuditCode, guest: Guest | undefined): boolean {
+/** The reverse of `parseIgnoreRule`. */
+export function ignoreRuleText({code, guest, reason}: IgnoreRule): string {
+  if (reason !== undefined) return `${code}:${guest ?? ''}:${reason}`
+  return guest === undefined ? code : `${code}:${guest}`
+}
+
+export function isIgnored(rules: readonly IgnoreRule[], {code, guest, reason}: Fault): boolean {
   const isGuest = (word: string) => guest !== undefined && findGuestsByName([guest], word).length > 0
-  return rules.some((rule) => rule.code === code && (rule.guest === undefined || isGuest(rule.guest)))
+  return rules.some(
+    (rule) =>
+      rule.code === code && (rule.reason ?? reason) === reason && (rule.guest === undefined || isGuest(rule.guest)),
+  )
 }

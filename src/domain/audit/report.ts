@@ -68,7 +68,7 @@ export function auditFaults(facts: AuditFacts, {isSelection, maxAgeMs, tests = [
 export function auditReport(facts: AuditFacts, options: AuditOptions = {}): AuditReport {
   const {ignore = [], tests = []} = options
   const faults = auditFaults(facts, options)
-  const isSilenced = ({code, guest}: Fault) => isIgnored(ignore, code, guest)
+  const isSilenced = (fault: Fault) => isIgnored(ignore, fault)
   const findings = findingsOf(
     faults.filter((fault) => !isSilenced(fault)),
     facts.guests,

@@ -99,6 +99,27 @@ describe('autopilot ignore', () => {
     expect(catalog.openFindings()).to.have.length(1)
   })
 
+  it('ignore adds the guests and the reason of an audit finding to the context, but refuses a failing job', async () => {
+    const contexts = path.join(home, 'config.yaml')
+    fs.writeFileSync(contexts, 'currentContext: lab\ncontexts:\n  lab: {endpoints: [https://127.0.0.1:1]}\n', {
+      mode: 0o600,
+    })
+    const fault = {code: 'disk-excluded', reason: 'scsi1: left out', severity: 'warning', stopsBackups: false} as const
+    const audit = {code: fault.code, faults: [{...fault, vmid: 101}]}
+    const finding = {...NOTICE, service: '', kind: 'audit', severity: 'warning'} as const
+    catalog.forgetFinding(NOTICE)
+    catalog.saveFinding({...finding, audit: {...audit, job: 'nightly'}})
+    expect((await ignore()).exitCode).to.equal(EXIT_CODES.refused)
+
+    catalog.saveFinding({...finding, audit})
+    const {exitCode, stderr} = await ignore()
+    expect(exitCode, stderr).to.equal(0)
+    expect(parse(fs.readFileSync(contexts, 'utf8')).contexts.lab.audit).to.deep.equal({
+      ignore: ['disk-excluded:101:scsi1: left out'],
+    })
+    expect(catalog.openFindings()).to.deep.equal([])
+  })
+
   it('ignore refuses a finding that no setting applies to, and gives its next step', async () => {
     const {ignore: _, ...finding} = NOTICE
     catalog.saveFinding(finding)

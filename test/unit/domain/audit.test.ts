@@ -329,6 +329,8 @@ describe('the rules of the backup audit', () => {
     'no-job': ['ok', 'ok'],
     'no-job:web': ['ok', 'problem'],
     'no-job:101': ['problem', 'ok'],
+    'no-job:101:not in any backup job': ['problem', 'ok'],
+    'no-job:101:another reason': ['problem', 'problem'],
     'same-node': ['problem', 'problem'],
   })) {
     it(`ignores ${rule}`, () => {
@@ -341,7 +343,7 @@ describe('the rules of the backup audit', () => {
 
   it('rejects an invalid ignore rule', () => {
     expect(parseIgnoreRule('no-jobs')._unsafeUnwrapErr().hint).to.contain('no-job?')
-    for (const rule of ['', 'no-job:', 'no-job:a:b'])
+    for (const rule of ['', 'no-job:', 'no-job:a:'])
       expect(parseIgnoreRule(rule)._unsafeUnwrapErr().kind).to.equal('usage')
   })
 

@@ -46,7 +46,7 @@ export function recordAudit(
     return facts.jobs === undefined || unchecked.has(guest?.vmid) || undecided.has(job)
   }
   const kept = recorded.flatMap((finding) => recordedFaults(finding, facts)).filter(isHidden)
-  const faults = [...found, ...kept].filter(({code, guest}) => !isIgnored(ignore, code, guest))
+  const faults = [...found, ...kept].filter((fault) => !isIgnored(ignore, fault))
   const drafts = [...groupBy(faults, causeOf)].map(([cause, group]) => draftOf(autopilot, cause, group, facts))
 
   const changes = reconcile(recorded, {service: ALL_SERVICES, kinds: ['audit']}, drafts, timing.now())

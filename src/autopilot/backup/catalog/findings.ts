@@ -77,14 +77,18 @@ export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {
   return kind === 'files-corrupted' || kind === 'files-lost' || kind === 'rows-lost'
 }
 
+/** True for a finding of the audit that can be intended. A failing job, or a service without backups, cannot. */
+export function isIgnorableAudit({audit}: Finding): boolean {
+  return audit !== undefined && audit.job === undefined && !audit.faults.some(({stopsBackups}) => stopsBackups)
+}
+
 /** Returns the lines that tell the user what to do about a reported problem. */
 export function adviceFor(finding: Finding): string[] {
   const {audit, holds = [], id, ignore, kind, nextStep} = finding
   // Ignoring the audit's code would not help here, because the service would still lack backups.
   if (audit?.job === undefined && audit?.faults.some(({stopsBackups}) => stopsBackups))
     return [nextStep, 'If a guest needs no backups, add it to except in the config file, or set backup: false for it']
-  if (audit !== undefined && audit.job === undefined)
-    return [nextStep, `If this is intended, add ${audit.code} or ${audit.code}:GUEST to audit.ignore of the context`]
+  if (isIgnorableAudit(finding)) return [nextStep, `If this is intended: homelab autopilot ignore ${id}`]
   const held = holds.length === 0 ? [] : ['The last backup before this change is held (kept from deletion)']
   const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const ack = canAcknowledge(finding) ? [`${purpose}: homelab autopilot ack ${id}`] : []

@@ -9,6 +9,7 @@ import {sourceOf} from '../../../config/format/settings-of.js'
 import {secretsFolder, userFile, type AppEnvironment} from '../../../config/locations.js'
 import {resolveSecret} from '../../../config/resolve-secret.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {ignoreRuleText} from '../../../domain/audit/ignore.js'
 import {secretCommandEnvironment} from '../../core/programs/environment.js'
 import {isWithin} from '../../core/programs/paths.js'
 import {realPath} from '../../platforms/files/backup-folders.js'
@@ -111,7 +112,7 @@ export function loginFiles(
   environment: AppEnvironment,
 ): readonly DeployedFile[] {
   const {identityFile: _, ...hosts} = ssh ?? {}
-  const ignore = auditIgnore.map(({code, guest}) => (guest === undefined ? code : `${code}:${guest}`))
+  const ignore = auditIgnore.map((rule) => ignoreRuleText(rule))
   const context = {
     endpoints: [...endpoints],
     ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),

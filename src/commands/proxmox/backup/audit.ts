@@ -17,7 +17,7 @@ export default class BackupAudit extends BaseCommand<AuditReport> {
 
 A problem means that data would not come back. A warning is a risk. The exit code is 10 if there is a problem, or if a guest could not be checked.
 
-To silence a finding for good, list it under audit.ignore in the cluster's context in the config file.`
+To silence a finding for good, list it under audit.ignore in the cluster's context in the config file. With the autopilot, homelab autopilot ignore ID does that for you.`
 
   static override hiddenAliases = ['proxmox:backup:coverage']
   static override strict = false

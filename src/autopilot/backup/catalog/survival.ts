@@ -111,7 +111,7 @@ function problemOf(
 ): string | undefined {
   if (best?.unseen !== undefined) return `cannot check ${best.destination}: ${best.unseen}`
   if (isThere === undefined) return "cannot tell where the guest's disks are stored; check that its node is online"
-  if (isThere || best !== undefined || replicas.length === 0) return undefined
+  if (best !== undefined || replicas.length === 0) return undefined
   const lostDestinations = replicas.map(({destination}) => destination).join(', ')
   return `no backup would survive (lost: ${lostDestinations})`
 }

@@ -24,6 +24,7 @@ import {FakeClock} from '../../../helpers/fake-clock.js'
 import {memoryDatabase} from '../../../helpers/memory-database.js'
 import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
 import type {Health} from '../../../../src/autopilot/core/settings/health.js'
+import {survivorOf} from '../../../../src/autopilot/backup/catalog/survival.js'
 
 /** A Saturday. */
 const NOW = Date.UTC(2026, 0, 31, 12)
@@ -302,6 +303,17 @@ describe('pages of the dashboard', () => {
     expect(await get('/backups'))
       .to.contain('nas: 25% of 4 GiB, full in 40 days')
       .and.match(/Uses about 2 GiB\. Forecast: up to \d/)
+  })
+
+  it('the backups page warns about a storage that has every backup of a service', async () => {
+    const at = (name: string) => ({with: [name], isElsewhere: false})
+    const replicas = [{destination: 'backup', time: NOW, location: at('nas')}]
+    const survivors = [survivorOf({service: 'db', location: at('pve1'), presence: 'known', replicas}, ['nas'], NOW)]
+    ;(Survival.prototype.scenarios as sinon.SinonStub).resolves([{lost: 'nas', survivors}])
+    while (!(await get('/backups')).includes('If you lose')) await new Promise(setImmediate)
+    expect(await get('/backups'))
+      .to.contain('1 service would have no backup left')
+      .and.contain('no backup would survive')
   })
 
   it('the backups page does not show an outdated survival result while it computes a new one', async () => {

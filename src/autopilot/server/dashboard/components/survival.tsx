@@ -55,14 +55,22 @@ export function SurvivalTable({
   )
 }
 
-const isAffected = ({isThere, state}: Survivor): boolean => isThere !== true || state !== 'ok'
+/** True if the service itself would survive, but none of its backups would. */
+const losesBackups = ({isThere, place, problem}: Survivor): boolean =>
+  isThere === true && place === undefined && problem !== undefined
+
+const isAffected = (survivor: Survivor): boolean =>
+  survivor.isThere !== true || survivor.state !== 'ok' || losesBackups(survivor)
 
 function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; readonly clock: PageClock}) {
   const affected = survivors.filter((survivor) => isAffected(survivor))
   const groups = new Map<string, Survivor[]>()
   for (const survivor of affected.toSorted((a, b) => Number(a.state === 'ok') - Number(b.state === 'ok'))) {
     const {place, problem = 'no backup would survive this disaster', state} = survivor
-    const text = state === 'ok' ? `restore from ${place === PRIMARY ? 'the primary destination' : place}` : problem
+    const text =
+      state === 'ok' && !losesBackups(survivor)
+        ? `restore from ${place === PRIMARY ? 'the primary destination' : place}`
+        : problem
     groups.set(text, [...(groups.get(text) ?? []), survivor])
   }
 
@@ -88,5 +96,7 @@ function summaryOf(affected: readonly Survivor[]): [Tone, string] {
   const unknown = affected.filter(({state}) => state === 'unknown').length
   if (lost > 0) return ['bad', `${counted(lost, 'service')} would be lost`]
   if (unknown > 0) return ['warn', `Unknown for ${counted(unknown, 'service')}`]
+  const unprotected = affected.filter((survivor) => losesBackups(survivor)).length
+  if (unprotected > 0) return ['warn', `${counted(unprotected, 'service')} would have no backup left`]
   return ['good', 'Every service can be restored']
 }

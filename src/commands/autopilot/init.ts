@@ -116,7 +116,7 @@ export default class AutopilotInit extends InitCommand {
     await this.reportRisks(complete, draft, except)
     for (const warning of warnings) await this.warning(warning)
     if (this.isAsked) {
-      this.note(`\n${setupSummary(complete, updates)}\n`)
+      this.note(`\n${setupSummary(complete, draft, updates)}\n`)
       if (!(await this.unwrap(this.prompt.confirm('Save this setup?', '--yes', true)))) return undefined
     }
 

@@ -7,14 +7,31 @@ import {nameList} from '../../core/settings/notification.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
 
 const namesOf = (services: AutopilotDraft['services']): string => nameList(services.map(({name}) => name))
+const whenText = (schedule: string): string =>
+  /^\d+:\d+$/.test(schedule) ? `at ${schedule}` : `on the schedule "${schedule}"`
+
+/**
+ * Says when backups are made. The autopilot's schedule applies only to the services that no Proxmox job backs up.
+ * @param total the number of services with backups
+ */
+export function scheduleText(
+  total: number,
+  ownSchedule: string | undefined,
+  draft: AutopilotDraft | undefined,
+): string {
+  const own = `every night at ${ownSchedule}`
+  const jobs = draft?.services.flatMap(({job}) => job ?? []) ?? []
+  if (jobs.length === 0) return own
+  const byJobs = new Set(jobs.map(({id, schedule}) => `job ${id} ${whenText(schedule)}`))
+  return [...byJobs, ...(total > jobs.length ? [`everything else ${own}`] : [])].join(', ')
+}
 
 /** Describes the existing backup jobs, and what the autopilot will do with their backups. Empty without jobs. */
 export function jobLines({coverage, services}: AutopilotDraft): string[] {
   const jobs = services.flatMap(({job}) => job ?? [])
   const lines = [...groupBy(jobs, ({id, storage}) => `${id} ${storage}`).values()].map((group) => {
     const {id, schedule, storage} = group[0]!
-    const when = /^\d+:\d+$/.test(schedule) ? `at ${schedule}` : `on the schedule "${schedule}"`
-    return `Job ${id} backs up ${counted(group.length, 'guest')} to ${storage} ${when}.`
+    return `Job ${id} backs up ${counted(group.length, 'guest')} to ${storage} ${whenText(schedule)}.`
   })
   const plan = coverage?.isReadOnly
     ? 'The autopilot will watch these backups. It cannot test them with this read-only login.'

@@ -4,7 +4,7 @@ import {nameList} from '../../core/settings/notification.js'
 import type {AutopilotSettings, BackupSettings} from '../../core/settings/settings.js'
 import {isEncrypted, isInCluster} from '../../core/settings/target.js'
 import type {AutopilotDraft} from '../../platforms/proxmox/discovery.js'
-import {jobLines, missedGuestLines} from './jobs.js'
+import {jobLines, missedGuestLines, scheduleText} from './jobs.js'
 
 /** The outcome of writing the config file in `autopilot init`, as JSON and as a human-readable summary. */
 export interface Written {
@@ -40,7 +40,11 @@ export function writtenOf(
 }
 
 /** Describes a new config file in a few lines, for the user to confirm. */
-export function setupSummary({backup, channels, copies, services}: AutopilotSettings, updates?: string): string {
+export function setupSummary(
+  {backup, channels, copies, services}: AutopilotSettings,
+  draft: AutopilotDraft | undefined,
+  updates?: string,
+): string {
   const backedUp = services.filter((service) => service.backup)
   const guests = backedUp.filter((service) => isInCluster(service))
   const others = backedUp.filter((service) => !isInCluster(service)).map(({name}) => name)
@@ -48,7 +52,7 @@ export function setupSummary({backup, channels, copies, services}: AutopilotSett
   const rows = [
     ['Back up', nameList(data) || 'nothing yet'],
     ['To', addressText(backup) || 'no destination yet'],
-    ['When', `every night at ${backup.schedule}`],
+    ['When', scheduleText(backedUp.length, backup.schedule, draft)],
     ['Copies', copies.map((copy) => addressText(copy.backup)).join(', ') || 'none'],
     ['Alerts', channels.map(({type}) => type).join(', ') || 'none'],
     ...(updates === undefined ? [] : [['Updates', updates === 'apply' ? 'installed at night' : 'reported']]),

@@ -113,7 +113,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'older data under the same name': {
     place: 'usb',
-    says: /bytes instead of/,
+    says: /B instead of|B (less|more) than the expected/,
     break(lab) {
       const older = execFileSync('tar', ['--zstd', '-cf', '-', '-C', lab.home, 'ca.pem'])
       return change(copied(lab, '.zst'), () => older)
@@ -121,7 +121,7 @@ const FAULTS: Readonly<Record<string, Fault>> = {
   },
   'a copy that was cut': {
     place: 'usb',
-    says: /has 1000 bytes instead of/,
+    says: /has 1000 B instead of/,
     break: (lab) => change(copied(lab, '.zst'), (data) => data.subarray(0, 1000)),
   },
   'a copy without its archive': {

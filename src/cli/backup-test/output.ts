@@ -5,6 +5,7 @@ import type {BackupTest, TestResult} from '../../domain/restore-test/result.js'
 import {counted, oneLine} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
+import {asTime} from '../output/human.js'
 import type {TestPreview} from '../../services/backup-test/backup-test.js'
 
 type Outcome = BackupTest | TestPreview
@@ -34,7 +35,7 @@ export function testsText(tests: readonly BackupTest[]): string {
 function testText(test: BackupTest): string {
   const {backup, bootSeconds, keptAs, leftOut, removed, restore, restoreSeconds} = test
   const times = [
-    backup && `backup of ${backup.time}`,
+    backup && `backup of ${asTime(backup.time)}`,
     restoreSeconds !== undefined && `fully restored in ${formatDuration(restoreSeconds)}`,
     bootSeconds !== undefined && `booted in ${formatDuration(bootSeconds)}`,
   ]

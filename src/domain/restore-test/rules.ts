@@ -2,6 +2,7 @@ import type {Backup} from '../backup/backup.js'
 import {failure, type Failure} from '../failure.js'
 import type {Guest} from '../guest.js'
 import type {BackupJob} from '../job/job.js'
+import {utcText} from '../time/zone.js'
 
 /** A cautious restore speed: half of a gigabit link. */
 const RESTORE_KIB_PER_SECOND = 50 * 1024
@@ -45,9 +46,13 @@ export function jobConflict(
     .filter((job) => job.all || (pool !== undefined && job.pool === pool))
     .find(({nextRunAt}) => nextRunAt !== undefined && Date.parse(nextRunAt) <= endMs)
   if (due === undefined) return undefined
-  return failure('refused', `the job ${due.id} starts at ${due.nextRunAt}, and would back up the test guest`, {
-    hint: 'Run the test after that job',
-  })
+  return failure(
+    'refused',
+    `the job ${due.id} starts at ${utcText(due.nextRunAt!)}, and would back up the test guest`,
+    {
+      hint: 'Run the test after that job',
+    },
+  )
 }
 
 /** Describes a failure. The status of a failed restore names only an exit code, so the cause is added from its log. */

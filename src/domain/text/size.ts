@@ -37,3 +37,11 @@ export function formatSize(bytes: number): string {
   const digits = Number.isInteger(value) || value >= 100 ? 0 : 1
   return `${value.toFixed(digits).replace(/\.0$/, '')} ${UNITS[unit] ?? 'B'}`
 }
+
+/** Compares two sizes in bytes: `1.2 GiB instead of 3 GiB`. Adds the difference if rounding would hide it. */
+export function formatSizeMismatch(actualBytes: number, expectedBytes: number): string {
+  const [actual, expected] = [formatSize(actualBytes), formatSize(expectedBytes)]
+  if (actual !== expected) return `${actual} instead of ${expected}`
+  const direction = actualBytes < expectedBytes ? 'less' : 'more'
+  return `${formatSize(Math.abs(actualBytes - expectedBytes))} ${direction} than the expected ${expected}`
+}

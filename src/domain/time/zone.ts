@@ -79,6 +79,12 @@ export function zonedTimeFormatter(timeZone: string): (timeMs: number) => string
   }
 }
 
+/** Formats a time for a message, where the reader's zone is not known: `2026-01-31 03:30 UTC`. Takes ms or ISO 8601. */
+export function utcText(time: number | string): string {
+  const date = new Date(time)
+  return Number.isNaN(date.getTime()) ? String(time) : `${date.toISOString().slice(0, 16).replace('T', ' ')} UTC`
+}
+
 /** The ISO 8601 week of a day: weeks begin on Monday and belong to the year their Thursday is in. */
 export function isoWeekOf({year, month, day}: Pick<ZonedTime, 'day' | 'month' | 'year'>): {
   readonly year: number

@@ -1,6 +1,7 @@
 import {differenceText} from '../../domain/backup/differences.js'
 import {topicOf, guestLabel} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {utcText} from '../../domain/time/zone.js'
 import type {BackupMade} from './verify.js'
 import type {RestoredGuest} from './restore.js'
 import type {PreparedRestore} from './restore-request.js'
@@ -8,7 +9,7 @@ import type {PreparedRestore} from './restore-request.js'
 /** The steps of a restore. */
 export function restoreSteps({backup, node, plan, request, route, running, target, type}: PreparedRestore): string {
   const {safetyCopy, start = target !== undefined && running, vmid} = request
-  const source = `${backup.volume} (${backup.time})`
+  const source = `${backup.volume} (${utcText(backup.time)})`
   const label = vmid === undefined ? `${plan.name} with a free VMID` : guestLabel({name: plan.name, type, vmid})
   return [
     ...(target === undefined

@@ -15,6 +15,7 @@ import {contentsOf, describeDestinationContract, succeeded} from '../../helpers/
 import {copyDestination, GUEST, guestService, StorageLab} from '../../helpers/autopilot/storage-lab.js'
 import {startCluster} from '../../helpers/cluster.js'
 import {stepsOn} from '../../helpers/guest-steps.js'
+import {formatSize} from '../../../src/domain/text/size.js'
 
 const scratch = guestService('scratch', 'vm')
 const pinned = {...scratch, vmid: 103}
@@ -351,7 +352,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
       const {archive: file} = await open(receipt)
       fs.truncateSync(lab.fileOf(receipt.id), 10)
       expect((await file!.read(0, receive))._unsafeUnwrapErr().kind).to.equal('check-failed')
-      expect(damages).to.deep.equal([`backup ${receipt.id} has 10 bytes instead of ${archive.length}`])
+      expect(damages).to.deep.equal([`backup ${receipt.id} has 10 B instead of ${formatSize(archive.length)}`])
     })
 
     it('backs up without SSH access, and does not report the failed read as damage', async () => {

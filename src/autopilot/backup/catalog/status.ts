@@ -2,6 +2,7 @@ import type {AuditCode} from '../../../domain/audit/codes.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {defined} from '../../../domain/defined.js'
+import {utcText} from '../../../domain/time/zone.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -265,7 +266,7 @@ export function failedStep(
 function testProblem({backup, reason}: ServiceTest): string {
   if (backup === undefined) return reason
   const advice = repairAdvice(parseBackupVolume(backup.volume)?.server === true)
-  return `the backup of ${backup.time} failed its test: ${reason}. ${advice}`
+  return `the backup of ${utcText(backup.time)} failed its test: ${reason}. ${advice}`
 }
 
 function testStatus(current: ServiceTest | undefined, latest: ServiceTest | undefined): Partial<ServiceStatus> {

@@ -1,4 +1,5 @@
 import type {Damage, Measurement, Observation, Receipt, Replica, Condition} from '../../core/state/catalog-records.js'
+import {formatSizeMismatch} from '../../../domain/text/size.js'
 
 export interface Assessment {
   readonly condition: Exclude<Condition, 'stale'>
@@ -160,5 +161,5 @@ function mismatch(receipt: Receipt, {checksum, sizeBytes}: Measurement): {readon
     return {message: `${id} was replaced by another backup with the same ID`}
   return sizeBytes === undefined || sizeBytes === receipt.sizeBytes
     ? undefined
-    : {message: `backup ${id} has ${sizeBytes} bytes instead of ${receipt.sizeBytes}`}
+    : {message: `backup ${id} has ${formatSizeMismatch(sizeBytes, receipt.sizeBytes)}`}
 }

@@ -1,6 +1,7 @@
 import {dictionary} from '../../../domain/dictionary.js'
 import {groupBy} from '../../../domain/group-by.js'
 import {counted, shortList, trimmedLines} from '../../../domain/text/lines.js'
+import {utcText} from '../../../domain/time/zone.js'
 
 /** The categories of problems that cause alerts. A service can have only one unresolved problem in each category. */
 export const TOPICS = ['health', 'backup', 'restore-test', 'update', 'finding', 'channel'] as const
@@ -157,7 +158,11 @@ export function byCause<N extends Notification>(notifications: readonly N[]): N[
  * Combines notifications into one message. If they have different causes, the message is a digest that takes its title
  * from the most severe alert.
  */
-export function messageOf(id: string, notifications: readonly Notification[], timeText = isoTime): Message {
+export function messageOf(
+  id: string,
+  notifications: readonly Notification[],
+  timeText: (time: number) => string = utcText,
+): Message {
   const severity = highestSeverity(notifications.map((notification) => notification.severity))
   const problem = notifications.some(({event}) => isFailureEvent(event))
   const groups = byCause(notifications)
@@ -169,8 +174,6 @@ export function messageOf(id: string, notifications: readonly Notification[], ti
   const text = isDigest ? groups.map((group) => entry(group)).join('\n\n') : textOf(lead)
   return {id, title: visible(title), text: visible(text), severity, problem, notifications}
 }
-
-const isoTime = (time: number): string => `${new Date(time).toISOString().slice(0, 16).replace('T', ' ')}Z`
 
 /** Replaces control characters, invisible formatting characters and lone surrogates with spaces. Line breaks are kept. */
 const visible = (text: string): string => text.replaceAll(/(?!\n)[\p{Cc}\p{Cf}\p{Cs}\p{Zl}\p{Zp}]/gu, ' ')

@@ -1,5 +1,6 @@
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
+import {formatSizeMismatch} from '../../../domain/text/size.js'
 import type {Listed} from '../../core/drivers/destination.js'
 import type {Label, Receipt} from '../../core/state/catalog-records.js'
 import {codeOf, type SharedFolder} from '../shared-folder.js'
@@ -145,7 +146,7 @@ export function visibleDamage(folder: SharedFolder, manifest: StoredManifest): s
   const stats = folder.stat(archive)
   if (stats === undefined) return `${archive} is gone`
   if (!stats.isFile()) return `${archive} is not a regular file`
-  return stats.size === storedBytes ? undefined : `${archive} has ${stats.size} bytes instead of ${storedBytes}`
+  return stats.size === storedBytes ? undefined : `${archive} has ${formatSizeMismatch(stats.size, storedBytes)}`
 }
 
 function receiptFrom(manifest: Manifest): Receipt {

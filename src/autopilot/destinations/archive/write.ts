@@ -1,6 +1,7 @@
 import type {FileHandle} from 'node:fs/promises'
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, failure} from '../../../domain/failure.js'
+import {formatSizeMismatch} from '../../../domain/text/size.js'
 import type {ArchiveFile, Async, Sink, Stream} from '../../core/drivers/payload.js'
 import type {Chunks} from '../../core/programs/streams.js'
 import type {TarListing} from '../../core/programs/tar.js'
@@ -77,7 +78,7 @@ export function copyArchive(
     if (copied.seal.bytes !== source.storedBytes)
       return fail(
         'check-failed',
-        `${draft.archive} has ${source.storedBytes} bytes, but its copy has ${copied.seal.bytes}`,
+        `the copy of ${draft.archive} has ${formatSizeMismatch(copied.seal.bytes, source.storedBytes)}`,
       )
     if (checksum !== undefined && copied.sha256 !== checksum)
       return fail('check-failed', `the copy of ${draft.archive} does not match the checksum of its original`)

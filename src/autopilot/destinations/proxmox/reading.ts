@@ -4,6 +4,7 @@ import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, failAsync, failure} from '../../../domain/failure.js'
+import {formatSizeMismatch} from '../../../domain/text/size.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
 import {
@@ -275,7 +276,7 @@ function missing({id}: Receipt): Damage {
 }
 
 function wrongSize({id, sizeBytes}: Receipt, actualBytes: number): Damage {
-  return {message: `backup ${id} has ${actualBytes} bytes instead of ${sizeBytes}`}
+  return {message: `backup ${id} has ${formatSizeMismatch(actualBytes, sizeBytes)}`}
 }
 
 function wrongChecksum({id}: Receipt): Damage {

@@ -232,7 +232,7 @@ describe('a Proxmox storage', () => {
     expect(results).to.deep.equal([
       {kind: 'read', sizeBytes: 10},
       {kind: 'damaged', message: 'backup bad failed its verification on the backup server'},
-      {kind: 'damaged', message: 'backup short has 9 bytes instead of 10'},
+      {kind: 'damaged', message: 'backup short has 9 B instead of 10 B'},
       {kind: 'read', sizeBytes: 10},
       {kind: 'damaged', message: 'backup gone no longer exists'},
     ])

@@ -53,7 +53,15 @@ export class AllGuests {
     if (found.isErr()) return err(found.error)
     const {restoreTests} = this.autopilot.settings
     const backedUp = before.filter((known) => !known.isGone && this.isStored(known))
-    const real = await withoutTestGuests(pve, found.value.guests, restoreTests.vmids, backedUp)
+    const isNew = ({vmid}: Guest): boolean =>
+      before.length > 0 && !before.some((known) => known.vmid === vmid && !known.isGone)
+    const real = await withoutTestGuests(
+      pve,
+      found.value.guests,
+      restoreTests.vmids,
+      backedUp,
+      (guest) => !guest.template && isNew(guest),
+    )
     const guests = this.withTemplates(real.sort(byVmid))
     // With a backup job, the first scan already finds backups, and these must stay linked to their guests.
     const isFirstWithJobs =

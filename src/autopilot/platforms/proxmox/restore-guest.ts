@@ -16,7 +16,6 @@ import {TaskService} from '../../../services/task/tasks.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from '../../core/drivers/restorer.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
-import {RESTORED_SUFFIX} from './test-guests.js'
 
 interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
   /** Back up the guest before it is overwritten. Default: true. */
@@ -65,7 +64,7 @@ export function planGuestRestore(
       ...defined({ssh, start}),
       ...(!inPlace && defined({pool})),
       ...(isGone && defined({vmid})),
-      ...(!inPlace && !isGone && {name: as ?? `${service.name}${RESTORED_SUFFIX}`}),
+      ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
     })
   })
 }

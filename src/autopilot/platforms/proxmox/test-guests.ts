@@ -11,28 +11,26 @@ import {type KnownGuest} from '../../core/settings/known-guest.js'
 
 const MAX_TASKS = 1000
 
-/** Ends the default name of a guest that `autopilot restore` has restored beside its original. */
-export const RESTORED_SUFFIX = '-restored'
-
 /**
  * Removes the temporary guests of restore tests from a list of guests. A test tag alone is not enough to remove a
- * guest, because another user could put that tag on a real one. Also removes a restored copy, until the user renames it
- * or connects its network.
+ * guest, because another user could put that tag on a real one. Also removes a restored copy, until the user connects
+ * its network or lets it start at boot.
  * @param vmids the VMID range reserved for test guests
  * @param backedUp guests that already have backups; these are never removed
+ * @param isNew true for a guest that has appeared since the set-up; only such a guest can be a copy
  */
 export async function withoutTestGuests(
   pve: Pve,
   guests: readonly Guest[],
   vmids: VmidSpan,
   backedUp: readonly KnownGuest[] = [],
+  isNew: (guest: Guest) => boolean = () => false,
 ): Promise<Guest[]> {
   const isTestGuest = async (guest: Guest): Promise<boolean> => {
     const {lock, tags, type, vmid} = guest
     const isReserved = vmid >= vmids.first && vmid <= vmids.last
     const isTagged = testRunOf(tags) !== undefined
-    const isCopy = guest.name?.endsWith(RESTORED_SUFFIX) === true
-    if (!isReserved && !isTagged && !isCopy && lock !== 'create') return false
+    if (!isReserved && !isTagged && !isNew(guest) && lock !== 'create') return false
 
     const known = backedUp.filter((entry) => entry.vmid === vmid && entry.type === type)
     const read = await pve.repository(GuestRepository).config(guest)
@@ -44,6 +42,7 @@ export async function withoutTestGuests(
     const isEmpty = !Object.keys(config).some((key) => isDiskKey(type, key))
     if (isEmpty && (isReserved || lock === 'create')) return true
     if (isOnline(config)) return false
+    const isCopy = isNew(guest) && config['net0'] !== undefined && Number(config['onboot']) !== 1
     return (isTagged && isReserved) || ((isTagged || isCopy) && (await wasRestored(pve, guest)))
   }
 

@@ -23,7 +23,7 @@ export async function unlistedGuests(autopilot: Autopilot): Promise<Result<reado
         const unlisted = guests.filter(
           (guest) => !isNameUnknown(guest) && !guest.template && !listed.some((service) => isListedAs(service, guest)),
         )
-        return withoutTestGuests(pve, unlisted, restoreTests.vmids)
+        return withoutTestGuests(pve, unlisted, restoreTests.vmids, [], () => true)
       }),
   )
 }

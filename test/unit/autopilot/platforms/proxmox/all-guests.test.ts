@@ -85,10 +85,12 @@ describe('the guests of the cluster as services', () => {
   it('a restored copy becomes a service only when its network is connected', async () => {
     const isolated = {scsi0: 'nas:1', net0: 'virtio,bridge=vmbr0,link_down=1'}
     config = {100: isolated, 500: isolated}
-    guests = [guest(100, 'never-restored'), guest(500, 'web-restored')]
-    expect(await refresh()).to.deep.equal(['never-restored'])
+    guests = [guest(99, 'web')]
+    await refresh()
+    guests = [guest(99, 'web'), guest(100, 'never-restored'), guest(500, 'old')]
+    expect(await refresh()).to.deep.equal(['web', 'never-restored'])
     config = {...config, 500: {...isolated, net0: 'virtio,bridge=vmbr0'}}
-    expect(await refresh()).to.deep.equal(['never-restored', 'web-restored'])
+    expect(await refresh()).to.deep.equal(['web', 'never-restored', 'old'])
   })
 
   it('tags and names do not hide a real guest', async () => {

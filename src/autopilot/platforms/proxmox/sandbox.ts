@@ -17,6 +17,8 @@ import {stage, unstage} from './staging.js'
 
 /** Generous, because nobody waits for the test, and exceeding it can raise an alert. */
 const BOOT_MS = 600_000
+/** The default of `--timeout`. A large guest takes hours to restore. */
+const RESTORE_MS = 12 * 3_600_000
 
 /** The state database records the run, and its ID on a test guest is all that the next run needs to delete it. */
 const NO_CLAIMS: Claims = {add: () => ok(), remove() {}, abandoned: () => []}
@@ -66,11 +68,8 @@ function testVolume(autopilot: Autopilot, volume: string, request: GuestTestRequ
   const {delayMs, keep} = autopilot.settings.restoreTests
   return safeTry(async function* () {
     const {access, pve, settings} = yield* connect(autopilot)
-    const {timeoutMs} = overrides
-    const waitOptions = () => ({
-      ...(timeoutMs === undefined ? access.waitOptions() : autopilot.installation.waitOptions(timeoutMs)),
-      signal,
-    })
+    const {timeoutMs = RESTORE_MS} = overrides
+    const waitOptions = () => ({...autopilot.installation.waitOptions(timeoutMs), signal})
     const engine = new BackupTestService(pve, {
       ...settings,
       ...access,

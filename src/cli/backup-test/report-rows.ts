@@ -89,5 +89,5 @@ function judge(test: BackupTest | undefined, audit: GuestAudit | undefined): [Ro
     return ['data left out', test?.result === 'booted' ? `booted, but ${missing}` : missing]
   }
 
-  return test === undefined ? ['not tested', ''] : [test.result, test.reason]
+  return test === undefined ? ['not tested', ''] : [test.result, [test.reason, ...test.warnings].join('; ')]
 }

@@ -23,6 +23,11 @@ describe('the rows of the backup test report', () => {
     expect(stateOf(backupTest(), {config})).to.equal('data left out')
   })
 
+  it('the row of a guest that booted names the warnings of its test', () => {
+    const test = backupTest({reason: 'systemd is running', warnings: ['postgresql.service failed']})
+    expect(reportRows([test], [])[0]?.detail).to.equal('systemd is running; postgresql.service failed')
+  })
+
   it('a guest without a test has a row', () => {
     expect(stateOf(undefined, {})).to.equal('not tested')
     expect(stateOf(undefined, {jobs: [{exclude: [100]}], backups: []})).to.equal('excluded')

@@ -92,7 +92,9 @@ function bootedGuests({drivers, settings, timing}: Autopilot, statuses: readonly
   const booted = guests
     .filter(({testResult}) => testResult === 'booted' || testResult === 'restored')
     .filter(({restoreTestedAt}) => restoreTestedAt !== undefined && Date.parse(restoreTestedAt) >= since)
-  const untestable = guests.filter(({restoreTest}) => restoreTest === 'not-testable').map(({name}) => name)
+  const untestable = guests
+    .filter((guest) => guest.restoreTest === 'not-testable' && !booted.includes(guest))
+    .map(({name}) => name)
   const count = `Booted from a backup in the last month: ${booted.length} of ${counted(guests.length, 'guest')}.`
   return [untestable.length === 0 ? count : `${count} Skipped or unconfirmed: ${nameList(untestable)}.`]
 }

@@ -268,6 +268,10 @@ describe('alerts', () => {
     for (const name of ['db', 'nas']) lab.state.startStep('test', name)._unsafeUnwrap()
     lab.state.endStep('test', 'db', 'ok', {seconds: 1})
     lab.state.endStep('test', 'nas', 'failed', {kind: 'permission'})
+    // A guest that has booted is not also listed as skipped.
+    lab.state.addRun('test-2', 'restore-test', ['db'])
+    lab.state.startStep('test-2', 'db')._unsafeUnwrap()
+    lab.state.endStep('test-2', 'db', 'failed', {kind: 'permission'})
     expect(weeklySummary(lab.autopilot).body).to.contain(
       'in the last month: 1 of 3 guests. Skipped or unconfirmed: nas.',
     )

@@ -8,6 +8,7 @@ import {findGuestsByName, guestRef, type GuestRef} from '../../domain/guest.js'
 import {checkSingleSelection, type GuestChoice} from '../../domain/guest/choose.js'
 import {NO_BACKUP} from '../../domain/restore-test/result.js'
 import {isTestGuest} from '../../domain/restore-test/test-guest.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {BackupAuditService} from '../audit/audit.js'
 import {BackupInventoryService} from '../backup/find.js'
 import {GuestService} from '../lookup/guests.js'
@@ -63,12 +64,17 @@ export class SubjectService extends Service {
   }
 }
 
-function newestOf({backups, guest}: GuestFacts): Subject {
+function newestOf({backups, foreign, guest}: GuestFacts): Subject {
   const [newest] = backups
   const older = backups.find(({time}) => time !== newest?.time)
   const subject = {guest: guestRef(guest), homeNode: guest.node, ...defined({older})}
   if (newest === undefined) {
-    const hint = `To make one: homelab proxmox backup run ${guest.vmid}`
+    const hints = [
+      `To make one: homelab proxmox backup run ${guest.vmid}`,
+      foreign[0] &&
+        `An earlier guest with this VMID has backups. To test its newest: homelab proxmox backup test ${shellWord(foreign[0].volume)}`,
+    ]
+    const hint = hints.filter(Boolean).join('. ')
     return {...subject, backup: fail('not-found', NO_BACKUP, {hint})}
   }
 

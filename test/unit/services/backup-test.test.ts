@@ -7,13 +7,17 @@ import {isBackupFault} from '../../../src/domain/restore-test/blame.js'
 import {containerOverrides} from '../../../src/domain/restore-test/isolation.js'
 import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
+import {BackupAuditService} from '../../../src/services/audit/audit.js'
 import {TestCleanupService} from '../../../src/services/backup-test/cleanup.js'
+import {SubjectService} from '../../../src/services/backup-test/subjects.js'
 import {Trial} from '../../../src/services/backup-test/trial.js'
 import {TestVmidService} from '../../../src/services/backup-test/vmids.js'
 import {DeleteService} from '../../../src/services/guest/delete.js'
+import {GuestService} from '../../../src/services/lookup/guests.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {TestGuestRemoval} from '../../../src/services/restore-test/removal.js'
 import {TaskService} from '../../../src/services/task/tasks.js'
+import {auditFacts, backup, WEB} from '../../helpers/audit-facts.js'
 import {StubPve} from '../../helpers/stub-pve.js'
 
 const taskFailure = (line: string) =>
@@ -23,6 +27,14 @@ describe('the steps of a backup test', () => {
   it('a test guest never gets a VMID that has backups or appears in a job', () => {
     const facts = {guests: [{vmid: 1}], backups: [{vmid: 2}], jobs: [{vmids: [3], exclude: [4]}]}
     expect([...reservedVmids(facts as never)]).to.deep.equal([1, 2, 3, 4])
+  })
+
+  it('a guest without a backup points to those of an earlier guest with its VMID', async () => {
+    const pve = new StubPve()
+    pve.stub(GuestService).select.returns(okAsync([WEB]))
+    pve.stub(BackupAuditService).collect.returns(okAsync(auditFacts({backups: [], foreign: [backup()]})))
+    const found = await new SubjectService(pve).find({names: [], selectors: [], all: true})
+    expect(found._unsafeUnwrap().subjects[0]?.backup._unsafeUnwrapErr().hint).to.contain(backup().volume)
   })
 
   it('a test container is disconnected, and does not wait for DHCP', () => {

@@ -180,7 +180,8 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     }
 
     const chosen = await backupToTest(autopilot, service, this.recordedTests(service))
-    if (chosen.isErr()) return unstarted(inPhase('choose', notTestable(chosen.error)))
+    if (chosen.isErr())
+      return unstarted(notTestable({...chosen.error, details: {...chosen.error.details, phase: 'choose'}}))
     const backup = chosen.value
     // Do not test an unsigned backup. Anyone may have written it, so a passed test would prove nothing about this
     // service.

@@ -145,6 +145,12 @@ describe('the record of backup tests', () => {
       expect(autopilot.part(RestoreTests).due('15 5 * * *')).to.have.length(1)
     })
 
+    it('says plainly that a service has no backup to test', async () => {
+      const {autopilot} = await setUp()
+      const tested = await autopilot.part(RestoreTests).test('1', serviceNamed('new'), {signal: autopilot.signal})
+      expect(tested._unsafeUnwrapErr().message).to.equal('skipped: no verified backup of new found')
+    })
+
     it('warns once if a guest stays untested for two periods', async () => {
       const {alerts, autopilot, clock, test} = await setUp()
       const alertsAfter = (days: number): number => {

@@ -17,7 +17,7 @@ import {guestLabel} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {decodeText} from '../../domain/text/decode.js'
 import {guardFile, guardSecretFile} from '../../config/file-guard.js'
-import type {Finding} from '../../config/format/cross-checks.js'
+import type {Violation} from '../../config/format/cross-checks.js'
 import {parseChecked, parseEach} from '../../config/format/parse-checked.js'
 import {configFolder, stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {problemsFailure, type Problem} from '../../config/problem.js'
@@ -117,7 +117,7 @@ function load(environment: AppEnvironment, options: AutopilotOptions): Result<Au
   const source = approved?.locate() ?? file
   if (source.isErr()) return err(source.error)
   const text = options.text === undefined ? read(file.value, source.value, environment) : ok(options.text)
-  const parse = (crossChecks: (value: unknown) => Finding[]): Result<RawAutopilot, Problem[]> =>
+  const parse = (crossChecks: (value: unknown) => Violation[]): Result<RawAutopilot, Problem[]> =>
     text.andThen((content) =>
       parseChecked<RawAutopilot>(content, file.value, {
         schema: autopilotSchema,

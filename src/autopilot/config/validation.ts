@@ -7,7 +7,7 @@ import type {ServiceKind} from '../platforms/service-kind.js'
 import {SERVICES} from '../platforms/service-kinds.js'
 import {fileSettings} from '../platforms/files/settings.js'
 import {withoutPreset} from '../platforms/files/presets.js'
-import type {Finding} from '../../config/format/cross-checks.js'
+import type {Violation} from '../../config/format/cross-checks.js'
 import {kindOf} from '../platforms/check-kinds.js'
 
 type Fields = Readonly<Record<string, unknown>>
@@ -22,12 +22,12 @@ const SECRETS = [...new Set(['password', 'repository_password', ...CHANNEL_SECRE
 export const RENAMEABLE_TYPES = ['generic', 'docker', 'host']
 
 /** Checks the config file against rules that involve several keys, which the schema cannot express. */
-export function checkFile(value: unknown): Finding[] {
+export function checkFile(value: unknown): Violation[] {
   const file = fieldsOf(value)
   const global = fieldsOf(file['global'])
   const duplicates = Object.keys(global)
     .filter((key) => key in file)
-    .map((key): Finding => ({
+    .map((key): Violation => ({
       path: ['global', key],
       message: `this setting also appears at the top level of the config file`,
       remedy: 'remove one of the two settings',
@@ -54,7 +54,7 @@ export function checkFile(value: unknown): Finding[] {
  * Reports a conflict if the config file sets both `hypervisor_host` and either `hypervisor.host` or
  * `hypervisor.context`.
  */
-function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Finding[] {
+function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Violation[] {
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
   const message = `this setting cannot be combined with hypervisor.${other}`
@@ -65,7 +65,7 @@ function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Findin
  * Finds guests that are updated by two different services in the config file. That is an error, because rolling back
  * one service's update would also undo the other's.
  */
-function duplicateUpdates(services: readonly Fields[], at: readonly PropertyKey[]): Finding[] {
+function duplicateUpdates(services: readonly Fields[], at: readonly PropertyKey[]): Violation[] {
   return services.flatMap((service, index) => {
     const {update, vmid} = service
     const first = services.find((other) => other['vmid'] === vmid && other['update'] !== undefined)
@@ -81,12 +81,12 @@ function duplicateUpdates(services: readonly Fields[], at: readonly PropertyKey[
   })
 }
 
-export function checkService(value: unknown, at: readonly PropertyKey[] = []): Finding[] {
+export function checkService(value: unknown, at: readonly PropertyKey[] = []): Violation[] {
   const {type} = fieldsOf(value)
   const service: Fields = withoutPreset(fieldsOf(value))
   const kind = SERVICES.find((candidate) => candidate.type === service['type'])
   if (kind === undefined) return []
-  const findings: Finding[] = [
+  const findings: Violation[] = [
     ...foreignSettings(service, kind).map(({key, remedy}) => ({
       path: [...at, key],
       message: `this setting does not apply to ${String(type)} services`,
@@ -173,7 +173,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): F
   return findings
 }
 
-function checkDatabase(database: Fields, at: readonly PropertyKey[]): Finding[] {
+function checkDatabase(database: Fields, at: readonly PropertyKey[]): Violation[] {
   const {engine} = database
   const hasDump = engine === 'postgresql' || engine === 'mysql'
   const isRemote = hasDump && 'server' in database
@@ -185,7 +185,7 @@ function checkDatabase(database: Fields, at: readonly PropertyKey[]): Finding[] 
     : 'this setting applies only to a database that has a "server" setting'
   const findings = ['path', 'server', 'port', 'database', 'image', 'user', 'password', 'run_as']
     .filter((key) => key in database && !allowed.includes(key) && !login.includes(key))
-    .map((key): Finding => ({
+    .map((key): Violation => ({
       path: [...at, key],
       message: hasDump ? serverConflict : `this setting does not apply to ${String(engine)} databases`,
       remedy: 'remove it',
@@ -200,8 +200,8 @@ function checkDatabase(database: Fields, at: readonly PropertyKey[]): Finding[] 
 }
 
 /** Finds settings that need a Compose project but are set on a single-container service. */
-function checkContainer(service: Fields, at: readonly PropertyKey[]): Finding[] {
-  const findings: Finding[] = ['compose', 'project']
+function checkContainer(service: Fields, at: readonly PropertyKey[]): Violation[] {
+  const findings: Violation[] = ['compose', 'project']
     .filter((key) => key in service)
     .map((key) => ({
       path: [...at, key],
@@ -232,7 +232,7 @@ function foreignSettings(service: Fields, {settings, withoutFiles = ''}: Service
  * Checks that a notification channel has its required settings. The schema cannot check this for secrets, because they
  * have alternative keys, such as `token` and `token_command`.
  */
-function checkChannel(channel: Fields, at: readonly PropertyKey[]): Finding[] {
+function checkChannel(channel: Fields, at: readonly PropertyKey[]): Violation[] {
   const {format = channel['type'], type} = channel
   const kind =
     CHANNELS.find((candidate) => candidate.type === format) ?? CHANNELS.find((candidate) => candidate.type === type)
@@ -258,7 +258,7 @@ const SHELL_KEYS = /^(?:check|command|options|post|pre|script|undo|.*_command)$/
 /**
  * Finds `${NAME}` variables in config values. Other tools expand them, but the autopilot would use the text literally.
  */
-function variableFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
+function variableFindings(value: unknown, at: readonly PropertyKey[]): Violation[] {
   if (typeof value === 'string') {
     const [, name] = /\$\{(\w+)\}/.exec(value) ?? []
     const key = String(at.filter((part) => typeof part === 'string').at(-1))
@@ -280,7 +280,7 @@ function variableFindings(value: unknown, at: readonly PropertyKey[]): Finding[]
 }
 
 /** Finds secrets that have more than one source, such as both `password` and `password_file`. */
-function secretFindings(value: unknown, at: readonly PropertyKey[]): Finding[] {
+function secretFindings(value: unknown, at: readonly PropertyKey[]): Violation[] {
   if (Array.isArray(value)) return value.flatMap((item, index) => secretFindings(item, [...at, index]))
   const fields = fieldsOf(value)
   return [

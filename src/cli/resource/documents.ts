@@ -1,8 +1,8 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {$ZodIssue} from 'zod/v4/core'
 
-import type {Finding} from '../../config/format/cross-checks.js'
-import {findingsOf, valueAt, type Vocabulary} from '../../config/format/findings.js'
+import type {Violation} from '../../config/format/cross-checks.js'
+import {violationsOf, valueAt, type Vocabulary} from '../../config/format/violations.js'
 import {keysAt} from '../../config/format/known-keys.js'
 import {checkValue, readValues, type LocatedValue} from '../../config/format/parse-checked.js'
 import type {Problem} from '../../config/problem.js'
@@ -56,7 +56,7 @@ function withGuestKind(value: unknown): unknown {
   return kind === undefined || other !== undefined ? value : {...value, kind}
 }
 
-function formatOf(value: unknown): Result<Format, Finding> {
+function formatOf(value: unknown): Result<Format, Violation> {
   if (!isDocument(value)) return err({path: [], message: 'is not a resource', remedy: 'write a map with kind and name'})
   const {kind} = value
   if (typeof kind !== 'string')
@@ -92,10 +92,10 @@ const TYPE_NAMES = new Map([
  * Explains a schema issue. Unlike config files, resource files hold no secrets under known keys, so the findings can
  * quote a wrong value.
  */
-function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabulary, format: Format): Finding[] {
+function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabulary, format: Format): Violation[] {
   const {path} = issue
   const value = valueAt(document, path)
-  const invalid = (remedy: string): Finding[] => [
+  const invalid = (remedy: string): Violation[] => [
     {
       path,
       message: typeof value === 'object' && value !== null ? 'is not valid' : `${JSON.stringify(value)} is not valid`,
@@ -103,7 +103,7 @@ function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabula
     },
   ]
   if (issue.code === 'unrecognized_keys') {
-    return findingsOf(issue, document, vocabulary).map((finding) => {
+    return violationsOf(issue, document, vocabulary).map((finding) => {
       const key = String(finding.path.at(-1))
       const isSecret = path.length === 0 && Object.hasOwn(format.secrets ?? {}, key)
       if (isSecret) return {...finding, message: 'is a secret', remedy: `use ${key}File, ${key}Env or ${key}Command`}
@@ -115,12 +115,12 @@ function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabula
     })
   }
 
-  if (value === undefined) return findingsOf(issue, document, vocabulary)
+  if (value === undefined) return violationsOf(issue, document, vocabulary)
   if (issue.code === 'custom') return invalid(issue.message)
   if (issue.code === 'invalid_key')
     return [{path, message: 'is not a valid key', remedy: issue.issues[0]?.message ?? 'remove it'}]
   if (issue.code === 'invalid_value') return invalid(`use one of ${issue.values.map(String).join(', ')}`)
-  if (issue.code !== 'invalid_union' && issue.code !== 'invalid_type') return findingsOf(issue, document, vocabulary)
+  if (issue.code !== 'invalid_union' && issue.code !== 'invalid_type') return violationsOf(issue, document, vocabulary)
 
   // The alternative that has the right type explains the mistake best.
   const alternatives = issue.code === 'invalid_union' ? issue.errors : [[{...issue, path: []}]]

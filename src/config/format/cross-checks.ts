@@ -7,7 +7,7 @@ import {splitCommand} from '../../domain/text/split-command.js'
 import {asRecord} from '../../domain/unknown-value.js'
 
 /** A problem without its position in the text. */
-export interface Finding {
+export interface Violation {
   readonly path: readonly PropertyKey[]
   readonly message: string
   readonly remedy: string
@@ -20,7 +20,7 @@ const CHECKSUM_KEYS = ['checksum', 'checksumUrl'] as const
 const PASSWORD_KEYS = ['password', 'passwordFile', 'passwordEnv', 'passwordCommand'] as const
 
 /** Checks that the schema cannot express. Accepts invalid values too. */
-export function crossChecks(value: unknown): Finding[] {
+export function crossChecks(value: unknown): Violation[] {
   const {contexts, images} = asRecord(value)
   return [
     ...Object.entries(asRecord(contexts)).flatMap(([name, context]) => checkContext(name, asRecord(context))),
@@ -29,7 +29,7 @@ export function crossChecks(value: unknown): Finding[] {
   ]
 }
 
-function checkAudit(name: string, context: Fields): Finding[] {
+function checkAudit(name: string, context: Fields): Violation[] {
   const {ignore} = asRecord(context.audit)
   if (!Array.isArray(ignore)) return []
   return ignore.flatMap((text: unknown, index) => {
@@ -45,11 +45,11 @@ function checkAudit(name: string, context: Fields): Finding[] {
   })
 }
 
-function checkImage(name: string, image: Fields): Finding[] {
+function checkImage(name: string, image: Fields): Violation[] {
   const at = (...path: PropertyKey[]): PropertyKey[] => ['images', name, ...path]
-  const findings: Finding[] = []
+  const violations: Violation[] = []
   if (checkGuestName(name).isErr()) {
-    findings.push({
+    violations.push({
       path: at(),
       message: 'is not a valid image name',
       remedy: 'use letters, digits, dots and inner hyphens, as for guest names',
@@ -59,7 +59,7 @@ function checkImage(name: string, image: Fields): Finding[] {
   for (const key of ['url', 'checksumUrl'] as const) {
     const address = image[key]
     if (typeof address !== 'string' || address === '' || isWebAddress(address)) continue
-    findings.push({
+    violations.push({
       path: at(key),
       message: 'is not a valid URL',
       remedy: 'use e.g. https://mirror.lan/debian-13.qcow2, without a password',
@@ -67,7 +67,7 @@ function checkImage(name: string, image: Fields): Finding[] {
   }
 
   if (typeof image.url === 'string' && isWebAddress(image.url) && importName(image.url) === undefined) {
-    findings.push({
+    violations.push({
       path: at('url'),
       message: 'is not a supported disk image',
       remedy: 'use a .qcow2, .img, .raw or .vmdk file; unpack archives first',
@@ -75,10 +75,10 @@ function checkImage(name: string, image: Fields): Finding[] {
   }
 
   if (typeof image.checksum === 'string' && parseChecksum(image.checksum).isErr()) {
-    findings.push({path: at('checksum'), message: 'is not a valid checksum', remedy: 'use e.g. sha256:9f86d0…'})
+    violations.push({path: at('checksum'), message: 'is not a valid checksum', remedy: 'use e.g. sha256:9f86d0…'})
   }
 
-  return [...findings, ...oneOf(image, CHECKSUM_KEYS, at(), 'checksum')]
+  return [...violations, ...oneOf(image, CHECKSUM_KEYS, at(), 'checksum')]
 }
 
 function isWebAddress(text: string): boolean {
@@ -87,11 +87,11 @@ function isWebAddress(text: string): boolean {
   return username === '' && password === ''
 }
 
-function checkContext(name: string, context: Fields): Finding[] {
+function checkContext(name: string, context: Fields): Violation[] {
   const at = (...path: PropertyKey[]): PropertyKey[] => ['contexts', name, ...path]
-  const findings: Finding[] = []
+  const violations: Violation[] = []
   if (!/^[A-Za-z0-9][\w.-]*$/.test(name)) {
-    findings.push({
+    violations.push({
       path: at(),
       message: 'is not a valid context name',
       remedy: 'use letters, digits, dot, dash and underscore',
@@ -101,7 +101,7 @@ function checkContext(name: string, context: Fields): Finding[] {
   const endpoints = Array.isArray(context.endpoints) ? context.endpoints : [context.endpoints]
   for (const [i, endpoint] of endpoints.entries()) {
     if (typeof endpoint !== 'string' || endpoint === '' || normalizeEndpoint(endpoint) !== undefined) continue
-    findings.push({
+    violations.push({
       path: Array.isArray(context.endpoints) ? at('endpoints', i) : at('endpoints'),
       message: 'is not a valid URL',
       remedy: 'use e.g. https://pve1.lan:8006',
@@ -109,7 +109,7 @@ function checkContext(name: string, context: Fields): Finding[] {
   }
 
   if (typeof context.fingerprint === 'string' && normalizeFingerprint(context.fingerprint) === undefined) {
-    findings.push({
+    violations.push({
       path: at('fingerprint'),
       message: 'is not a SHA-256 fingerprint',
       remedy: 'use 32 hex bytes, AA:BB:…; homelab auth login shows them',
@@ -117,36 +117,36 @@ function checkContext(name: string, context: Fields): Finding[] {
   }
 
   if (context.fingerprint !== undefined && context.caFile !== undefined) {
-    findings.push({path: at('caFile'), message: 'cannot be used with fingerprint', remedy: 'keep one of them'})
+    violations.push({path: at('caFile'), message: 'cannot be used with fingerprint', remedy: 'keep one of them'})
   }
 
-  return [...findings, ...checkToken(at, context.token), ...checkUser(at, context)]
+  return [...violations, ...checkToken(at, context.token), ...checkUser(at, context)]
 }
 
-function checkToken(at: (...path: PropertyKey[]) => PropertyKey[], value: unknown): Finding[] {
+function checkToken(at: (...path: PropertyKey[]) => PropertyKey[], value: unknown): Violation[] {
   if (value === undefined) return []
   const token = asRecord(value)
-  const findings = oneOf(token, SECRET_KEYS, at('token'), 'secret')
+  const violations = oneOf(token, SECRET_KEYS, at('token'), 'secret')
   if (typeof token.id === 'string' && !/^[^\s!]+@[^\s!@]+![A-Za-z][\w.-]+$/.test(token.id)) {
-    findings.push({
+    violations.push({
       path: at('token', 'id'),
       message: 'is not a valid token ID',
       remedy: 'use the form user@realm!name',
     })
   }
 
-  return [...findings, ...checkCommand(token.secretCommand, at('token', 'secretCommand'))]
+  return [...violations, ...checkCommand(token.secretCommand, at('token', 'secretCommand'))]
 }
 
-function checkUser(at: (...path: PropertyKey[]) => PropertyKey[], context: Fields): Finding[] {
-  const findings = oneOf(context, PASSWORD_KEYS, at())
+function checkUser(at: (...path: PropertyKey[]) => PropertyKey[], context: Fields): Violation[] {
+  const violations = oneOf(context, PASSWORD_KEYS, at())
   const password = PASSWORD_KEYS.find((key) => context[key] !== undefined)
   if (context.token !== undefined && context.user !== undefined) {
-    findings.push({path: at('user'), message: 'cannot be used with token', remedy: 'keep one of them'})
+    violations.push({path: at('user'), message: 'cannot be used with token', remedy: 'keep one of them'})
   }
 
   if (context.user === undefined && password !== undefined) {
-    findings.push({
+    violations.push({
       path: at(password),
       message: 'has no user',
       remedy: 'add user: name@realm, or a token instead',
@@ -154,13 +154,13 @@ function checkUser(at: (...path: PropertyKey[]) => PropertyKey[], context: Field
   }
 
   if (typeof context.user === 'string' && !/^[^\s@]+@[^\s@]+$/.test(context.user)) {
-    findings.push({path: at('user'), message: 'is not a valid user', remedy: 'include the realm, e.g. root@pam'})
+    violations.push({path: at('user'), message: 'is not a valid user', remedy: 'include the realm, e.g. root@pam'})
   }
 
-  return [...findings, ...checkCommand(context.passwordCommand, at('passwordCommand'))]
+  return [...violations, ...checkCommand(context.passwordCommand, at('passwordCommand'))]
 }
 
-function checkCommand(value: unknown, path: readonly PropertyKey[]): Finding[] {
+function checkCommand(value: unknown, path: readonly PropertyKey[]): Violation[] {
   if (typeof value !== 'string' || splitCommand(value) !== undefined) return []
   return [{path, message: 'has an unclosed quote', remedy: 'close it, or use a list of words'}]
 }
@@ -169,7 +169,7 @@ function checkCommand(value: unknown, path: readonly PropertyKey[]): Finding[] {
  * Checks that at most one of several keys is set.
  * @param required name of the missing value if no key is set
  */
-function oneOf(fields: Fields, keys: readonly string[], path: PropertyKey[], required?: string): Finding[] {
+function oneOf(fields: Fields, keys: readonly string[], path: PropertyKey[], required?: string): Violation[] {
   const present = keys.filter((key) => fields[key] !== undefined)
   if (present.length === 0 && required !== undefined) {
     // A misspelt key is already reported.

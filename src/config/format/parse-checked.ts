@@ -14,8 +14,8 @@ import {
 import type {ZodMiniType} from 'zod/mini'
 import type {$ZodIssue} from 'zod/v4/core'
 
-import {findingsOf, type Vocabulary} from './findings.js'
-import type {Finding} from './cross-checks.js'
+import {violationsOf, type Vocabulary} from './violations.js'
+import type {Violation} from './cross-checks.js'
 import type {Problem} from '../problem.js'
 
 export interface TextForm<T> extends Vocabulary {
@@ -24,9 +24,9 @@ export interface TextForm<T> extends Vocabulary {
   /** Read numbers as text, so that `0900` and `1.10` keep their zeros. */
   readonly exactNumbers?: boolean
   /** Additional checks; must accept invalid values too. */
-  readonly crossChecks?: (value: unknown) => Finding[]
-  /** Replaces the standard findings for an issue, unless it returns undefined. */
-  readonly explain?: (issue: $ZodIssue, value: unknown) => Finding[] | undefined
+  readonly crossChecks?: (value: unknown) => Violation[]
+  /** Replaces the standard violations for an issue, unless it returns undefined. */
+  readonly explain?: (issue: $ZodIssue, value: unknown) => Violation[] | undefined
 }
 
 /** Parses and validates YAML or JSON. An empty text is an empty map. Fails with all problems and their positions. */
@@ -69,8 +69,8 @@ export interface LocatedValue {
   readonly value: unknown
   /** True if the value is an item of a list at the top of its document. */
   readonly isListed: boolean
-  /** Adds the position of its key, or of the closest parent that exists, to a finding. */
-  locate(finding: Finding): Problem
+  /** Adds the position of its key, or of the closest parent that exists, to a violation. */
+  locate(violation: Violation): Problem
 }
 
 /**
@@ -103,7 +103,8 @@ export function readValues(
     if (read.isErr())
       return err([problemAt({offset: document.range[0], message: read.error, remedy: 'write it without aliases'})])
     for (const {at, value} of read.value) {
-      const locateIn = (finding: Finding) => locate({...finding, path: [...at, ...finding.path]}, document, lines, file)
+      const locateIn = (violation: Violation) =>
+        locate({...violation, path: [...at, ...violation.path]}, document, lines, file)
       values.push({value, isListed: at.length > 0, locate: locateIn})
     }
   }
@@ -114,12 +115,14 @@ export function readValues(
 /** Validates a parsed value. Fails with all its problems, in the order of their positions. */
 export function checkValue<T>({locate, value}: LocatedValue, form: TextForm<T>): Result<T, Problem[]> {
   const checked = form.schema.safeParse(value)
-  const findings = [
-    ...(checked.error?.issues ?? []).flatMap((issue) => form.explain?.(issue, value) ?? findingsOf(issue, value, form)),
+  const violations = [
+    ...(checked.error?.issues ?? []).flatMap(
+      (issue) => form.explain?.(issue, value) ?? violationsOf(issue, value, form),
+    ),
     ...(form.crossChecks?.(value) ?? []),
   ]
-  if (checked.success && findings.length === 0) return ok(checked.data)
-  return err(findings.map(locate).sort((a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)))
+  if (checked.success && violations.length === 0) return ok(checked.data)
+  return err(violations.map(locate).sort((a, b) => (a.line ?? 0) - (b.line ?? 0) || (a.column ?? 0) - (b.column ?? 0)))
 }
 
 interface SyntaxProblem {
@@ -203,11 +206,11 @@ function toValue(document: Document): Result<unknown, string> {
   }
 }
 
-/** Position of a finding: its key, or the closest parent that exists. */
-function locate(finding: Finding, document: Document, lines: LineCounter, file: string): Problem {
+/** Position of a violation: its key, or the closest parent that exists. */
+function locate(violation: Violation, document: Document, lines: LineCounter, file: string): Problem {
   let offset = document.contents?.range?.[0] ?? 0
   let node: unknown = document.contents
-  for (const part of finding.path) {
+  for (const part of violation.path) {
     let next: unknown
     if (isMap(node)) {
       const pair = node.items.find((item) => isPair(item) && String(item.key) === String(part))
@@ -226,7 +229,7 @@ function locate(finding: Finding, document: Document, lines: LineCounter, file: 
   }
 
   const {col, line} = lines.linePos(offset)
-  const {message, path, remedy} = finding
+  const {message, path, remedy} = violation
   return {file, line, column: col, ...(path.length > 0 && {path: pathText(path)}), message, remedy}
 }
 

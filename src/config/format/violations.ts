@@ -2,9 +2,9 @@ import type {$ZodIssue} from 'zod/v4/core'
 
 import {dictionary} from '../../domain/dictionary.js'
 import {closest} from '../../domain/text/suggest.js'
-import type {Finding} from './cross-checks.js'
+import type {Violation} from './cross-checks.js'
 
-/** What the findings need to know about a file format. */
+/** What the violations need to know about a file format. */
 export interface Vocabulary {
   /** The allowed keys at a path, for "did you mean". */
   readonly knownKeys: (path: readonly PropertyKey[]) => readonly string[]
@@ -18,7 +18,7 @@ export interface Vocabulary {
 }
 
 /** Explains an issue of zod. Never includes the value, which may be a secret. */
-export function findingsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): Finding[] {
+export function violationsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): Violation[] {
   const severalForms = (path: readonly PropertyKey[]) => form.remedyAt(path) ?? 'write a string or a list of strings'
   const path = issue.path
   if (issue.code !== 'unrecognized_keys' && valueAt(root, path) === undefined) {
@@ -49,7 +49,7 @@ export function findingsOf(issue: $ZodIssue, root: unknown, form: Vocabulary): F
       const [matching, ...others] = issue.errors.filter((errors) => errors.some((inner) => inner.path.length > 0))
       if (matching === undefined || others.length > 0)
         return [{path, message: 'is not valid', remedy: severalForms(path)}]
-      return matching.flatMap((inner) => findingsOf({...inner, path: [...path, ...inner.path]}, root, form))
+      return matching.flatMap((inner) => violationsOf({...inner, path: [...path, ...inner.path]}, root, form))
     }
 
     case 'too_small': {

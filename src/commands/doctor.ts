@@ -1,14 +1,15 @@
 import {BaseCommand} from '../cli/base-command.js'
-import {findingsText, paintSeverities} from '../cli/doctor/text.js'
+import {findingsText, LABELS, paintSeverities} from '../cli/doctor/text.js'
 import {choicesFlag, durationFlag} from '../cli/flags.js'
 import {TestFiles} from '../cli/backup-test/history.js'
-import type {Finding, Severity} from '../domain/doctor/finding.js'
+import type {CheckedDiagnosis} from '../domain/doctor/finding.js'
 import {EXIT_CODES} from '../domain/failure.js'
+import type {Severity} from '../domain/finding.js'
 import type {CheckName} from '../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../services/doctor/doctor.js'
 
 interface DoctorReport {
-  readonly findings: readonly Finding[]
+  readonly findings: readonly (Omit<CheckedDiagnosis, 'severity'> & {readonly severity: (typeof LABELS)[Severity]})[]
   readonly summary: Readonly<Record<'errors' | 'infos' | 'unchecked' | 'warnings', number>> & {
     readonly checks: readonly CheckName[]
   }
@@ -52,13 +53,14 @@ export default class Doctor extends BaseCommand<DoctorReport> {
     const findings = await doctor.examine(checks)
     const count = (severity: Severity) => findings.filter((finding) => finding.severity === severity).length
     const unchecked = findings.filter((finding) => finding.unchecked).length
-    const summary = {errors: count('error'), warnings: count('warning'), infos: count('info'), unchecked, checks}
+    const summary = {errors: count('problem'), warnings: count('warning'), infos: count('notice'), unchecked, checks}
     if (summary.errors > 0 || unchecked > 0) this.endWith(EXIT_CODES['check-failed'])
     const {columns, isTTY} = this.runtime.stdout
     const text = findingsText(findings, {
       most: flags.check === undefined ? MAX_FINDINGS_PER_CHECK : Infinity,
       width: isTTY ? columns : undefined,
     })
-    return this.present({findings, summary}, {text, paint: paintSeverities, rows: findings, nameKey: 'subject'})
+    const rows = findings.map((finding) => ({...finding, severity: LABELS[finding.severity]}))
+    return this.present({findings: rows, summary}, {text, paint: paintSeverities, rows, nameKey: 'subject'})
   }
 }

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 
-import type {Finding} from '../../src/domain/doctor/finding.js'
+import type {CheckedDiagnosis} from '../../src/domain/doctor/finding.js'
 import {selfSigned} from '../helpers/certificate.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 
@@ -38,10 +38,10 @@ describe('doctor', () => {
     })
   const examine = async (argv: readonly string[] = [], env = {}) => {
     const {exitCode, json} = await run(['doctor', '--json', ...argv], env)
-    const {findings, summary} = json<{findings: Finding[]; summary: Record<string, unknown>}>()
+    const {findings, summary} = json<{findings: CheckedDiagnosis[]; summary: Record<string, unknown>}>()
     return {exitCode, findings, summary}
   }
-  const seen = (findings: readonly Finding[]) =>
+  const seen = (findings: readonly CheckedDiagnosis[]) =>
     findings.map(({check, severity, subject}) => `${severity} ${check}: ${subject}`)
 
   it('doctor prints commands that fix its findings', async () => {

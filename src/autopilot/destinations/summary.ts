@@ -1,5 +1,6 @@
 import * as z from 'zod/mini'
-import {FINDING_KINDS, FINDING_SEVERITIES, type Summary} from '../core/state/catalog-records.js'
+import {SEVERITIES} from '../../domain/finding.js'
+import {FINDING_KINDS, type Summary} from '../core/state/catalog-records.js'
 
 const text = z.optional(z.string())
 const flag = z.optional(z.literal(true))
@@ -37,7 +38,7 @@ const findingSchema = z.object({
   destination: text,
   kind: z.enum(FINDING_KINDS),
   subject: z.string(),
-  severity: z.enum(FINDING_SEVERITIES),
+  severity: z.enum(SEVERITIES),
   isCritical: flag,
   message: z.string(),
   nextStep: z.string(),

@@ -2,7 +2,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
 import {Outbox} from '../notifications/outbox.js'
 import {defined} from '../../domain/defined.js'
-import type {Finding} from '../../domain/doctor/finding.js'
+import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {groupBy} from '../../domain/group-by.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckName} from '../../services/doctor/checks.js'
@@ -10,7 +10,6 @@ import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
 import {ALL_NODES, monitored} from '../core/settings/monitored.js'
 
 const TIMEOUT_MS = 8000
-const NOT_CHECKED = 'not checked'
 const CONNECTION = 'connection'
 /**
  * How often SMART data is read. Reading it wakes sleeping disks, so this is less often than the other `doctor` checks.
@@ -81,13 +80,13 @@ export class DoctorMonitor {
     const selected = CHECKS.filter((name) => (name === 'smart' ? withSmart : checks.includes(name)))
     const found = await doctor.examine(selected)
     // If the cluster is unreachable, do nothing: the health checks report that outage.
-    if (found.some(({subject}) => subject === 'server')) return
-    const failed = found.flatMap(({check, message}) => (message.startsWith(NOT_CHECKED) ? check : []))
+    if (found.some(({code}) => code === 'server-unreachable')) return
+    const failed = found.filter(({code}) => code === 'not-checked')
     // Retry the SMART check ahead of schedule only if it failed for all disks. Otherwise, one disk without SMART data
     // would cause constant retries that keep the other disks from sleeping.
-    const isSmartFailed = found.some(({check, message}) => check === 'smart' && message === NOT_CHECKED)
+    const isSmartFailed = failed.some(({check, part}) => check === 'smart' && part === undefined)
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
-    const unchecked = new Set([...failed, ...CHECKS.filter((name) => !selected.includes(name))])
+    const unchecked = new Set([...failed.map(({check}) => check), ...CHECKS.filter((name) => !selected.includes(name))])
     state.transaction(() => this.report(found, unchecked))
   }
 
@@ -95,19 +94,24 @@ export class DoctorMonitor {
    * Queues alerts for the problems that `homelab doctor` has newly found or no longer finds.
    * @param unchecked the checks that did not run or failed, whose earlier problems must not be reported as resolved
    */
-  private report(found: readonly Finding[], unchecked: ReadonlySet<string>): void {
+  private report(found: readonly CheckedDiagnosis[], unchecked: ReadonlySet<string>): void {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
-    const current = firstById(found.filter((finding) => !isMonitored(finding)))
+    const current = groupBy(
+      found.filter((finding) => !isMonitored(finding)),
+      idOf,
+    )
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
-    const offline = found.find(({message}) => message === 'offline')?.subject
-    for (const [id, finding] of current)
-      if (!isAlreadyReported(open.get(id), finding.subject, finding.message))
-        outbox.queue(doctorAlert(id, finding, offline))
+    const offline = found.find(({code}) => code === 'node-offline')?.subject
+    const added = [...current].flatMap(([id, [worst]]) => (open.has(id) ? [] : worst!))
+    for (const finding of added) outbox.queue(doctorAlert(finding, offline))
 
     for (const [id, name] of open) {
       const [check = ''] = id.split(' ')
-      if (!CHECKS.some((known) => known === check)) outbox.dismiss({id, topic: 'finding'})
+      // A certificate that was about to expire and now has expired is not resolved.
+      const isReplaced =
+        !current.has(id) && added.some((other) => `${id}:`.startsWith(`${other.check} ${other.subject}:`))
+      if (isReplaced || !CHECKS.some((known) => known === check)) outbox.dismiss({id, topic: 'finding'})
       else if (!current.has(id) && !unchecked.has(check) && !isHidden(check, found))
         outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
     }
@@ -122,19 +126,18 @@ const NEEDS_ALL_NODES: ReadonlySet<string> = new Set<CheckName>(['ha', 'quorum',
  * suggests it. Otherwise it suggests running `homelab doctor`, which prints the fix.
  * @param offlineNode the name of a node that is offline, if there is one
  */
-export function doctorAlert(id: string, finding: Finding, offlineNode?: string): ProblemAlert {
-  const {check, evidence, fix = '', message, severity, subject} = finding
+export function doctorAlert(finding: CheckedDiagnosis, offlineNode?: string): ProblemAlert {
+  const {check, code, evidence, fix = '', message, severity, subject} = finding
   // Alerts must never suggest a command that an attacker could have injected. A single `homelab` command from `doctor`
   // is safe, because the names in it are shell-quoted.
   const trusted = /^homelab [^;&|]+$/.test(fix) ? [fix] : []
   const {step = nextStep('To see more', 'doctor')} = splitAdvice(`To fix it: ${fix}`, trusted)
-  const isDegradedCeph = subject === 'Ceph' && severity !== 'error'
-  const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || isDegradedCeph)
-  const errorSeverity = CRITICAL.has(check) ? 'critical' : 'warning'
+  const isSideEffect = offlineNode !== undefined && (NEEDS_ALL_NODES.has(check) || code === 'ceph-degraded')
+  const urgency = {problem: CRITICAL.has(check) ? 'critical' : 'warning', warning: 'warning', notice: 'info'} as const
   return {
     event: 'cluster_problem',
-    id,
-    severity: severity === 'error' ? errorSeverity : severity,
+    id: idOf(finding),
+    severity: urgency[severity],
     name: `${subject}: ${message}`,
     body: evidence === undefined ? message : `${message} (${evidence})`,
     nextStep: step,
@@ -148,11 +151,11 @@ const needsStorages = (check: string): boolean => check === 'disks'
  * True if a `doctor` check was incomplete because a node or storage is unreachable. Problems that the check found
  * earlier must then stay open.
  */
-function isHidden(check: string, found: readonly Finding[]): boolean {
+function isHidden(check: string, found: readonly CheckedDiagnosis[]): boolean {
   return found.some((finding) =>
     finding.check === CONNECTION
       ? check !== CONNECTION
-      : needsStorages(check) && /^(?:not available|too slow)/.test(finding.message),
+      : needsStorages(check) && (finding.code === 'storage-offline' || finding.code === 'storage-slow'),
   )
 }
 
@@ -160,35 +163,10 @@ function isHidden(check: string, found: readonly Finding[]): boolean {
  * True for `homelab doctor` results that need no alert: problems that the health checks already report, and checks that
  * could not run.
  */
-function isMonitored({check, message}: Finding): boolean {
-  const isHealth = check === 'storages' || message === 'offline' || message.startsWith('no quorum')
-  return isHealth || message.startsWith(NOT_CHECKED)
+function isMonitored({check, code}: CheckedDiagnosis): boolean {
+  return check === 'storages' || code === 'node-offline' || code === 'quorum-lost' || code === 'not-checked'
 }
 
-/**
- * The `homelab doctor` checks for which a changed message is not a new problem. For example, a node's "certificate
- * expires soon" may later become "has expired".
- */
-const ONE_PER_SUBJECT: ReadonlySet<string> = new Set(['certificates', 'clocks', 'ha', 'pools', 'versions'])
-
-/** Keeps the first problem of each ID, which is the most severe one. */
-function firstById(found: readonly Finding[]): Map<string, Finding> {
-  return new Map([...groupBy(found, idOf)].map(([id, group]) => [id, group[0]!]))
-}
-
-function idOf({check, message, subject}: Pick<Finding, 'check' | 'message' | 'subject'>): string {
-  return ONE_PER_SUBJECT.has(check) ? `${check} ${subject}` : `${check} ${subject}: ${withoutNumbers(message)}`
-}
-
-/** True if the open alert with this name already describes the `doctor` problem. */
-function isAlreadyReported(name: string | undefined, subject: string, message: string): boolean {
-  return name !== undefined && withoutNumbers(name) === withoutNumbers(`${subject}: ${message}`)
-}
-
-/**
- * Replaces the numbers in a message, so that a countdown such as "expires in 9 days" does not look like a new problem
- * every day.
- */
-function withoutNumbers(message: string): string {
-  return message.replaceAll(/\b\d+ (\w+)s\b/g, '$1').replaceAll(/\d+[dhms]?(?: \d+[dhms])*/g, '#')
+function idOf({check, code, part = '', subject}: CheckedDiagnosis): string {
+  return `${check} ${subject}: ${code} ${part}`.trimEnd()
 }

@@ -14,6 +14,6 @@ export async function haErrors(autopilot: Autopilot): Promise<Omit<HealthRow, 's
   const doctor = new DoctorService(pve.value, {timeoutMs: TIMEOUT_MS, login: await autopilot.installation.login()})
   const findings = await doctor.examine(['ha'])
   return findings
-    .filter(({check, severity}) => check === 'ha' && severity === 'error')
+    .filter(({check, severity}) => check === 'ha' && severity === 'problem')
     .map(({message, subject}) => ({name: `HA resource ${subject}`, state: 'down', problem: message}))
 }

@@ -1,4 +1,4 @@
-import {FINDING_SEVERITIES} from '../core/state/catalog-records.js'
+import {SEVERITIES} from '../../domain/finding.js'
 import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 
 import {groupBy} from '../../domain/group-by.js'
@@ -171,7 +171,7 @@ export class Metrics {
         ]),
       ),
       findings_open: services.flatMap(({backup, findings = [], labels}) =>
-        FINDING_SEVERITIES.map((severity): Sample => [
+        SEVERITIES.map((severity): Sample => [
           {...labels, severity},
           backup === 'off' ? undefined : findings.filter((finding) => finding.severity === severity).length,
         ]),

@@ -1,8 +1,11 @@
-import {SEVERITIES, type Finding, type Severity} from '../../domain/doctor/finding.js'
+import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
+import {SEVERITIES} from '../../domain/finding.js'
 import {oneLine, shortList} from '../../domain/text/lines.js'
 import {textWidth, truncate} from '../output/text-width.js'
 
-const COLORS = {error: 'red', warning: 'yellow', info: 'blue'} as const satisfies Record<Severity, string>
+/** What `doctor` calls the severities, in its text and its JSON. */
+export const LABELS = {problem: 'error', warning: 'warning', notice: 'info'} as const
+const COLORS = {error: 'red', warning: 'yellow', info: 'blue'} as const
 const INDENT = ' '.repeat(9)
 const MAX_NAMES = 3
 
@@ -14,7 +17,7 @@ interface FindingsView {
 }
 
 /** Prints each problem with its evidence, followed by the command that fixes it. */
-export function findingsText(findings: readonly Finding[], {most, width = Infinity}: FindingsView): string {
+export function findingsText(findings: readonly CheckedDiagnosis[], {most, width = Infinity}: FindingsView): string {
   if (findings.length === 0) return 'no problems found'
   const counts = new Map<string, number>()
   const fixes = new Set<string>()
@@ -22,7 +25,7 @@ export function findingsText(findings: readonly Finding[], {most, width = Infini
     const count = (counts.get(check) ?? 0) + 1
     counts.set(check, count)
     if (count > most) return []
-    const line = oneLine(`${severity.padEnd(INDENT.length)}${shortened(subject)}: ${message}`)
+    const line = oneLine(`${LABELS[severity].padEnd(INDENT.length)}${shortened(subject)}: ${message}`)
     const why = oneLine(evidence ?? '')
     const whole = why === '' ? line : `${line} (${why})`
     // One command can fix several problems, so it is printed only once.
@@ -38,7 +41,7 @@ export function findingsText(findings: readonly Finding[], {most, width = Infini
   )
   const summary = SEVERITIES.flatMap((severity) => {
     const count = findings.filter((finding) => finding.severity === severity).length
-    return count === 0 ? [] : [`${count} ${severity}${count === 1 || severity === 'info' ? '' : 's'}`]
+    return count === 0 ? [] : [`${count} ${LABELS[severity]}${count === 1 || severity === 'notice' ? '' : 's'}`]
   })
   const incomplete = findings.some(({unchecked}) => unchecked) ? '; not everything could be checked' : ''
   return [...lines, ...hidden, '', summary.join(', ') + incomplete].join('\n')
@@ -47,11 +50,13 @@ export function findingsText(findings: readonly Finding[], {most, width = Infini
 export async function paintSeverities(text: string): Promise<string> {
   const {Chalk} = await import('chalk')
   const chalk = new Chalk({level: 1})
-  return text.replaceAll(/^(?:error|warning|info)(?= )/gm, (severity) => chalk[COLORS[severity as Severity]](severity))
+  return text.replaceAll(/^(?:error|warning|info)(?= )/gm, (label) =>
+    chalk[COLORS[label as keyof typeof COLORS]](label),
+  )
 }
 
 /** Combines findings without a fix that have the same text, e.g. checks that lack a privilege. */
-function merged(findings: readonly Finding[]): Finding[] {
+function merged(findings: readonly CheckedDiagnosis[]): CheckedDiagnosis[] {
   return findings.flatMap((finding) => {
     const same = findings.filter(
       ({fix, message, severity}) => fix === undefined && severity === finding.severity && message === finding.message,

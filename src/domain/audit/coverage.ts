@@ -13,7 +13,6 @@ import {safeStorage, scheduleBackups} from './remedies.js'
 const RECENT_MS = 8 * DAY_MS
 
 export const NOT_IN_JOB = 'not in any backup job'
-export const NEW_WITHOUT_JOB = 'new, and not in any backup job yet'
 
 /** The enabled jobs that include the guest on its current node, whether or not they can succeed. */
 export function enabledJobs<Job extends BackupJob>(guest: Guest, {jobs = []}: {readonly jobs?: readonly Job[]}): Job[] {
@@ -57,7 +56,7 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const remedy = scheduleBackups(guest, facts)
   if (recent.length > 0) return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
   const isNew = facts.nowMs - lifetimeOf(guest, subject.config, facts).arrivedMs < DAY_MS
-  if (isNew) return [warning('no-job', NEW_WITHOUT_JOB, remedy)]
+  if (isNew) return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew}]
   return [problem('no-job', NOT_IN_JOB, remedy)]
 }
 

@@ -1,4 +1,5 @@
 import {defined} from '../defined.js'
+import type {Finding, Severity} from '../finding.js'
 import {groupBy} from '../group-by.js'
 import {guestArgumentFor, nameOf, type Guest} from '../guest.js'
 import {shortList} from '../text/lines.js'
@@ -7,37 +8,29 @@ import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
 
 const MAX_NAMES = 4
 
-/** `problem`: data would not come back. `warning`: a risk. */
-export type AuditSeverity = 'problem' | 'warning'
-
 /** Returns the words after `homelab proxmox` that fix a fault for these guests. */
 export type Fix = (guests: readonly string[]) => readonly string[]
 
 /** The result of one rule for one guest or job. Faults with the same code, severity, reason and fix have one cause. */
 export interface Fault {
   readonly code: AuditCode
-  readonly severity: AuditSeverity
+  readonly severity: Severity
   /** Does not name the guest. */
   readonly reason: string
   readonly advice?: string | undefined
   readonly fix?: Fix | undefined
   readonly guest?: Guest
+  /** Set for `no-job` during the guest's first day. */
+  readonly isNew?: true
   /** The ID of the job, if the fault is that its runs fail or do not happen. */
   readonly job?: string
 }
 
 /** One cause, with all the guests that it affects. */
-export interface AuditFinding {
-  readonly code: AuditCode
-  readonly severity: AuditSeverity
+export interface AuditFinding extends Finding<AuditCode> {
   readonly vmids: readonly number[]
-  /** The names of the guests, and the reason. */
-  readonly message: string
+  /** The message without the names of the guests. */
   readonly reason: string
-  /** The steps that no command can take. */
-  readonly advice?: string
-  /** A command line, quoted for a POSIX shell. */
-  readonly fix?: string
 }
 
 type Remedy = Pick<Fault, 'advice' | 'fix'>
@@ -71,6 +64,7 @@ export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): Aud
     return defined({
       code,
       severity,
+      subject: guests.map((guest) => guestArgumentFor(guest, all)).join(', '),
       vmids: guests.map(({vmid}) => vmid),
       message: guests.length === 0 ? reason : `${namesOf(guests)}: ${reason}`,
       reason,

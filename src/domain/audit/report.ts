@@ -114,6 +114,6 @@ function rowOf(
 }
 
 function stateOf([worst]: readonly AuditFinding[]): GuestAudit['state'] {
-  if (worst === undefined) return 'ok'
+  if (worst === undefined || worst.severity === 'notice') return 'ok'
   return UNKNOWN_CODES.has(worst.code) ? 'unknown' : worst.severity
 }

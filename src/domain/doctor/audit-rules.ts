@@ -4,37 +4,25 @@ import {NOTIFICATIONS_CHECK, type SkippedCheck} from '../audit/facts.js'
 import type {AuditReport} from '../audit/report.js'
 import {defined} from '../defined.js'
 import {failure} from '../failure.js'
-import {guestArgumentFor, type Guest} from '../guest.js'
 import {notChecked, type Diagnosis} from './finding.js'
 
 export type AuditCheck = 'backups' | 'jobs'
 
 /**
- * Returns the findings that belong to one check. A problem becomes an error. A guest that could not be audited makes
- * both checks incomplete.
- * @param guests all guests of the cluster
+ * Returns the findings that belong to one check. A guest that could not be audited makes both checks incomplete.
  */
 export function auditFindings(
   check: AuditCheck,
   {findings, skipped}: Pick<AuditReport, 'findings' | 'skipped'>,
-  guests: readonly Guest[],
 ): Diagnosis[] {
-  const found = findings.flatMap(({advice, code, fix, reason, severity, vmids}): Diagnosis[] => {
-    const names = vmids.map((vmid) => {
-      const guest = guests.find((candidate) => candidate.vmid === vmid)
-      return guest === undefined ? String(vmid) : guestArgumentFor(guest, guests)
-    })
-    if (UNKNOWN_CODES.has(code)) return [notChecked(check, failure('unexpected', reason), names.join(', '))]
+  const found = findings.flatMap(({advice, code, fix, reason, severity, subject}): Diagnosis[] => {
+    if (UNKNOWN_CODES.has(code)) return [notChecked(check, failure('unexpected', reason), subject)]
     if (checkOf(code) !== check) return []
-    // The server's error follows the colon. It can change with every run, and alerts need a stable message.
+    // The server's error follows the colon. It is printed in parentheses.
     const [message = reason, ...cause] = reason.split(': ')
-    const diagnosis: Diagnosis = {
-      severity: severity === 'problem' ? 'error' : 'warning',
-      subject: names.join(', ') || check,
-      message,
-      code,
-    }
-    return [{...diagnosis, ...defined({evidence: cause.join(': ') || advice, fix})}]
+    return [
+      {code, severity, subject: subject || check, message, ...defined({evidence: cause.join(': ') || advice, fix})},
+    ]
   })
   return check === 'backups' ? [...found, ...skippedFindings(skipped)] : found
 }

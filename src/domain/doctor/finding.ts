@@ -1,22 +1,32 @@
 import type {AuditCode} from '../audit/codes.js'
 import type {Failure, FailureKind} from '../failure.js'
+import type {Finding} from '../finding.js'
 import {shellLine, shellWord} from '../text/shell-words.js'
 
-/** `error`: broken now. `warning`: will fail, or loses data if something else fails. `info`: worth cleaning up. */
-export const SEVERITIES = ['error', 'warning', 'info'] as const
-export type Severity = (typeof SEVERITIES)[number]
+/** A fault that the audit knows too has the audit's code. */
+type DoctorCode =
+  | AuditCode
+  | `ceph-${'degraded' | 'failed'}`
+  | `certificate-${'expired' | 'expiring'}`
+  | 'clock-wrong'
+  | `disk-${'failing' | 'hot' | 'orphaned' | 'unused' | 'worn'}`
+  | `ha-${'failed' | 'maintenance' | 'waiting'}`
+  | `node-${'outdated' | 'silent'}`
+  | 'permissions-missing'
+  | `pool-${'degraded' | 'failed' | 'metadata-full'}`
+  | `quorum-${'at-risk' | 'device-offline' | 'lost'}`
+  | 'replication-failed'
+  | 'server-unreachable'
+  | 'service-stopped'
+  | `snapshot-${'incomplete' | 'old'}`
+  | 'storage-slow'
+  | 'subscription-missing'
+  | 'token-expiring'
 
-/** A problem, and the command that fixes it. */
-export interface Diagnosis {
-  readonly severity: Severity
-  /** The node, storage or guest; several are separated by commas. */
-  readonly subject: string
-  readonly message: string
-  /** Only for findings of the backup audit. */
-  readonly code?: AuditCode
+export interface Diagnosis extends Finding<DoctorCode> {
+  /** The affected part of the subject, such as a service of a node. It tells findings with the same code apart. */
+  readonly part?: string
   readonly evidence?: string
-  /** A command that works in any shell on this machine. */
-  readonly fix?: string
   /** True if a check could not run, so some problems may be unreported. */
   readonly unchecked?: true
 }
@@ -26,13 +36,8 @@ export function proxmox(...words: readonly string[]): string {
   return shellLine(['homelab', 'proxmox', ...words])
 }
 
-export interface Finding extends Diagnosis {
+export interface CheckedDiagnosis extends Diagnosis {
   readonly check: string
-}
-
-/** Sorts findings by severity, the most severe first, and keeps the order of the checks within one. */
-export function bySeverity(findings: readonly Finding[]): Finding[] {
-  return SEVERITIES.flatMap((severity) => findings.filter((finding) => finding.severity === severity))
 }
 
 /**
@@ -41,8 +46,10 @@ export function bySeverity(findings: readonly Finding[]): Finding[] {
  */
 export function notChecked(check: string, {kind, message}: Failure, where?: string): Diagnosis {
   return {
+    code: 'not-checked',
     severity: 'warning',
     subject: check,
+    ...(where !== undefined && {part: where}),
     message: `not checked${where === undefined ? '' : ` on ${where}`}${kind === 'permission' ? ': missing permission' : ''}`,
     evidence: message,
     unchecked: true,
@@ -54,7 +61,8 @@ const NEW_LOGIN: ReadonlySet<FailureKind> = new Set(['authentication', 'certific
 /** The finding for a server that cannot be reached; no other check is possible then. */
 export function disconnected(url: string, {hint, kind, message}: Failure): Diagnosis {
   return {
-    severity: 'error',
+    code: 'server-unreachable',
+    severity: 'problem',
     subject: 'server',
     unchecked: true,
     message,

@@ -37,7 +37,8 @@ export function lockFindings(
     if (lock === undefined || (refused !== undefined && refused.code !== 'not-supported')) return []
     return [
       {
-        severity: 'error',
+        code: 'guest-locked',
+        severity: 'problem',
         subject: guestArgumentFor(guest, guests),
         message: `locked (${lock}), but no task is running`,
         evidence: lockMeaning(lock),
@@ -63,7 +64,7 @@ export function snapshotFindings(
       ({automatic, createdAt, snapState}) =>
         snapState === undefined && !automatic && nowMs - Date.parse(createdAt ?? '') > SNAPSHOT_DAYS * DAY_MS,
     )
-    const about = (some: readonly Snapshot[], rest: Pick<Diagnosis, 'message' | 'severity'>): Diagnosis[] =>
+    const about = (some: readonly Snapshot[], rest: Omit<Diagnosis, 'subject'>): Diagnosis[] =>
       some.length === 0
         ? []
         : [
@@ -76,8 +77,16 @@ export function snapshotFindings(
           ]
     const count = (some: readonly unknown[]) => (some.length === 1 ? 'snapshot' : `${some.length} snapshots`)
     return [
-      ...about(incomplete, {severity: 'warning', message: `incomplete ${count(incomplete)}`}),
-      ...about(old, {severity: 'info', message: `${count(old)} older than ${SNAPSHOT_DAYS} days`}),
+      ...about(incomplete, {
+        code: 'snapshot-incomplete',
+        severity: 'warning',
+        message: `incomplete ${count(incomplete)}`,
+      }),
+      ...about(old, {
+        code: 'snapshot-old',
+        severity: 'notice',
+        message: `${count(old)} older than ${SNAPSHOT_DAYS} days`,
+      }),
     ]
   })
 }
@@ -90,7 +99,8 @@ export function haFindings(
   const empty = nodes
     .filter(({haState}) => haState === 'maintenance')
     .map(({node}): Diagnosis => ({
-      severity: 'info',
+      code: 'ha-maintenance',
+      severity: 'notice',
       subject: node,
       message: 'in HA maintenance mode',
       evidence: 'HA starts no guests on it',
@@ -102,7 +112,8 @@ export function haFindings(
       const [vmid] = readHaResources(id)
       const guest = guests.find((candidate) => candidate.vmid === vmid)
       return {
-        severity: 'error',
+        code: state === 'error' ? 'ha-failed' : 'ha-waiting',
+        severity: 'problem',
         // Some minutes after a node has failed, the names of its guests are unknown.
         subject:
           guest === undefined ? id : guest.name === undefined ? guestLabel(guest) : guestArgumentFor(guest, guests),
@@ -133,7 +144,8 @@ export function orphanedDisks(storages: readonly StorageOnNode[], guests: readon
 
 export function diskFindings(disks: readonly OrphanedDisk[]): Diagnosis[] {
   return disks.map(({on: {node, shared, storage}, sizeBytes, vmid, volume}) => ({
-    severity: 'info',
+    code: 'disk-orphaned',
+    severity: 'notice',
     subject: volume,
     message: `disk without a guest: there is no VMID ${vmid}`,
     evidence: [
@@ -163,8 +175,10 @@ export function unusedDiskFindings(
         const name = guestArgumentFor(guest, guests)
         const size = sizes.get(String(value))
         return {
-          severity: 'info',
+          code: 'disk-unused',
+          severity: 'notice',
           subject: name,
+          part: key,
           message: `unused disk ${key}`,
           evidence: `${String(value)}${size === undefined ? '' : `, ${formatSize(size)}`}`,
           fix: proxmox(topicOf(guest.type), 'disk', 'remove', name, key),

@@ -27,17 +27,25 @@ export function physicalDiskFindings(disks: readonly (DiskCondition & PhysicalDi
     const found: (Diagnosis | false)[] = [
       !/^(?:OK|PASSED|UNKNOWN)$/.test(health) && {
         ...about,
-        severity: 'error',
+        code: 'disk-failing',
+        severity: 'problem',
         message: 'disk is failing',
         evidence: `${evidence}, SMART: ${health}`,
       },
       (wearFraction >= WORN || leftMs < HALF_YEAR_MS) && {
         ...about,
+        code: 'disk-worn',
         severity: 'warning',
         message: `${Math.round(wearFraction * 100)}% worn`,
         evidence: `${evidence}${forecast}`,
       },
-      isHot && {...about, severity: 'warning', message: 'disk is too hot', evidence: `${evidence}, ${celsius} °C`},
+      isHot && {
+        ...about,
+        code: 'disk-hot',
+        severity: 'warning',
+        message: 'disk is too hot',
+        evidence: `${evidence}, ${celsius} °C`,
+      },
     ]
     return found.filter((finding) => finding !== false)
   })
@@ -55,7 +63,8 @@ export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Dia
     if (health !== 'ONLINE')
       return [
         {
-          severity: health === 'DEGRADED' ? 'warning' : 'error',
+          code: health === 'DEGRADED' ? 'pool-degraded' : 'pool-failed',
+          severity: health === 'DEGRADED' ? 'warning' : 'problem',
           subject,
           message: health.toLowerCase(),
           evidence:
@@ -69,7 +78,8 @@ export function poolFindings(pools: readonly StoragePool[], onNode: OnNode): Dia
     if (share < ALMOST_FULL) return []
     return [
       {
-        severity: share < FULL ? 'warning' : 'error',
+        code: 'pool-metadata-full',
+        severity: share < FULL ? 'warning' : 'problem',
         subject,
         message: `metadata ${Math.floor(share * 100)}% full`,
         evidence: 'guests cannot write when it is full',
@@ -84,7 +94,8 @@ export function cephFindings(ceph: CephHealth | undefined, onNode: OnNode): Diag
   const isBroken = ceph.status === 'HEALTH_ERR'
   return [
     {
-      severity: isBroken ? 'error' : 'warning',
+      code: isBroken ? 'ceph-failed' : 'ceph-degraded',
+      severity: isBroken ? 'problem' : 'warning',
       subject: 'Ceph',
       message: isBroken ? 'data is not available' : 'not healthy',
       evidence: ceph.problems.join(', ') || ceph.status,

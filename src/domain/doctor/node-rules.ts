@@ -45,13 +45,23 @@ export function nodeFindings(
       .map(nameOf)
     const evidence = own.length === 0 ? 'no guests on it' : `guests on it: ${own.join(', ')}`
     if (status === 'offline')
-      return [{severity: 'error', subject: node, message: 'offline', evidence, fix: proxmox('node', 'wake', node)}]
+      return [
+        {
+          code: 'node-offline',
+          severity: 'problem',
+          subject: node,
+          message: 'offline',
+          evidence,
+          fix: proxmox('node', 'wake', node),
+        },
+      ]
     const reason = silent.get(node)
     return reason === undefined
       ? []
       : [
           {
-            severity: 'error',
+            code: 'node-silent',
+            severity: 'problem',
             subject: node,
             message: 'online, but its API does not answer',
             evidence: reason,
@@ -74,11 +84,21 @@ export function quorumFindings(
   const evidence = `${left} of ${all} votes, ${Math.floor(all / 2) + 1} needed`
   const wake = off[0] === undefined ? {} : {fix: proxmox('node', 'wake', off[0])}
   if (!cluster.quorate)
-    return [{severity: 'error', subject, message: 'no quorum: guests cannot be started or changed', evidence, ...wake}]
+    return [
+      {
+        code: 'quorum-lost',
+        severity: 'problem',
+        subject,
+        message: 'no quorum: guests cannot be started or changed',
+        evidence,
+        ...wake,
+      },
+    ]
   const found: Diagnosis[] = []
   if (device?.connected === false) {
     const host = device.host?.replace(/:\d+$/, '')
     found.push({
+      code: 'quorum-device-offline',
       severity: 'warning',
       subject,
       message: 'quorum device not connected',
@@ -90,8 +110,10 @@ export function quorumFindings(
   const vital = members.filter(({node, online}) => online && !keepsQuorum(members, node, votes, device).keeps)
   if (vital.length > 0)
     found.push({
-      severity: off.length > 0 ? 'warning' : 'info',
+      code: 'quorum-at-risk',
+      severity: off.length > 0 ? 'warning' : 'notice',
       subject,
+      part: vital.map(({node}) => node).join(', '),
       message: `quorum is lost if ${vital.map(({node}) => node).join(' or ')} fails`,
       evidence: members.length === 2 && device === undefined ? `${evidence}; a quorum device adds a vote` : evidence,
       ...wake,
@@ -112,6 +134,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
   const wrong = clocks.filter(({offset}) => Math.abs(offset - right.offset) > CLOCK_TOLERANCE_SECONDS)
   if (wrong.length > 0)
     return wrong.map(({node, offset}) => ({
+      code: 'clock-wrong',
       severity: 'warning',
       subject: node,
       message: `clock is ${apart(offset - right.offset)} ${right.node}`,
@@ -123,6 +146,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
   return clocks.length === 1
     ? [
         {
+          code: 'clock-wrong',
           severity: 'warning',
           subject: right.node,
           message: `clock is ${apart(right.offset)} this machine`,
@@ -130,7 +154,15 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
           fix: chronyRestartCommand(right.node),
         },
       ]
-    : [{severity: 'warning', subject: 'this machine', message: `clock is ${apart(-right.offset)} the nodes`, evidence}]
+    : [
+        {
+          code: 'clock-wrong',
+          severity: 'warning',
+          subject: 'this machine',
+          message: `clock is ${apart(-right.offset)} the nodes`,
+          evidence,
+        },
+      ]
 }
 
 function apart(seconds: number): string {
@@ -147,8 +179,10 @@ export function serviceFindings(nodes: readonly NodeServices[], standalone: bool
     services
       .filter((unit) => isDown(unit, standalone))
       .map(({description, service, state}) => ({
-        severity: /^(?:pve|corosync)/.test(service) ? 'error' : 'warning',
+        code: 'service-stopped',
+        severity: /^(?:pve|corosync)/.test(service) ? 'problem' : 'warning',
         subject: node,
+        part: service,
         message: `service ${service} is not running`,
         evidence: description === undefined ? state : `${state}: ${description}`,
         fix: proxmox('api', 'post', `/nodes/${node}/services/${service}/start`, '--wait'),
@@ -167,6 +201,7 @@ export function versionFindings(nodes: readonly Pick<NodeDetails, 'node' | 'vers
     .map(({node, version}) => {
       const major = majorOf(version)
       return {
+        code: 'node-outdated',
         severity: 'warning',
         subject: node,
         message: `older than ${newest.node}: Proxmox VE ${version}, not ${newest.version}`,
@@ -195,6 +230,7 @@ export function updateFindings(all: readonly NodeSources[]): Diagnosis[] {
   if (nodes.length === 0) return []
   return [
     {
+      code: 'subscription-missing',
       severity: 'warning',
       subject: nodes.join(', '),
       message: 'package repository needs a subscription',
@@ -228,7 +264,8 @@ export function certificateFindings(
           : proxmox('api', 'delete', `/nodes/${node}/certificates/custom`, '-d', 'restart=1')
     return [
       {
-        severity: days < 0 ? 'error' : 'warning',
+        code: days < 0 ? 'certificate-expired' : 'certificate-expiring',
+        severity: days < 0 ? 'problem' : 'warning',
         subject: node,
         message: days < 0 ? `certificate expired ${-days}d ago` : `certificate expires in ${days}d`,
         evidence: `${file}, valid until ${notAfter.slice(0, 10)}`,
@@ -280,7 +317,8 @@ export function permissionFindings(login: string, permissions: Permissions, onNo
   ]
   return [
     {
-      severity: none ? 'error' : 'warning',
+      code: 'permissions-missing',
+      severity: none ? 'problem' : 'warning',
       subject: login,
       message: none ? 'no permissions' : 'some checks need more permissions',
       evidence: `missing: ${missing.join(', ')}`,

@@ -15,8 +15,10 @@ export function replicationFindings(
     const age = syncedAt === undefined ? 'never copied' : `last copied ${formatDuration((nowMs - syncedAt) / 1000)} ago`
     return [
       {
-        severity: 'error',
+        code: 'replication-failed',
+        severity: 'problem',
         subject: guest === undefined ? String(vmid) : guestArgumentFor(guest, guests),
+        part: target,
         message: `replication to ${target} fails`,
         evidence: [error, age].filter(Boolean).join('; '),
         fix: proxmox('api', 'post', `/nodes/${node}/replication/${id}/schedule_now`),

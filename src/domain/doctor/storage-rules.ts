@@ -28,10 +28,7 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
     const places = storages.filter(({storage}) => storage === name)
     const away = places.filter(({available}) => !available)
     const slow = places.filter(({available, reason}) => available && reason !== undefined)
-    const problem = (
-      some: readonly StorageOnNode[],
-      about: Pick<Diagnosis, 'fix' | 'message' | 'severity' | 'unchecked'>,
-    ) => {
+    const problem = (some: readonly StorageOnNode[], about: Omit<Diagnosis, 'subject'>) => {
       const [reason] = some.flatMap((entry) => entry.reason ?? [])
       const on = some.map(({node}) => node).join(', ')
       return some.length === 0
@@ -47,11 +44,13 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
     }
     return [
       ...problem(away, {
-        severity: 'error',
+        code: 'storage-offline',
+        severity: 'problem',
         message: 'not available',
         fix: proxmox('storage', 'show', name),
       }),
       ...problem(slow, {
+        code: 'storage-slow',
         severity: 'warning',
         message: 'too slow to check',
         fix: 'homelab doctor --timeout 2m',
@@ -76,7 +75,8 @@ export function fullStorages(storages: readonly StorageOnNode[]): Diagnosis[] {
       if (share < ALMOST_FULL) return []
       return [
         {
-          severity: share < FULL ? 'warning' : 'error',
+          code: 'storage-nearly-full',
+          severity: share < FULL ? 'warning' : 'problem',
           subject: shared ? storage : `${storage} on ${node}`,
           message: `${Math.floor(share * 100)}% full`,
           evidence: `${formatSize(totalBytes - usedBytes)} of ${formatSize(totalBytes)} free`,

@@ -3,13 +3,14 @@ import {proxmox, type Diagnosis} from './finding.js'
 const WARNING_MS = 14 * 24 * 3600 * 1000
 
 /**
- * Warns during the last 14 days of an API token. The message has the date, so that its alert stays the same.
+ * Warns during the last 14 days of an API token.
  * @param expiresAt ISO 8601; undefined if the token has no known expiry
  */
 export function tokenFindings(tokenId: string, expiresAt: string | undefined, nowMs: number): Diagnosis[] {
   if (expiresAt === undefined || Date.parse(expiresAt) - nowMs > WARNING_MS) return []
   return [
     {
+      code: 'token-expiring',
       severity: 'warning',
       subject: tokenId,
       message: `API token expires on ${expiresAt.slice(0, 10)}`,

@@ -264,18 +264,16 @@ function fromAudit(check: AuditCheck, facts: Facts, selected: readonly string[])
   const checkedStorages: ResultAsync<readonly StorageOnNode[], Failure> = selected.includes('storages')
     ? facts.storages()
     : okAsync([])
-  return ResultAsync.combine([facts.audit(), facts.resources(), checkedStorages] as const).map(
-    ([report, {guests}, storages]) => {
-      const backupStorages = storages.filter(({content}) => content.includes('backup'))
-      const isReported: Partial<Record<AuditCode, boolean>> = {
-        'guest-locked': selected.includes('locks'),
-        'storage-offline': unavailableStorages(backupStorages).length > 0,
-        'storage-nearly-full': fullStorages(backupStorages).length > 0,
-      }
-      const findings = report.findings.filter(({code}) => !isReported[code])
-      return auditFindings(check, {findings, skipped: report.skipped}, guests)
-    },
-  )
+  return ResultAsync.combine([facts.audit(), checkedStorages] as const).map(([report, storages]) => {
+    const backupStorages = storages.filter(({content}) => content.includes('backup'))
+    const isReported: Partial<Record<AuditCode, boolean>> = {
+      'guest-locked': selected.includes('locks'),
+      'storage-offline': unavailableStorages(backupStorages).length > 0,
+      'storage-nearly-full': fullStorages(backupStorages).length > 0,
+    }
+    const findings = report.findings.filter(({code}) => !isReported[code])
+    return auditFindings(check, {findings, skipped: report.skipped})
+  })
 }
 
 /** Evaluates the successful results, and adds a single finding for all missing ones. */

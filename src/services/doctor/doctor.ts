@@ -1,4 +1,6 @@
-import {bySeverity, disconnected, notChecked, type Finding} from '../../domain/doctor/finding.js'
+import {disconnected, notChecked, type CheckedDiagnosis} from '../../domain/doctor/finding.js'
+import {SEVERITIES} from '../../domain/finding.js'
+import {groupBy} from '../../domain/group-by.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {blindSpots, CHECKS, type CheckName} from './checks.js'
@@ -17,8 +19,8 @@ export class DoctorService {
     this.facts = new Facts(pve, settings)
   }
 
-  /** Runs the checks in parallel. If the cluster is unreachable, that is the only finding. */
-  async examine(names: readonly CheckName[]): Promise<Finding[]> {
+  /** Runs the checks in parallel, and returns the worst findings first. If the cluster is unreachable, that is the only finding. */
+  async examine(names: readonly CheckName[]): Promise<CheckedDiagnosis[]> {
     const connected = await this.facts.within(this.pve.repository(AccessRepository).version())
     if (connected.isErr()) {
       const [endpoint] = this.pve.connection.endpoints.list()
@@ -26,7 +28,7 @@ export class DoctorService {
     }
 
     const found = await Promise.all(
-      names.map(async (check): Promise<Finding[]> => {
+      names.map(async (check): Promise<CheckedDiagnosis[]> => {
         const result = await CHECKS[check](this.facts, names)
         const diagnoses = result.isOk()
           ? [...result.value, ...(await blindSpots(this.facts, check, names))]
@@ -35,9 +37,10 @@ export class DoctorService {
       }),
     )
     // Several checks can find the same problem.
-    const isSame = (a: Finding, b: Finding) => a.subject === b.subject && a.message === b.message
-    return bySeverity(
-      found.flat().filter((finding, index, all) => all.findIndex((other) => isSame(finding, other)) === index),
+    const same = groupBy(found.flat(), ({code, message, part, subject}) =>
+      JSON.stringify([code, subject, part, message]),
     )
+    const distinct = [...same.values()].map((group) => group[0]!)
+    return SEVERITIES.flatMap((severity) => distinct.filter((finding) => finding.severity === severity))
   }
 }

@@ -1,10 +1,11 @@
 import {expect} from 'chai'
 import {findingsText} from '../../../src/cli/doctor/text.js'
-import {disconnected, type Finding} from '../../../src/domain/doctor/finding.js'
+import {disconnected, type CheckedDiagnosis} from '../../../src/domain/doctor/finding.js'
 import {failure} from '../../../src/domain/failure.js'
 
-const finding = (subject: string, more: Partial<Finding> = {}): Finding => ({
+const finding = (subject: string, more: Partial<CheckedDiagnosis> = {}): CheckedDiagnosis => ({
   check: 'backups',
+  code: 'no-job',
   severity: 'warning',
   subject,
   message: 'no backup',
@@ -12,13 +13,13 @@ const finding = (subject: string, more: Partial<Finding> = {}): Finding => ({
 })
 
 describe('findings', () => {
-  const text = (findings: readonly Finding[], most = 9, width?: number): string[] =>
+  const text = (findings: readonly CheckedDiagnosis[], most = 9, width?: number): string[] =>
     findingsText(findings, {most, width})
       .split('\n')
       .map((line) => line.replaceAll(/ +/g, ' '))
 
   it('identical findings without a fix share one line', () => {
-    const others = [finding('x', {message: 'old'}), finding('y', {severity: 'info'}), finding('z', {fix: 'run'})]
+    const others = [finding('x', {message: 'old'}), finding('y', {severity: 'notice'}), finding('z', {fix: 'run'})]
     const same = ['a', 'b', 'c', 'd', 'e'].map((subject) => finding(subject))
     expect(text([...same, ...others])).to.deep.equal([
       ...['warning a, b, c and 2 more: no backup', 'warning x: old', 'info y: no backup', 'warning z: no backup'],
@@ -28,7 +29,7 @@ describe('findings', () => {
   })
 
   it('findings name a fix once, and count those that are not shown', () => {
-    const fixed = ['a', 'b', 'c', 'd'].map((subject) => finding(subject, {severity: 'error', fix: 'repair'}))
+    const fixed = ['a', 'b', 'c', 'd'].map((subject) => finding(subject, {severity: 'problem', fix: 'repair'}))
     expect(text(fixed, 2)).to.deep.equal([
       ...['error a: no backup', ' repair', 'error b: no backup', ' 2 more: homelab doctor --check backups'],
       ...['', '4 errors'],
@@ -47,7 +48,7 @@ describe('findings', () => {
       disconnected('https://pve1:8006', failure(kind, 'no', kind === 'unreachable' ? {hint: 'Look'} : {})),
     )
     const login = 'homelab auth login https://pve1:8006'
-    const server = {severity: 'error', subject: 'server', message: 'no', unchecked: true}
+    const server = {code: 'server-unreachable', severity: 'problem', subject: 'server', message: 'no', unchecked: true}
     expect(fixes).to.deep.equal([
       {...server, fix: login},
       {...server, fix: login},

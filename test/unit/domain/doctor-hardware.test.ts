@@ -18,7 +18,7 @@ describe('doctor: hardware', () => {
   it('reports disks that fail', () => {
     for (const health of ['PASSED', 'OK', 'UNKNOWN']) expect(disk({health})).to.deep.equal([])
     expect(disk({health: 'FAILED!'})).to.deep.equal([
-      ['error', '/dev/sda on pve1: disk is failing', 'SSD_870, SMART: FAILED!'],
+      ['problem', '/dev/sda on pve1: disk is failing', 'SSD_870, SMART: FAILED!'],
     ])
   })
 
@@ -56,8 +56,8 @@ describe('doctor: hardware', () => {
         ...['warning', 'pool tank on pve1: degraded', 'a disk is missing or has errors; the data is still there'],
         'pve1$ zpool status tank',
       ],
-      ['error', 'pool tank on pve1: suspended', 'data is not available', 'pve1$ zpool status tank'],
-      ...(['warning', 'error'] as const).map((severity, at) => [
+      ['problem', 'pool tank on pve1: suspended', 'data is not available', 'pve1$ zpool status tank'],
+      ...(['warning', 'problem'] as const).map((severity, at) => [
         ...[severity, `pool pve/data on pve1: metadata ${[80, 95][at]}% full`, 'guests cannot write when it is full'],
         'pve1$ lvextend --poolmetadatasize +1G pve/data',
       ]),
@@ -68,7 +68,7 @@ describe('doctor: hardware', () => {
     expect(cephFindings(undefined, onNode)).to.deep.equal([])
     expect(cephFindings({status: 'HEALTH_OK', problems: []}, onNode)).to.deep.equal([])
     expect(brief(cephFindings({status: 'HEALTH_ERR', problems: ['1 full osd(s)']}, onNode))).to.deep.equal([
-      ['error', 'Ceph: data is not available', '1 full osd(s)', 'server$ ceph status'],
+      ['problem', 'Ceph: data is not available', '1 full osd(s)', 'server$ ceph status'],
     ])
   })
 })
@@ -80,8 +80,8 @@ describe('doctor: replications', () => {
     const runs = [run, {...run, failures: 2, error, syncedAt: NOW - 7_200_000}, {...run, failures: 1}]
     const fix = 'homelab proxmox api post /nodes/pve1/replication/100-0/schedule_now'
     expect(brief(replicationFindings(runs, [], NOW))).to.deep.equal([
-      ['error', '100: replication to pve2 fails', 'no route to host; last copied 2h ago', fix],
-      ['error', '100: replication to pve2 fails', 'never copied', fix],
+      ['problem', '100: replication to pve2 fails', 'no route to host; last copied 2h ago', fix],
+      ['problem', '100: replication to pve2 fails', 'never copied', fix],
     ])
   })
 })

@@ -71,12 +71,12 @@ describe('doctor: nodes', () => {
     const found = nodeFindings(nodes, [DNS, DB], new Map([['pve1', 'no answer']]), onNode)
     expect(brief(found)).to.deep.equal([
       [
-        'error',
+        'problem',
         'pve1',
         'online, but its API does not answer (no answer)',
         'pve1$ systemctl restart pvedaemon pveproxy',
       ],
-      ['error', 'pve3', 'offline (no guests on it)', 'homelab proxmox node wake pve3'],
+      ['problem', 'pve3', 'offline (no guests on it)', 'homelab proxmox node wake pve3'],
     ])
   })
 
@@ -94,7 +94,7 @@ describe('doctor: nodes', () => {
       true,
       members(true, true),
       undefined,
-      ['info quorum is lost if pve1 or pve2 fails (2 of 2 votes, 2 needed; a quorum device adds a vote)'],
+      ['notice quorum is lost if pve1 or pve2 fails (2 of 2 votes, 2 needed; a quorum device adds a vote)'],
     ],
     ['two nodes and a device', true, members(true, true), device(true), []],
     [
@@ -104,7 +104,7 @@ describe('doctor: nodes', () => {
       device(false),
       [
         'warning quorum device not connected (192.0.2.9: Connect failed)',
-        'info quorum is lost if pve1 or pve2 fails (2 of 3 votes, 2 needed)',
+        'notice quorum is lost if pve1 or pve2 fails (2 of 3 votes, 2 needed)',
       ],
     ],
     [
@@ -119,7 +119,7 @@ describe('doctor: nodes', () => {
       false,
       members(true, false, false),
       undefined,
-      ['error no quorum: guests cannot be started or changed (1 of 3 votes, 2 needed)'],
+      ['problem no quorum: guests cannot be started or changed (1 of 3 votes, 2 needed)'],
     ],
   ] as const) {
     it(`doctor checks the quorum: ${title}`, () => {
@@ -183,9 +183,9 @@ describe('doctor: nodes', () => {
     ]
     const found = (standalone: boolean) =>
       serviceFindings([{node: 'pve1', services}], standalone).map(({message, severity}) => `${severity} ${message}`)
-    const others = ['error service pvestatd is not running', 'warning service postfix is not running']
+    const others = ['problem service pvestatd is not running', 'warning service postfix is not running']
     expect(found(true)).to.deep.equal(others)
-    expect(found(false)).to.deep.equal(['error service corosync is not running', ...others])
+    expect(found(false)).to.deep.equal(['problem service corosync is not running', ...others])
   })
 
   it('doctor describes the stopped services', () => {
@@ -224,7 +224,7 @@ describe('doctor: nodes', () => {
       ...['warning', 'certificate expires in 13d (pve-ssl.pem, valid until 2027-02-13)'],
     ])
     expect(found('pve-ssl.pem', -3)).to.deep.equal([
-      ...['error', 'pve1', 'certificate expired 3d ago (pve-ssl.pem, valid until 2027-01-28)'],
+      ...['problem', 'pve1', 'certificate expired 3d ago (pve-ssl.pem, valid until 2027-01-28)'],
       'pve1$ pvecm updatecerts --force && systemctl restart pveproxy',
     ])
     expect(found('pveproxy-ssl.pem', 1).at(-1)).to.contain('delete /nodes/pve1/certificates/custom')
@@ -252,7 +252,7 @@ describe('doctor: permissions', () => {
     expect(fix('a@pve!t')).to.deep.equal([`${grant} --users a@pve --tokens a@pve!t`])
     expect(fix('a@pve')).to.deep.equal([`${grant} --users a@pve`])
     expect(fix('root@pam!t')).to.deep.equal([`${grant} --tokens root@pam!t`])
-    expect(permissionFindings('a@pve', {}, onNode)[0]?.severity).to.equal('error')
+    expect(permissionFindings('a@pve', {}, onNode)[0]?.severity).to.equal('problem')
     expect(permissionFindings('a@pve', {...ALL, '/': {}}, onNode)[0]).to.include({
       severity: 'warning',
       evidence: 'missing: Sys.Audit on /',
@@ -272,9 +272,9 @@ describe('doctor: storages', () => {
       storage('new', 'pve2', {totalBytes: 0, usedBytes: 0}),
     ]
     expect(brief([...unavailableStorages(storages), ...fullStorages(storages)])).to.deep.equal([
-      ['error', 'nas', 'not available on pve2 (not online)', 'homelab proxmox storage show nas'],
+      ['problem', 'nas', 'not available on pve2 (not online)', 'homelab proxmox storage show nas'],
       ['warning', 'pbs', 'too slow to check on pve1 (no answer within 8 s)', 'homelab doctor --timeout 2m'],
-      ['error', 'nas', '97% full (30 B of 1000 B free)', 'homelab proxmox storage usage nas'],
+      ['problem', 'nas', '97% full (30 B of 1000 B free)', 'homelab proxmox storage usage nas'],
       ['warning', 'local on pve2', '90% full (100 B of 1000 B free)', 'homelab proxmox storage usage local'],
     ])
   })
@@ -307,8 +307,10 @@ describe('doctor: guests', () => {
     const config = {rootfs: 'nas:200/vm-200-disk-0.raw,size=4G', unused0: volume}
     expect(unusedDiskFindings([{guest: DNS, config}], [DNS], [nas])).to.deep.equal([
       {
-        severity: 'info',
+        code: 'disk-unused',
+        severity: 'notice',
         subject: 'dns',
+        part: 'unused0',
         message: 'unused disk unused0',
         evidence: `${volume}, 1 KiB`,
         fix: 'homelab proxmox lxc disk remove dns unused0',
@@ -332,11 +334,11 @@ describe('doctor: guests', () => {
       snapshot('cut', 0, {snapState: 'prepare'}),
     ]
     const busy = snapshotFindings([{guest: {...DB, lock: 'snapshot'}, set: {snapshots}}], [DB], NOW)
-    expect(busy.map(({severity}) => severity)).to.deep.equal(['info'])
+    expect(busy.map(({severity}) => severity)).to.deep.equal(['notice'])
     expect(brief(snapshotFindings([{guest: DB, set: {snapshots}}], [DB], NOW))).to.deep.equal([
       ['warning', 'db', 'incomplete snapshot (cut (2027-01-31))', 'homelab proxmox snapshot delete db cut'],
       [
-        'info',
+        'notice',
         'db',
         '2 snapshots older than 30 days (old (2026-12-31), older (2026-11-02))',
         'homelab proxmox snapshot delete db old older',
@@ -350,12 +352,12 @@ describe('doctor: guests', () => {
     const nodes = [{node: 'pve2', status: 'online', haState: 'maintenance'}] as const
     expect(brief(haFindings({quorate: true, services}, {guests: [DB, GIT, DNS], nodes}))).to.deep.equal([
       [
-        ...['error', 'db', 'HA has given up on it (state error on pve1)'],
+        ...['problem', 'db', 'HA has given up on it (state error on pve1)'],
         'homelab proxmox ha set 100 --state disabled',
       ],
-      ['error', 'git', 'HA waits for node pve1 (fence) (state fence on pve1)', 'homelab proxmox ha status'],
+      ['problem', 'git', 'HA waits for node pve1 (fence) (state fence on pve1)', 'homelab proxmox ha status'],
       [
-        'info',
+        'notice',
         'pve2',
         'in HA maintenance mode (HA starts no guests on it)',
         'homelab proxmox node maintenance off pve2',

@@ -66,6 +66,7 @@ describe('the backup audit in doctor', () => {
     const findings = codes.map((code) => ({
       code,
       severity: 'warning' as const,
+      subject: 'db',
       vmids: [100],
       message: '',
       reason: `${code}: cause`,
@@ -108,9 +109,13 @@ describe('a node', () => {
     [
       'that answers nothing is silent',
       {list: never, version: never},
-      ['error pve1: online, but its API does not answer'],
+      ['problem pve1: online, but its API does not answer'],
     ],
-    ['whose daemon is down is silent', {list: errAsync(refused)}, ['error pve1: online, but its API does not answer']],
+    [
+      'whose daemon is down is silent',
+      {list: errAsync(refused)},
+      ['problem pve1: online, but its API does not answer'],
+    ],
     [
       'that refuses has answered',
       {list: errAsync(failure('permission', 'no'))},

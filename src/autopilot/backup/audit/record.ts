@@ -1,11 +1,12 @@
 import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
-import {NEW_WITHOUT_JOB, NOT_IN_JOB} from '../../../domain/audit/coverage.js'
+import {NOT_IN_JOB} from '../../../domain/audit/coverage.js'
 import {storageNamed, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import {findingsOf, type Fault} from '../../../domain/audit/finding.js'
 import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
 import {auditFaults} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
+import {failedStorage} from '../../../domain/job/last-run.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {ALL_SERVICES, explainsAge, reconcile} from '../catalog/findings.js'
 import type {AuditedFault, Finding, FindingDraft} from '../../core/state/catalog-records.js'
@@ -55,7 +56,7 @@ export function recordAudit(
   for (const finding of superseded) dropSilently(autopilot, finding)
   const resolved = changes.resolved.filter((finding) => !superseded.includes(finding))
   // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
-  const alerted = [...changes.opened, ...worse].filter(({audit}) => audit?.faults[0]?.reason !== NEW_WITHOUT_JOB)
+  const alerted = [...changes.opened, ...worse].filter(({audit}) => !audit?.faults[0]?.isNew)
   applyFindings(autopilot, {...changes, resolved, opened: alerted})
   dropExplained(autopilot, changes.current)
   const hasProblem = drafts.some(({audit}) =>
@@ -77,7 +78,7 @@ function withOwnStorage(autopilot: Autopilot, subject: GuestFacts): GuestFacts {
 function withoutGrace(autopilot: Autopilot, fault: Fault): Fault {
   const service = fault.code === 'no-job' && fault.guest ? serviceOfGuest(autopilot, fault.guest) : undefined
   if (service === undefined || makesBackups(autopilot, service)) return fault
-  return {...fault, severity: 'problem', reason: fault.reason === NEW_WITHOUT_JOB ? NEW_WITHOUT_JOB : NOT_IN_JOB}
+  return {...fault, severity: 'problem', reason: fault.isNew ? fault.reason : NOT_IN_JOB}
 }
 
 /** The VMIDs of the guests whose facts have a gap. */
@@ -150,7 +151,7 @@ function draftOf(autopilot: Autopilot, subject: string, faults: readonly Fault[]
   }
 }
 
-function auditedFault(autopilot: Autopilot, {code, guest, job, reason, severity}: Fault): AuditedFault {
+function auditedFault(autopilot: Autopilot, {code, guest, isNew, job, reason, severity}: Fault): AuditedFault {
   const service = guest && serviceOfGuest(autopilot, guest)
   const stopsJob = severity === 'problem' && (job !== undefined || NO_JOB.has(code))
   return {
@@ -158,15 +159,19 @@ function auditedFault(autopilot: Autopilot, {code, guest, job, reason, severity}
     reason,
     severity,
     stopsBackups: stopsJob && service !== undefined && !makesBackups(autopilot, service),
-    ...defined({vmid: guest?.vmid, service: service?.name}),
+    ...defined({isNew, vmid: guest?.vmid, service: service?.name}),
   }
 }
 
 /** The storage or node whose outage would explain a failed run. The outbox knows whether there was one. */
-function outageOf({guest, job, reason}: Fault, facts: AuditFacts): string | undefined {
+function outageOf({guest, job = ''}: Fault, facts: AuditFacts): string | undefined {
   const storage = facts.jobs?.find(({id}) => id === job)?.storage
   if (storage === undefined || guest === undefined) return undefined
-  const isOffline = facts.unlisted.some((gap) => gap.storage === storage) || reason.includes('activate storage')
+  const run = facts.nodes
+    .get(guest.node)
+    ?.history?.runs.get(job)
+    ?.find(({state}) => state !== 'running')
+  const isOffline = facts.unlisted.some((gap) => gap.storage === storage) || (run && failedStorage(run)) !== undefined
   if (!isOffline) return monitored('node', guest.node).name
   return monitored('storage', storageNamed(facts, storage)?.shared ? storage : `${guest.node}/${storage}`).name
 }

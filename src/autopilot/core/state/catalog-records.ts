@@ -1,5 +1,6 @@
 import type {AuditCode} from '../../../domain/audit/codes.js'
 import type {Fault} from '../../../domain/audit/finding.js'
+import type {Severity} from '../../../domain/finding.js'
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import {isExternalRun} from '../settings/run.js'
@@ -184,16 +185,6 @@ export const FINDING_KINDS = [
 ] as const
 export type FindingKind = (typeof FINDING_KINDS)[number]
 
-/**
- * - `problem`: a condition that is true now and makes the service not ok. It ends when it is fixed, or declared
- *   intended in the config file.
- * - `notice`: an event, such as deleted files. It ends when the user acknowledges it, when the data is back, or after
- *   90 days.
- * - `warning`: a condition that needs no hurry, and leaves the service ok.
- */
-export const FINDING_SEVERITIES = ['problem', 'notice', 'warning'] as const
-export type FindingSeverity = (typeof FINDING_SEVERITIES)[number]
-
 /** A backup problem that a check has just found. It has not been saved or given an ID yet. */
 export interface FindingDraft {
   readonly kind: FindingKind
@@ -202,7 +193,7 @@ export interface FindingDraft {
    * subject.
    */
   readonly subject: string
-  readonly severity: FindingSeverity
+  readonly severity: Severity
   /** Set on a notice if half of the service is affected. Its alert is then critical. */
   readonly isCritical?: true
   /**
@@ -240,7 +231,7 @@ export interface AuditDetails {
 }
 
 /** The part of an audit finding that concerns one guest, or a job as a whole. */
-export interface AuditedFault extends Pick<Fault, 'code' | 'reason' | 'severity'> {
+export interface AuditedFault extends Pick<Fault, 'code' | 'isNew' | 'reason' | 'severity'> {
   readonly vmid?: number
   readonly service?: string
   /** True if the service gets no new backups because of this fault. */

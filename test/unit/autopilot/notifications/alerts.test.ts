@@ -70,8 +70,8 @@ describe('alerts', () => {
       ...FINDING_KINDS.map(
         (kind) => findingAlert(lab.autopilot, {...FINDING, kind, nextStep: 'Check the disk'}).nextStep,
       ),
-      doctorAlert('updates', {...updates!, check: 'updates'}).nextStep,
-      doctorAlert('pools', {...updates!, check: 'pools', fix: 'ssh root@pve1 zpool status'}).nextStep,
+      doctorAlert({...updates!, check: 'updates'}).nextStep,
+      doctorAlert({...updates!, check: 'pools', fix: 'ssh root@pve1 zpool status'}).nextStep,
       stateAlert('the disk is full').nextStep,
       weeklySummary(lab.autopilot).nextStep,
     ])
@@ -81,7 +81,7 @@ describe('alerts', () => {
 
   it('an error of doctor is critical only for an outage or a threat to data', () => {
     const severityOf = (check: string) =>
-      doctorAlert(check, {check, severity: 'error', subject: 'pve1', message: 'broken'}).severity
+      doctorAlert({check, code: 'node-silent', severity: 'problem', subject: 'pve1', message: 'broken'}).severity
     for (const check of ['connection', 'ha', 'pools', 'smart']) expect(severityOf(check), check).to.equal('critical')
     for (const check of ['certificates', 'locks', 'permissions', 'replications', 'services'])
       expect(severityOf(check), check).to.equal('warning')

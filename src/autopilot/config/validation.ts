@@ -34,9 +34,9 @@ export function checkFile(value: unknown): Violation[] {
     }))
   return [
     ...duplicates,
-    ...shortFormFindings({...global, ...file}, 'hypervisor_host' in file ? [] : ['global']),
-    ...secretFindings(file, []),
-    ...variableFindings(file, []),
+    ...shortFormViolations({...global, ...file}, 'hypervisor_host' in file ? [] : ['global']),
+    ...secretViolations(file, []),
+    ...variableViolations(file, []),
     ...[
       {at: [] as PropertyKey[], part: file},
       {at: ['global'], part: global},
@@ -54,7 +54,7 @@ export function checkFile(value: unknown): Violation[] {
  * Reports a conflict if the config file sets both `hypervisor_host` and either `hypervisor.host` or
  * `hypervisor.context`.
  */
-function shortFormFindings(settings: Fields, at: readonly PropertyKey[]): Violation[] {
+function shortFormViolations(settings: Fields, at: readonly PropertyKey[]): Violation[] {
   const other = ['host', 'context'].find((key) => key in fieldsOf(settings['hypervisor']))
   if (other === undefined || !('hypervisor_host' in settings)) return []
   const message = `this setting cannot be combined with hypervisor.${other}`
@@ -86,7 +86,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
   const service: Fields = withoutPreset(fieldsOf(value))
   const kind = SERVICES.find((candidate) => candidate.type === service['type'])
   if (kind === undefined) return []
-  const findings: Violation[] = [
+  const violations: Violation[] = [
     ...foreignSettings(service, kind).map(({key, remedy}) => ({
       path: [...at, key],
       message: `this setting does not apply to ${String(type)} services`,
@@ -99,14 +99,14 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
     })),
   ]
   if ('stored_as' in service && !RENAMEABLE_TYPES.includes(kind.type))
-    findings.push({
+    violations.push({
       path: [...at, 'stored_as'],
       message: `this setting does not apply to ${String(type)} services`,
       remedy: 'remove it',
     })
   const noPlugin = {message: 'is missing', remedy: 'add the name of a program in plugins.d'}
   const needsPlugin = 'plugin' in kind.settings
-  if (needsPlugin && !('plugin' in service)) findings.push({path: [...at, 'plugin'], ...noPlugin})
+  if (needsPlugin && !('plugin' in service)) violations.push({path: [...at, 'plugin'], ...noPlugin})
   const users = [
     {user: fieldsOf(service['update']), location: ['update']},
     ...listOf(service['health_checks']).map((check, index) => ({
@@ -116,13 +116,13 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
   ]
   for (const {location, user} of users) {
     if ([user['type'], user['strategy']].includes('plugin') && !('plugin' in user) && !('plugin' in service))
-      findings.push({path: [...at, ...location, 'plugin'], ...noPlugin})
+      violations.push({path: [...at, ...location, 'plugin'], ...noPlugin})
   }
 
   for (const [index, check] of listOf(service['health_checks']).map(fieldsOf).entries()) {
     if (kindOf({type: String(check['type'])}) !== command || 'command' in check !== 'script' in check) continue
     const isMissing = !('command' in check)
-    findings.push({
+    violations.push({
       path: [...at, 'health_checks', index, isMissing ? 'command' : 'script'],
       message: isMissing ? 'is missing' : 'this setting cannot be combined with "command"',
       remedy: isMissing
@@ -132,18 +132,18 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
   }
 
   for (const [index, database] of listOf(service['databases']).entries())
-    findings.push(...checkDatabase(fieldsOf(database), [...at, 'databases', index]))
+    violations.push(...checkDatabase(fieldsOf(database), [...at, 'databases', index]))
 
   const update = fieldsOf(service['update'])
   if (update['strategy'] === 'script' && !('command' in update))
-    findings.push({
+    violations.push({
       path: [...at, 'update', 'command'],
       message: 'is missing',
       remedy: 'add the command that installs the update',
     })
   if (update['strategy'] === 'helper-script' && kind.type !== 'lxc') {
     const remedy = 'use type: lxc, or strategy: script'
-    findings.push({
+    violations.push({
       path: [...at, 'update', 'strategy'],
       message: 'the helper-script strategy needs a Proxmox container',
       remedy,
@@ -152,7 +152,7 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
 
   if (update['strategy'] === 'compose' && kind !== compose) {
     const remedy = 'use "type: docker" for the service, and specify the folder of the Compose project'
-    findings.push({
+    violations.push({
       path: [...at, 'update', 'strategy'],
       message: 'the compose strategy needs a Compose project',
       remedy,
@@ -161,16 +161,16 @@ export function checkService(value: unknown, at: readonly PropertyKey[] = []): V
 
   if (update['strategy'] === 'unraid' && (kind !== compose || !('container' in service))) {
     const remedy = 'use type: docker with container: NAME, or strategy: compose for a Compose project'
-    findings.push({
+    violations.push({
       path: [...at, 'update', 'strategy'],
       message: 'the unraid strategy needs a Docker container',
       remedy,
     })
   }
 
-  if (kind === compose && 'container' in service) findings.push(...checkContainer(service, at))
+  if (kind === compose && 'container' in service) violations.push(...checkContainer(service, at))
 
-  return findings
+  return violations
 }
 
 function checkDatabase(database: Fields, at: readonly PropertyKey[]): Violation[] {
@@ -183,7 +183,7 @@ function checkDatabase(database: Fields, at: readonly PropertyKey[]): Violation[
   const serverConflict = isRemote
     ? 'this setting cannot be combined with "server"'
     : 'this setting applies only to a database that has a "server" setting'
-  const findings = ['path', 'server', 'port', 'database', 'image', 'user', 'password', 'run_as']
+  const violations = ['path', 'server', 'port', 'database', 'image', 'user', 'password', 'run_as']
     .filter((key) => key in database && !allowed.includes(key) && !login.includes(key))
     .map((key): Violation => ({
       path: [...at, key],
@@ -191,17 +191,17 @@ function checkDatabase(database: Fields, at: readonly PropertyKey[]): Violation[
       remedy: 'remove it',
     }))
   if (!isRemote && !('path' in database))
-    findings.push({
+    violations.push({
       path: [...at, 'path'],
       message: 'is missing',
       remedy: `add the path of the database files${hasDump ? ', or set "server"' : ''}`,
     })
-  return findings
+  return violations
 }
 
 /** Finds settings that need a Compose project but are set on a single-container service. */
 function checkContainer(service: Fields, at: readonly PropertyKey[]): Violation[] {
-  const findings: Violation[] = ['compose', 'project']
+  const violations: Violation[] = ['compose', 'project']
     .filter((key) => key in service)
     .map((key) => ({
       path: [...at, key],
@@ -209,14 +209,14 @@ function checkContainer(service: Fields, at: readonly PropertyKey[]): Violation[
       remedy: 'remove one of the two settings',
     }))
   if (fieldsOf(service['update'])['strategy'] === 'compose') {
-    findings.push({
+    violations.push({
       path: [...at, 'update', 'strategy'],
       message: 'the compose strategy cannot update a container that was started with docker run',
       remedy: 'move the container to a Compose project, or use strategy: unraid or script',
     })
   }
 
-  return findings
+  return violations
 }
 
 /** Returns the config keys of a service that are only valid for other service types, each with a suggested fix. */
@@ -258,7 +258,7 @@ const SHELL_KEYS = /^(?:check|command|options|post|pre|script|undo|.*_command)$/
 /**
  * Finds `${NAME}` variables in config values. Other tools expand them, but the autopilot would use the text literally.
  */
-function variableFindings(value: unknown, at: readonly PropertyKey[]): Violation[] {
+function variableViolations(value: unknown, at: readonly PropertyKey[]): Violation[] {
   if (typeof value === 'string') {
     const [, name] = /\$\{(\w+)\}/.exec(value) ?? []
     const key = String(at.filter((part) => typeof part === 'string').at(-1))
@@ -273,15 +273,15 @@ function variableFindings(value: unknown, at: readonly PropertyKey[]): Violation
         ]
   }
 
-  if (Array.isArray(value)) return value.flatMap((item, index) => variableFindings(item, [...at, index]))
+  if (Array.isArray(value)) return value.flatMap((item, index) => variableViolations(item, [...at, index]))
   return Object.entries(fieldsOf(value)).flatMap(([key, inner]) =>
-    SHELL_KEYS.test(key) ? [] : variableFindings(inner, [...at, key]),
+    SHELL_KEYS.test(key) ? [] : variableViolations(inner, [...at, key]),
   )
 }
 
 /** Finds secrets that have more than one source, such as both `password` and `password_file`. */
-function secretFindings(value: unknown, at: readonly PropertyKey[]): Violation[] {
-  if (Array.isArray(value)) return value.flatMap((item, index) => secretFindings(item, [...at, index]))
+function secretViolations(value: unknown, at: readonly PropertyKey[]): Violation[] {
+  if (Array.isArray(value)) return value.flatMap((item, index) => secretViolations(item, [...at, index]))
   const fields = fieldsOf(value)
   return [
     ...SECRETS.flatMap((name) => {
@@ -299,6 +299,8 @@ function secretFindings(value: unknown, at: readonly PropertyKey[]): Violation[]
     }),
     // Do not check a plugin's `options` for secrets that are set twice, because only the plugin knows what those keys
     // mean.
-    ...Object.entries(fields).flatMap(([key, inner]) => (key === 'options' ? [] : secretFindings(inner, [...at, key]))),
+    ...Object.entries(fields).flatMap(([key, inner]) =>
+      key === 'options' ? [] : secretViolations(inner, [...at, key]),
+    ),
   ]
 }

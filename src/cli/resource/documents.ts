@@ -89,7 +89,7 @@ const TYPE_NAMES = new Map([
 ])
 
 /**
- * Explains a schema issue. Unlike config files, resource files hold no secrets under known keys, so the findings can
+ * Explains a schema issue. Unlike config files, resource files hold no secrets under known keys, so the violations can
  * quote a wrong value.
  */
 function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabulary, format: Format): Violation[] {
@@ -103,15 +103,15 @@ function explainIssue(issue: $ZodIssue, document: Document, vocabulary: Vocabula
     },
   ]
   if (issue.code === 'unrecognized_keys') {
-    return violationsOf(issue, document, vocabulary).map((finding) => {
-      const key = String(finding.path.at(-1))
+    return violationsOf(issue, document, vocabulary).map((violation) => {
+      const key = String(violation.path.at(-1))
       const isSecret = path.length === 0 && Object.hasOwn(format.secrets ?? {}, key)
-      if (isSecret) return {...finding, message: 'is a secret', remedy: `use ${key}File, ${key}Env or ${key}Command`}
+      if (isSecret) return {...violation, message: 'is a secret', remedy: `use ${key}File, ${key}Env or ${key}Command`}
       const known = vocabulary.knownKeys(path)
       const meant = known.find((name) => name === FOREIGN_KEYS[key]) ?? closest(key, known)
-      if (meant !== undefined) return {...finding, remedy: `did you mean ${meant}?`}
+      if (meant !== undefined) return {...violation, remedy: `did you mean ${meant}?`}
       const others = known.includes('options') ? '; other API settings go under options' : ''
-      return {...finding, remedy: `use one of ${known.join(', ')}${others}`}
+      return {...violation, remedy: `use one of ${known.join(', ')}${others}`}
     })
   }
 

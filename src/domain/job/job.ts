@@ -163,7 +163,7 @@ export function optionText(key: string, value: unknown): string | undefined {
   return listItems(text).join(',')
 }
 
-/** The guests that a job backs up. A pool includes the pools within it (`lab/inner` belongs to `lab`). */
+/** The guests that a job backs up. vzdump takes only a pool's direct members, so `lab` does not include `lab/inner`. */
 export function guestsOfJob<G extends Pick<Guest, 'node' | 'pool' | 'vmid'>>(
   job: JobSelection & {readonly node?: string},
   guests: readonly G[],
@@ -174,7 +174,7 @@ export function guestsOfJob<G extends Pick<Guest, 'node' | 'pool' | 'vmid'>>(
     ({node, pool, vmid}) =>
       (job.node === undefined || job.node === node) &&
       (named === undefined ? !excluded.has(vmid) : named.has(vmid)) &&
-      (named !== undefined || job.all || isIn(pool, job.pool)),
+      (named !== undefined || job.all || (pool !== undefined && pool === job.pool)),
   )
 }
 
@@ -185,10 +185,6 @@ export function jobsOnNode(jobs: readonly BackupJob[], node: string, guests: rea
   return jobs.filter(
     (job) => (job.node ?? node) === node && (job.all || listsDeleted(job) || guestsOfJob(job, local).length > 0),
   )
-}
-
-function isIn(pool: string | undefined, desired: string | undefined): boolean {
-  return pool !== undefined && desired !== undefined && (pool === desired || pool.startsWith(`${desired}/`))
 }
 
 /** A random id for a new job. */

@@ -145,12 +145,9 @@ export function removeFromJobs(store: Store, vmid: number): void {
   }
 }
 
-/** VMIDs of the guests in a pool and its nested pools. @throws PveError 500 if the pool does not exist */
+/** VMIDs of a pool's direct members (`get_resource_pool_guest_members`). @throws PveError 500 if the pool does not exist */
 function poolMembers(world: World, poolid: string): readonly number[] {
-  if (!world.store.of('pools').has(poolid)) die(`pool '${poolid}' does not exist`)
-  return [...world.store.of('pools').values()]
-    .filter((pool) => pool.poolid === poolid || pool.poolid.startsWith(`${poolid}/`))
-    .flatMap(({vms}) => vms)
+  return (world.store.of('pools').get(poolid) ?? die(`pool '${poolid}' does not exist`)).vms
 }
 
 /** The retention rules of a job, or else of its storage. Undefined if neither has any, so that all backups are kept. */

@@ -28,6 +28,18 @@ describe('simulated backups that go wrong', () => {
   const restore = (ostemplate: string) =>
     api.task('POST', `${NODE}/lxc`, {vmid: 202, ostemplate, restore: 1, force: 1, storage: 'local-lvm'})
 
+  it('does not back up the guests of a nested pool', async () => {
+    const {store} = api.world
+    store.of('backupJobs').delete('nightly')
+    store.of('pools').put('home', {poolid: 'home', vms: [100], storages: []})
+    store.of('pools').put('home/apps', {poolid: 'home/apps', vms: [200], storages: []})
+    store.of('backupJobs').put('home', {id: 'home', pool: 'home', schedule: '02:00', storage: 'nas'})
+    const uncovered = (await api.call('GET', '/cluster/backup-info/not-backed-up')) as {vmid: number}[]
+    expect(uncovered.map(({vmid}) => vmid))
+      .to.include(200)
+      .and.not.include(100)
+  })
+
   it('starts a task only on nodes with guests of the pool', async () => {
     api.close()
     api = openApiWorld('demo', {user: 'root@pam', time: 'stepped'})

@@ -1,7 +1,6 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import {KEEP_RULES, type Retention} from '../../domain/backup/retention.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import {parseSize} from '../../domain/text/size.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {parseReadBack} from '../backup/catalog/read-back.js'
@@ -112,47 +111,5 @@ export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: str
           ? 'backup.retention overrides it'
           : undefined
     return reason === undefined ? [] : [[`backup.${key}`, reason] as const]
-  })
-}
-
-/**
- * Returns one warning per sync job, which lists the commands to set up that job. Sync jobs run on the Proxmox Backup
- * Server, so the autopilot cannot create them.
- */
-export function syncCommands(raw: RawBackup = {}): string[] {
-  const {datastore = '', server = ''} = raw.proxmox_backup_server ?? {}
-  return syncJobs(raw).map(({name, schedule, target}, index) => {
-    const id = `homelab-${index + 1}`
-    const serverCommands = [
-      ['remote', 'create', id, '--host', server, '--auth-id', 'USER@pbs', '--password', 'PASSWORD'],
-      [
-        'sync-job',
-        'create',
-        id,
-        '--remote',
-        id,
-        '--remote-store',
-        datastore,
-        '--store',
-        target.datastore,
-        '--schedule',
-        schedule,
-      ],
-    ].map((words) => shellLine(['proxmox-backup-manager', ...words]))
-    const clusterCommand = shellLine([
-      'homelab',
-      'proxmox',
-      'storage',
-      'add',
-      'pbs',
-      name,
-      '--server',
-      target.server,
-      '--datastore',
-      target.datastore,
-      '--username',
-      'USER@pbs',
-    ])
-    return `backup.proxmox_backup_server.sync_jobs can only be set up on the backup server. Run once on ${target.server}: ${serverCommands.join(' && ')}. To let the autopilot see the copies, add that server to the cluster: ${clusterCommand}`
   })
 }

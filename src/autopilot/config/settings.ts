@@ -26,7 +26,7 @@ import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import {defined} from '../../domain/defined.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {commandArguments} from '../core/settings/fields.js'
-import {backupOf, copiesOf, syncCommands, ineffectiveBackupKeys} from './backup-settings.js'
+import {backupOf, copiesOf, ineffectiveBackupKeys} from './backup-settings.js'
 import {expandHypervisor, type LongForm} from './hypervisor.js'
 import {esxiHostOf, esxiVmOf} from '../platforms/esxi/config.js'
 import {guestServices, guestOverrides, exceptMatcher, serviceFor} from './guest-services.js'
@@ -144,7 +144,6 @@ export function autopilotSettings(
       ...ignoredKeyWarnings(raw),
       ...services.flatMap((service) => ignoredServiceKeyWarnings(service)),
       ...enabled.flatMap((service) => untestableCheckWarnings(service)),
-      ...syncCommands(raw.backup),
       ...missingFolderWarnings(backup, enabled),
     ],
   }

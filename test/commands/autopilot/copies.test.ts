@@ -415,10 +415,7 @@ describe('copies at other destinations', () => {
 
     it('copies on a backup server are unverified until the first one is listed, and can then be restored', async () => {
       const {stderr} = await run('validate')
-      expect(stderr)
-        .to.contain('proxmox-backup-manager sync-job create')
-        .and.contain('offsite is elsewhere (pbs.example.org)')
-      expect(stderr).to.contain('storage add pbs offsite --server pbs.example.org --datastore offsite')
+      expect(stderr).to.contain('offsite is elsewhere (pbs.example.org)')
       expect(await status()).to.include({state: 'unknown', backup: 'ok'})
       addStorage('far', {server: JOB.target_server, datastore: JOB.target_datastore})
       expect((await status()).copies[0]).to.include({place: 'offsite', state: 'unverified'})

@@ -366,6 +366,16 @@ describe('backup audit', () => {
     ])
   })
 
+  it('names the privileges that list a backup server which forbids pruning', async () => {
+    await load()
+    await moveToBackupServer({})
+    const text = 'error pruning backups - check log'
+    await fault({kind: 'fail', path: '/nodes/*/storage/pbs/prunebackups', status: 500, text, times: 'always'})
+    const {findings} = await audit([], AUDITOR)
+    expect(findings.map(({code}) => code)).to.deep.equal(['not-checked'])
+    expect(findings[0]?.message).to.contain('Datastore.AllocateSpace on /storage/pbs').and.contain(text)
+  })
+
   for (const [spec, states] of [
     [{kind: 'node-offline', node: 'pve3'}, ['ok', 'unknown', 'ok']],
     [{kind: 'storage-offline', storage: 'nas'}, ['unknown', 'unknown', 'unknown']],

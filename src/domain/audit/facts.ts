@@ -47,7 +47,12 @@ export interface ClusterFacts {
   readonly storages: readonly StorageDefinition[]
   readonly usage: readonly NodeStorage[]
   /** Storages whose backups could not be listed. */
-  readonly unlisted: readonly {readonly storage: string; readonly node: string; readonly reason: string}[]
+  readonly unlisted: readonly {
+    readonly storage: string
+    readonly node: string
+    readonly reason: string
+    readonly isDenied?: true
+  }[]
   /** All backups on all storages, newest first. */
   readonly backups: readonly Backup[]
   readonly notifications?: NotificationSetup

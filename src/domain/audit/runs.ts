@@ -116,7 +116,9 @@ function causeOf(error: string): string {
 function offlineStorage(name: string, guest: Guest, facts: AuditFacts): Fault | undefined {
   const isShared = storageNamed(facts, name)?.shared === true
   const unlisted = facts.unlisted.find(({node, storage}) => storage === name && (isShared || node === guest.node))
-  return unlisted && warning('storage-offline', `the backups on ${name} cannot be listed: ${unlisted.reason}`)
+  if (unlisted === undefined) return undefined
+  const code = unlisted.isDenied ? 'not-checked' : 'storage-offline'
+  return warning(code, `the backups on ${name} cannot be listed: ${unlisted.reason}`)
 }
 
 function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefined {

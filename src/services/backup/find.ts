@@ -12,7 +12,7 @@ import {
 } from '../../domain/backup/backup.js'
 import {isSafetyCopy} from '../../domain/backup/safety-copy.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
@@ -45,6 +45,8 @@ export interface UnlistedStorage {
   readonly storage: string
   readonly node: string
   readonly reason: string
+  /** True if the storage works, but the login lacks a privilege. */
+  readonly isDenied?: true
 }
 
 export interface BackupInventory {
@@ -217,7 +219,12 @@ export class BackupInventoryService extends Service {
     )
     return {
       backups: await this.inOrder(backups, guests, options),
-      unseen: failed.map(({error, node, target}) => ({storage: target, node, reason: error.message})),
+      unseen: failed.map(({error, node, target}) => ({
+        storage: target,
+        node,
+        reason: error.message,
+        ...(error.kind === 'permission' && {isDenied: true as const}),
+      })),
       failures: failed.map(({error}) => error),
     }
   }
@@ -268,9 +275,19 @@ export class BackupInventoryService extends Service {
       return this.backups
         .listNames(node, storage, vmid)
         .map((all) => [...visible, ...all.filter(({volume}) => !known.has(volume))])
-        .orElse((failed) => (visible.length > 0 ? ok(visible) : err(failed)))
+        .orElse((failed) => (visible.length > 0 ? ok(visible) : err(hiddenBackups(storage, failed))))
     })
   }
+}
+
+/**
+ * The storage has just answered, so a refused prune preview is no outage. Proxmox Backup Server refuses it unless the
+ * storage's own login may prune, and Proxmox VE passes on only "error pruning backups".
+ */
+function hiddenBackups(storage: string, cause: Failure): Failure {
+  if (isOutcomeUnknown(cause)) return cause
+  const privileges = `VM.Backup on /vms and Datastore.AllocateSpace on /storage/${storage}`
+  return failure('permission', `this login needs ${privileges} to see the backups (${cause.message})`)
 }
 
 /** True if a backup has the guest's VMID and, where both are known, the same type. */

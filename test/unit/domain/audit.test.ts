@@ -213,6 +213,11 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'not-checked': [
     ['the configuration', 'unknown', {failure: failure('no answer')}],
     ['the tasks', 'unknown', {cluster: {nodes: new Map([['pve1', {isOnline: true}]])}}],
+    [
+      'a denied listing',
+      'unknown',
+      {backups: [], cluster: {unlisted: [{storage: 'nas', node: 'pve1', reason: 'needs VM.Backup', isDenied: true}]}},
+    ],
     ['the log', 'unknown', {runs: [task(10, jobErrors)]}],
     ['the archive', 'unknown', {backups: [backup(10, {unreadable: failure('no answer')})]}],
     ['a hidden storage', 'unknown', {jobs: [{storage: 'hidden'}], cluster: {seesAllStorages: false}}],

@@ -13,7 +13,7 @@ import {GuestService} from '../../../services/lookup/guests.js'
 
 export default class BackupAudit extends BaseCommand<AuditReport> {
   static override summary = 'Check whether your existing backups would bring each guest back.'
-  static override description = `The audit changes nothing, and works with a read-only login. It asks six questions about each guest: Will it be backed up? Was it? Is everything in the backup? Is the backup its own, and intact? Would the backup survive? Would anybody hear of a failure?
+  static override description = `The audit changes nothing, and usually works with a read-only login. It asks six questions about each guest: Will it be backed up? Was it? Is everything in the backup? Is the backup its own, and intact? Would the backup survive? Would anybody hear of a failure?
 
 A problem means that data would not come back. A warning is a risk. The exit code is 10 if there is a problem, or if a guest could not be checked.
 

@@ -4,6 +4,7 @@ import {backupPlaceFlags, backupPlaces} from '../../../cli/backup/place-flags.js
 import {BaseCommand} from '../../../cli/base-command.js'
 import {durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
 import type {Backup} from '../../../domain/backup/backup.js'
+import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
@@ -11,7 +12,7 @@ import {GuestService} from '../../../services/lookup/guests.js'
 export default class BackupList extends BaseCommand<Backup[]> {
   static override summary = 'List backups.'
   static override description =
-    'By default, the command lists the backups of all guests on all storages. To list the backups of a deleted guest, pass its VMID. Storages that cannot be read are skipped with a warning.'
+    'By default, the command lists the backups of all guests on all storages. To list the backups of a deleted guest, pass its VMID. Storages that cannot be read are skipped with a warning. If no backup is found on the others, the exit code is 9.'
   static override hiddenAliases = ['proxmox:backup:ls']
   static override strict = false
   static override args = {guest: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
@@ -61,9 +62,11 @@ export default class BackupList extends BaseCommand<Backup[]> {
       await this.warning(
         'sizes, notes and other details are hidden: they need VM.Backup on the guest and Datastore.AllocateSpace on the storage',
       )
+    const isInconclusive = chosen.length === 0 && unseen.length > 0
+    if (isInconclusive) this.endWith(EXIT_CODES.partial)
     return this.present<Backup[], Backup>(chosen, {
       columns: backupColumns,
-      empty: 'no backups found',
+      empty: isInconclusive ? 'cannot tell whether there are backups' : 'no backups found',
       nameKey: 'volume',
     })
   }

@@ -34,6 +34,7 @@ export const AUDIT_CODES = [
   'backup-shrank',
   'no-checksum',
   'not-frozen',
+  'backup-had-errors',
   // Would it survive?
   'same-node',
   'same-storage',

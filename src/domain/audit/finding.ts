@@ -5,6 +5,7 @@ import {guestArgumentFor, nameOf, type Guest} from '../guest.js'
 import {shortList} from '../text/lines.js'
 import {shellLine} from '../text/shell-words.js'
 import {AUDIT_CODES, UNKNOWN_CODES, type AuditCode} from './codes.js'
+import {sharedReason} from './shared-reason.js'
 
 const MAX_NAMES = 4
 
@@ -17,6 +18,10 @@ export interface Fault {
   readonly severity: Severity
   /** Does not name the guest. */
   readonly reason: string
+  /** Replaces `reason` in the comparison of causes, if the reason quotes text that differs between guests. */
+  readonly cause?: string
+  /** The paths that the reason is about. A finding lists those of all its faults. */
+  readonly paths?: readonly string[]
   readonly advice?: string | undefined
   readonly fix?: Fix | undefined
   readonly guest?: Guest
@@ -56,9 +61,12 @@ export function changeJob({id}: {readonly id: string}, ...flags: readonly string
  * @param all all guests of the cluster, to tell whether a name is unique
  */
 export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): AuditFinding[] {
-  const causes = groupBy(faults, ({code, fix, reason, severity}) => JSON.stringify([code, severity, reason, fix?.([])]))
+  const causes = groupBy(faults, ({cause, code, fix, reason, severity}) =>
+    JSON.stringify([code, severity, cause ?? reason, fix?.([])]),
+  )
   const findings = [...causes.values()].map((group): AuditFinding => {
-    const {advice, code, fix, reason, severity} = group[0]!
+    const {advice, code, fix, severity} = group[0]!
+    const reason = sharedReason(group)
     const guests = [...new Set(group.flatMap(({guest}) => guest ?? []))]
     const words = fix?.(guests.map((guest) => guestArgumentFor(guest, all)))
     return defined({

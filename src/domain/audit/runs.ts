@@ -4,15 +4,19 @@ import {failedStorage, nextDue, wasDue, type BackupTask, type NodeHistory} from 
 import type {TaskSummary} from '../task/task.js'
 import {formatDuration} from '../time/duration.js'
 import {zonedText} from '../time/zoned-run.js'
+import type {AuditCode} from './codes.js'
 import {workingJobs} from './coverage.js'
 import {newestGood, storageNamed, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
+import {finishedBackupFaults, withRunErrors} from './run-errors.js'
 
 /** A run counts as missed if it has not started this long after its time. */
 export const GRACE_MS = 15 * 60_000
 /** A run counts as stuck after this time, unless the node's runs usually take a third of it or more. */
 const STUCK_MS = 8 * 3_600_000
+/** With these faults, the job itself works. */
+const ABOUT_BACKUP: ReadonlySet<AuditCode> = new Set(['backup-had-errors', 'not-frozen'])
 
 /** One job, as it concerns one guest. */
 interface JobOfGuest {
@@ -36,7 +40,7 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
     const run = history.runs.get(job.id)?.find(({state}) => state !== 'running')
     const newest = backups.find(({storage}) => storage === job.storage)
     const found = faultsOfJob({job, subject, history, run, backupMs: newest === undefined ? 0 : timeOf(newest)}, facts)
-    return found.map((fault) => (fault.code === 'not-frozen' ? fault : {...fault, job: job.id}))
+    return found.map((fault) => (ABOUT_BACKUP.has(fault.code) ? fault : {...fault, job: job.id}))
   })
   if (!hasStaleLock(guest, history) || faults.some(({code}) => code === 'backup-failed')) return faults
   return [...faults, warning('guest-locked', `locked (${guest.lock}), so the next backup will fail`, unlock(guest))]
@@ -68,9 +72,7 @@ function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
   if (failed?.severity === 'problem') return [failed]
   const fault = offlineStorage(context.job.storage, subject.guest, facts) ?? overdueBackup(context, facts) ?? failed
   if (fault !== undefined) return [fault]
-  if (run?.log?.guests.get(subject.guest.vmid)?.isUnfrozen !== true) return []
-  const reason = 'the guest agent did not freeze the file systems, so the backup is like a disk after a power cut'
-  return [warning('not-frozen', reason, {advice: 'Install and start the QEMU guest agent in the VM.'})]
+  return run === undefined ? [] : finishedBackupFaults(run, subject.guest.vmid)
 }
 
 function failedBackup(
@@ -88,29 +90,17 @@ function failedBackup(
 
   const outcome = run.log?.guests.get(guest.vmid)
   if (isGuestError && outcome?.state !== 'failed') return undefined
-  const cause = causeOf(outcome?.cause ?? outcome?.error ?? run.exitStatus ?? '')
-  if (outcome?.state === 'done') return warning('run-failed', `job ${job.id} failed after this backup: ${cause}`)
+  const quoted = (fault: Fault) => withRunErrors(fault, run, guest.vmid)
+  if (outcome?.state === 'done') return quoted(warning('run-failed', `job ${job.id} failed after this backup`))
 
   const remedy = hasStaleLock(guest, history)
     ? unlock(guest)
     : {advice: 'Fix the cause first. A warning stays until a scheduled run succeeds.'}
+  const reason = `the last run of job ${job.id} failed`
   if (backupMs >= startOf(run))
-    return warning(
-      'backup-failed',
-      `a current backup exists, but the last run of job ${job.id} failed: ${cause}`,
-      remedy,
-    )
+    return quoted(warning('backup-failed', `a current backup exists, but ${reason}`, remedy))
   const fix = failedStorage(run) === undefined ? backUpNow(job.storage) : undefined
-  return problem('backup-failed', `the last run of job ${job.id} failed: ${cause}`, {fix, ...remedy})
-}
-
-/** Removes the parts of an error that differ between guests, so that one cause is one finding. */
-function causeOf(error: string): string {
-  if (error === 'unexpected status') return 'the task was killed, or its node lost power'
-  if (/no space left on device|ENOSPC|disk quota exceeded/i.test(error)) return 'no space left on device'
-  const program = /^command '(?:set -o pipefail && )?([^\s']+).*' failed: (.*)$/.exec(error)
-  if (program !== null) return `${program[1]} failed: ${program[2]}`
-  return error.replace(/^VM \d+ /, '')
+  return quoted(problem('backup-failed', reason, {fix, ...remedy}))
 }
 
 function offlineStorage(name: string, guest: Guest, facts: AuditFacts): Fault | undefined {

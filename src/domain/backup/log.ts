@@ -5,6 +5,8 @@ import {splitCommand} from '../text/split-command.js'
 export interface GuestInLog {
   readonly state: 'done' | 'failed' | 'running'
   readonly error?: string
+  /** The guest's first ERROR lines before its result, without the prefix. A finished backup can have some too. */
+  readonly errorLines?: readonly string[]
   /** The message of the program that failed, if `error` has only its exit code or a broken pipe. */
   readonly cause?: string
   /** True if the VM has a guest agent, but the agent did not freeze the file systems. */
@@ -25,11 +27,17 @@ export interface BackupLog {
   readonly waiting: boolean
   /** The failure of the whole task. */
   readonly error?: string
+  /** The first ERROR lines that belong to no guest, without the prefix. */
+  readonly errorLines?: readonly string[]
 }
 
+/** rsync can log an error for every file. */
+const MAX_ERROR_LINES = 5
+export const FREEZE_FAILURE = /agent configured but not running|guest-fsfreeze-freeze' failed|unable to freeze guest fs/
 const COMMAND_LINE = 'INFO: starting new backup job: vzdump '
 /** vzdump logs the error output of tar, the compressors and the backup client as INFO, or without a level. */
-const COMPLAINT = /^(?:INFO: )?(?:Error: |(?:zstd|gzip|pigz|lzop): |tar: .*: Cannot )|^(?:INFO|ERROR): rsync: /
+const COMPLAINT =
+  /^(?:INFO: )?(?:Error: |(?:zstd|gzip|pigz|lzop): |tar: .*: (?:Cannot |Read error|Wrote only)|mount: )|^(?:INFO|ERROR): rsync: /
 
 type Entry = {-readonly [K in keyof GuestInLog]: GuestInLog[K]}
 
@@ -41,6 +49,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
   let error: string | undefined
   let options: Map<string, string> | undefined
   let complaint: string | undefined
+  let errorLines: readonly string[] | undefined
   for (const line of lines) {
     if (line.startsWith(COMMAND_LINE)) options ??= optionsOf(line.slice(COMMAND_LINE.length))
     if (COMPLAINT.test(line)) complaint ??= line.replace(/^INFO: /, '').trim()
@@ -60,6 +69,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
       Object.assign(entry, {state: 'failed', error: (failed[2] ?? '').trim()})
       if (complaint !== undefined && /exit code \d+$|Broken pipe$/.test(line.trim())) entry.cause = complaint
       guests.set(Number(failed[1]), entry)
+      current = undefined
       continue
     }
 
@@ -67,15 +77,24 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
     if (finished !== null) {
       const entry = guests.get(Number(finished[1]))
       if (entry !== undefined) Object.assign(entry, {state: 'done', complete: true})
+      current = undefined
       continue
     }
 
     const broken = /^(?:ERROR: Backup job failed - |TASK ERROR: )(.*)$/.exec(line)
     if (broken !== null) error = broken[1]?.trim()
     if (current !== undefined) readDetail(current, line)
+    if (!line.startsWith('ERROR: ')) continue
+    if (current === undefined) errorLines = withErrorLine(line, errorLines)
+    else current.errorLines = withErrorLine(line, current.errorLines)
   }
 
-  return {guests, waiting, ...defined({error, options})}
+  return {guests, waiting, ...defined({error, errorLines, options})}
+}
+
+function withErrorLine(line: string, lines: readonly string[] = []): readonly string[] {
+  const text = line.replace(/^ERROR: (?:Backup job failed - )?/, '').trim()
+  return text === '' || lines.includes(text) || lines.length >= MAX_ERROR_LINES ? lines : [...lines, text]
 }
 
 /** Parses `101 102 --storage nas --quiet 1`. Every option has a value. */
@@ -96,8 +115,7 @@ function readDetail(entry: Entry, line: string): void {
   if (archive !== undefined) entry.archive = archive
   // vzdump logs this line once the archive has its final name.
   if (/^INFO: archive file size: /.test(line)) entry.complete = true
-  if (/agent configured but not running|guest-fsfreeze-freeze' failed|unable to freeze guest fs/.test(line))
-    entry.isUnfrozen = true
+  if (FREEZE_FAILURE.test(line)) entry.isUnfrozen = true
   const percent = /^INFO:\s+(\d{1,3})%/.exec(line)?.[1]
   if (percent !== undefined) entry.fraction = Math.min(1, Number(percent) / 100)
 }

@@ -118,7 +118,7 @@ describe('the backup audit in the autopilot', () => {
     const {id} = await cluster.simulator.faults.add({kind: 'storage-full', storage: 'nas'})
     const alerts = await night()
     expect(titles(alerts)).to.deep.equal(['job nightly: backup failed'])
-    expect(alerts[0]?.text).to.match(/db.*no space left on device/)
+    expect(alerts[0]?.text).to.match(/db.*no space left on device/i)
     await autopilot.part(DoctorMonitor).run()
     expect([...(await night()), ...(await night())]).to.deep.equal([])
     await cluster.simulator.faults.clear(id)

@@ -27,6 +27,7 @@ const failure = (message: string) => fail('refused', message)._unsafeUnwrapErr()
 const jobErrors = {state: 'failed', exitStatus: 'job errors'} as const
 const failedRun = (vmid: number) =>
   task(10, {...jobErrors, log: logOf(`ERROR: Backup of VM ${vmid} failed - I/O error`)})
+const started = (vmid: number) => `INFO: Starting Backup of VM ${vmid} (qemu)`
 const created = task(2, {type: 'qmcreate', id: '100'})
 const usbDisk = {type: 'dir', totalBytes: ROOT_BYTES, options: {path: '/mnt/usb'}}
 const keys = {options: {'encryption-key': 'aa:bb:cc', 'master-pubkey': '1'}}
@@ -167,7 +168,30 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['to 1%', 'problem', {backups: [backup(10, {sizeBytes: 1e7}), backup(34)]}],
   ],
   'no-checksum': [['uncompressed', 'warning', {backups: [backup(10, {volume: 'nas:backup/web.vma'})]}]],
-  'not-frozen': [['no agent', 'warning', {runs: [task(10, {log: logOf('INFO: agent configured but not running?')})]}]],
+  'not-frozen': [
+    [
+      'no agent',
+      'warning',
+      {
+        runs: [
+          task(10, {
+            log: readBackupLog([
+              started(100),
+              'INFO: agent configured but not running?',
+              'INFO: Finished Backup of VM 100',
+            ]),
+          }),
+        ],
+      },
+    ],
+  ],
+  'backup-had-errors': [
+    [
+      'an unknown error',
+      'warning',
+      {runs: [task(10, {log: readBackupLog([started(100), 'ERROR: odd', 'INFO: Finished Backup of VM 100'])})]},
+    ],
+  ],
   'same-node': [
     ['a local disk', 'warning', {nas: {shared: false}}],
     ['a share of the node', 'warning', {nas: {options: {server: 'pve1.lan'}}}],
@@ -301,6 +325,32 @@ describe('the rules of the backup audit', () => {
     expect(findings.map(({message}) => message)).to.deep.equal(['a, b, c, d and 2 more: not in any backup job'])
     expect(findings[0]?.vmids).to.have.length(6)
     expect(findings[0]?.fix).to.contain('job create --all --storage nas')
+  })
+
+  it('quotes the errors of each guest in order, and groups those that differ only in numbers', () => {
+    const failing = (vmid: number, error: string) => [
+      started(vmid),
+      `ERROR: ${error}`,
+      `ERROR: Backup of VM ${vmid} failed - code 1`,
+    ]
+    const log = readBackupLog([
+      ...failing(100, 'vm-100 is odd'),
+      ...failing(101, 'vm-101 is odd'),
+      ...failing(102, 'other'),
+    ])
+    const {findings} = audit({guests: [{}, {}, {}], runs: [task(10, {...jobErrors, log})], backups: []})
+    expect(findings.map(({reason, vmids}) => [vmids, reason])).to.deep.equal([
+      [[100, 101], 'the last run of job nightly failed: vm-# is odd; code 1'],
+      [[102], 'the last run of job nightly failed: other; code 1'],
+    ])
+    expect(findings[0]?.advice).to.contain('homelab proxmox task log UPID:pve1')
+  })
+
+  it('quotes the error of a task that ended without a result', () => {
+    const run = task(10, {state: 'failed', exitStatus: 'unexpected status', log: readBackupLog(['ERROR: got timeout'])})
+    expect(audit({runs: [run], backups: []}).findings[0]?.reason).to.equal(
+      'the last run of job nightly failed: got timeout',
+    )
   })
 
   it('sorts problems before unknown parts and warnings', () => {

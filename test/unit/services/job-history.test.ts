@@ -28,7 +28,7 @@ const OUTCOMES: Record<string, {done: number[]; failed?: Record<number, string>}
   hookend: {done: [102], failed: {104: 'hook-end failed: exit code 1'}},
   jobstart: {done: [], failed: {101: 'hook-jobstart failed', 102: 'hook-jobstart failed'}},
   jobend: {done: [101, 102]},
-  full: {done: [102], failed: {105: 'no space left on device'}},
+  full: {done: [102], failed: {105: 'No space left on device'}},
   missing: {done: [102], failed: {999: "unable to find VM '999'"}},
   offline: {done: [], failed: {102: 'is not mounted', 106: 'is not mounted'}},
   stdisabled: {done: [], failed: {102: 'is disabled', 106: 'is disabled'}},

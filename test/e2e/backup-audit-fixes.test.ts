@@ -334,11 +334,14 @@ describe('backup audit', () => {
       const command = findings.find((finding) => finding.code === code)?.fix ?? ''
       expect(command, JSON.stringify(findings)).to.contain(`homelab proxmox ${fix}`)
 
-      const words = splitCommand(command)!.slice(1)
-      const {exitCode, stderr, stdout} = await (needsRoot
-        ? cluster.run([...words, '--yes'], {env: ROOT})
-        : cluster.run(words))
-      expect(exitCode, stdout + stderr).to.equal(0)
+      for (const step of command.split(' && ')) {
+        const words = splitCommand(step)!.slice(1)
+        const {exitCode, stderr, stdout} = await (needsRoot
+          ? cluster.run([...words, '--yes'], {env: ROOT})
+          : cluster.run(words))
+        expect(exitCode, stdout + stderr).to.equal(0)
+      }
+
       await followAdvice?.()
       await passNight()
       const {findings: left} = await audit(flags)

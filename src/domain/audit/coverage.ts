@@ -10,7 +10,7 @@ import {lifetimeOf} from './lifetime.js'
 import {safeStorage, scheduleBackups} from './remedies.js'
 
 /** Without a job, a backup of this age shows that something else makes backups. A weekly script stays within it. */
-const RECENT_MS = 8 * DAY_MS
+export const RECENT_MS = 8 * DAY_MS
 
 export const NOT_IN_JOB = 'not in any backup job'
 
@@ -55,9 +55,13 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
 
   const remedy = scheduleBackups(guest, facts)
   if (recent.length > 0) return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
-  const isNew = facts.nowMs - lifetimeOf(guest, subject.config, facts).arrivedMs < DAY_MS
-  if (isNew) return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew}]
+  if (isNewGuest(subject, facts)) return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
   return [problem('no-job', NOT_IN_JOB, remedy)]
+}
+
+/** True for a guest's first day, in which it needs no backup yet. */
+export function isNewGuest({config, guest}: GuestFacts, facts: AuditFacts): boolean {
+  return facts.nowMs - lifetimeOf(guest, config, facts).arrivedMs < DAY_MS
 }
 
 /** An exclusion stays in its job when the guest is deleted without `purge`, and then applies to the next guest. */

@@ -24,6 +24,8 @@ export interface Fault {
   readonly paths?: readonly string[]
   readonly advice?: string | undefined
   readonly fix?: Fix | undefined
+  /** A second command, which runs if `fix` succeeds. */
+  readonly followUp?: Fix | undefined
   readonly guest?: Guest
   /** Set for `no-job` during the guest's first day. */
   readonly isNew?: true
@@ -38,7 +40,7 @@ export interface AuditFinding extends Finding<AuditCode> {
   readonly reason: string
 }
 
-type Remedy = Pick<Fault, 'advice' | 'fix'>
+type Remedy = Pick<Fault, 'advice' | 'fix' | 'followUp' | 'paths'>
 
 export function problem(code: AuditCode, reason: string, remedy: Remedy = {}): Fault {
   return {code, severity: 'problem', reason, ...remedy}
@@ -65,10 +67,11 @@ export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): Aud
     JSON.stringify([code, severity, cause ?? reason, fix?.([])]),
   )
   const findings = [...causes.values()].map((group): AuditFinding => {
-    const {advice, code, fix, severity} = group[0]!
+    const {advice, code, fix, followUp, severity} = group[0]!
     const reason = sharedReason(group)
     const guests = [...new Set(group.flatMap(({guest}) => guest ?? []))]
-    const words = fix?.(guests.map((guest) => guestArgumentFor(guest, all)))
+    const names = guests.map((guest) => guestArgumentFor(guest, all))
+    const commands = [fix, followUp].flatMap((step) => (step ? shellLine(['homelab', 'proxmox', ...step(names)]) : []))
     return defined({
       code,
       severity,
@@ -77,7 +80,7 @@ export function findingsOf(faults: readonly Fault[], all: readonly Guest[]): Aud
       message: guests.length === 0 ? reason : `${namesOf(guests)}: ${reason}`,
       reason,
       advice,
-      fix: words && shellLine(['homelab', 'proxmox', ...words]),
+      fix: fix && commands.join(' && '),
     })
   })
   return findings.sort((a, b) => rankOf(a) - rankOf(b) || AUDIT_CODES.indexOf(a.code) - AUDIT_CODES.indexOf(b.code))

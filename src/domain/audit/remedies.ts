@@ -2,7 +2,7 @@
 import type {Guest} from '../guest.js'
 import type {StorageDefinition} from '../storage/definition.js'
 import {storageNamed, type AuditFacts} from './facts.js'
-import type {Fault} from './finding.js'
+import {backUpNow, type Fault} from './finding.js'
 
 /** The used share of a storage from which it counts as nearly full. */
 export const NEARLY_FULL = 0.9
@@ -28,14 +28,15 @@ export function safeStorage(guests: readonly Guest[], facts: AuditFacts): string
   return candidates[0]?.storage
 }
 
-/** How to get regular backups of a guest on another machine. Extends an existing job where that is possible. */
-export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'advice' | 'fix'> {
+/** How to get regular backups of a guest on another machine, and the first one now. Extends an existing job where that is possible. */
+export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'advice' | 'fix' | 'followUp'> {
   const {jobs = []} = facts
   const job = jobs.find(
     ({enabled, nextRunAt, node = guest.node, storage, vmids}) =>
       enabled && nextRunAt !== undefined && vmids !== undefined && node === guest.node && isSafe(storage, guest, facts),
   )
-  if (job !== undefined) return {fix: (guests) => ['job', 'set', job.id, '--add', guests.join(',')]}
+  if (job !== undefined)
+    return {fix: (guests) => ['job', 'set', job.id, '--add', guests.join(',')], followUp: backUpNow(job.storage)}
 
   const storage = safeStorage([guest], facts)
   if (storage === undefined)
@@ -47,7 +48,10 @@ export function scheduleBackups(guest: Guest, facts: AuditFacts): Pick<Fault, 'a
   // A job for all guests also covers those that are created later.
   const isAll = (guests: readonly string[]) =>
     facts.seesAllGuests && guests.length === facts.guests.filter(({template}) => !template).length
-  return {fix: (guests) => ['job', 'create', ...(isAll(guests) ? ['--all'] : guests), ...options]}
+  return {
+    fix: (guests) => ['job', 'create', ...(isAll(guests) ? ['--all'] : guests), ...options],
+    followUp: backUpNow(storage),
+  }
 }
 
 function isSafe(name: string, {node}: Guest, facts: AuditFacts): boolean {

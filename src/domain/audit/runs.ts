@@ -5,7 +5,7 @@ import type {TaskSummary} from '../task/task.js'
 import {formatDuration} from '../time/duration.js'
 import {zonedText} from '../time/zoned-run.js'
 import type {AuditCode} from './codes.js'
-import {workingJobs} from './coverage.js'
+import {isNewGuest, RECENT_MS, workingJobs} from './coverage.js'
 import {newestGood, storageNamed, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
@@ -115,7 +115,14 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
   const {backupMs, history, job, run, subject} = context
   const {config, guest} = subject
   const fix = backUpNow(job.storage)
-  const pending = warning('first-backup-pending', `job ${job.id} has not made its first backup yet`, {fix})
+  const elsewhere = newestGood(subject)
+  const canWait =
+    isNewGuest(subject, facts) || (elsewhere !== undefined && facts.nowMs - timeOf(elsewhere) <= RECENT_MS)
+  const pending = (canWait ? warning : problem)(
+    'first-backup-pending',
+    `job ${job.id} has not made its first backup yet`,
+    {fix},
+  )
   const isRunning = history.runs.get(job.id)?.[0]?.state === 'running'
   if (isRunning) return backupMs === 0 ? {...pending, fix: undefined} : undefined
 
@@ -126,11 +133,10 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
   }
 
   if (isCurrent) return undefined
-  const isNew = !isOverdue(context, lifetimeOf(guest, config, facts).arrivedMs, facts)
-  if (isNew) return pending
+  const wasDueSinceArrival = isOverdue(context, lifetimeOf(guest, config, facts).arrivedMs, facts)
+  if (!wasDueSinceArrival) return pending
   if (run === undefined) {
     // Proxmox VE does not record when a job was created, so only a recent backup elsewhere makes this harmless.
-    const elsewhere = newestGood(subject)
     if (backupMs === 0 && elsewhere !== undefined && !isOverdue(context, timeOf(elsewhere), facts)) return pending
     const remedy = {advice: 'If the job is not new, check that the node is on at the scheduled time.', fix}
     if (backupMs === 0)

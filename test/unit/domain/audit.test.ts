@@ -118,7 +118,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'backup-too-old': [['a limit of one hour', 'problem', {options: {maxAgeMs: 3_600_000}}]],
   'first-backup-pending': [
     ['a new guest', 'warning', {backups: [], otherTasks: [created]}],
-    ['added to the job', 'warning', {backups: [], runs: [task(10, {log: readBackupLog([])})]}],
+    ['added to the job', 'problem', {backups: [], runs: [task(10, {log: readBackupLog([])})]}],
     ['a new job', 'warning', {backups: [backup(10, {storage: 'local'})], runs: []}],
   ],
   'no-disks': [
@@ -405,7 +405,9 @@ describe('the rules of the backup audit', () => {
   for (const name of ['--all', 'web,db', 'vmid=100', '$(reboot)', 'a\nb', '7', 'web']) {
     it(`uses the VMID in a fix for a guest named ${JSON.stringify(name)}`, () => {
       const {findings} = audit({guests: [{}, {name}], jobs: [{vmids: [100], nextRunAt: hoursAgo(-14)}]})
-      expect(findings[0]?.fix).to.equal('homelab proxmox job set nightly --add 101')
+      expect(findings[0]?.fix).to.equal(
+        'homelab proxmox job set nightly --add 101 && homelab proxmox backup run 101 --storage nas',
+      )
     })
   }
 

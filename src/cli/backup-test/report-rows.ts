@@ -23,7 +23,7 @@ export const TONES = {
 export type RowState = keyof typeof TONES
 export const WORST_FIRST = Object.keys(TONES) as readonly RowState[]
 
-const LEFT_OUT: ReadonlySet<AuditCode> = new Set(['disk-excluded', 'disk-not-in-backup', 'host-data'])
+const LEFT_OUT: ReadonlySet<AuditCode> = new Set(['disk-excluded', 'disk-not-in-backup', 'host-data', 'path-excluded'])
 
 /** One test, or a guest without a test. */
 export interface ReportRow {

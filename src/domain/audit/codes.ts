@@ -23,6 +23,7 @@ export const AUDIT_CODES = [
   'no-disks',
   'disk-excluded',
   'disk-not-in-backup',
+  'path-excluded',
   'host-data',
   // Is it this guest's, and is it intact?
   'vmid-reused',

@@ -3,13 +3,23 @@ import {excludedDisks, nodeFolders, withBackup} from '../backup/coverage.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
 import {topicOf, type GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'
-import {newestGood, type GuestConfig, type GuestFacts} from './facts.js'
+import {workingJobs} from './coverage.js'
+import {newestGood, type AuditFacts, type GuestConfig, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
 
-export function contentFaults(subject: GuestFacts): Fault[] {
+/** Paths whose contents the system creates again. Removable disks are mounted under `/run/media`. */
+const SYSTEM_PATH =
+  /^\/(?:proc|sys|(?:var\/)?(?:tmp|run(?!\/media))|dev\/(?:dri|shm|snd)|(?:usr\/)?lib\/modules|etc\/(?:localtime|timezone))(?:\/|$)/
+
+export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const {config} = subject
   if (config === undefined) return []
-  return [...excludedFaults(subject, config), ...unsavedFaults(subject, config), ...hostDataFaults(subject, config)]
+  return [
+    ...excludedFaults(subject, config),
+    ...unsavedFaults(subject, config),
+    ...excludedPathFaults(subject, facts),
+    ...hostDataFaults(subject, config),
+  ]
 }
 
 function excludedFaults({guest: {type}}: GuestFacts, config: GuestConfig): Fault[] {
@@ -55,24 +65,45 @@ function unsavedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {
   ]
 }
 
+/** A second job without `exclude-path` saves everything. */
+function excludedPathFaults({guest}: GuestFacts, facts: AuditFacts): Fault[] {
+  if (guest.type !== 'lxc') return []
+  const byJob = workingJobs(guest, facts).map(({excludedPaths = []}) =>
+    excludedPaths.filter((path) => !isSystemPath(path)),
+  )
+  if (byJob.length === 0 || byJob.some((paths) => paths.length === 0)) return []
+  const advice =
+    'If these paths hold data, such as Docker volumes, narrow exclude-path in the job or in /etc/vzdump.conf.'
+  return [warning('path-excluded', 'backups leave out the paths in exclude-path', {advice, paths: byJob.flat()})]
+}
+
 function hostDataFaults({controllers, guest}: GuestFacts, config: GuestConfig): Fault[] {
   const advice = 'Back up these files separately, for example with "homelab autopilot add folder".'
   const folderFault = (path: string) =>
-    warning('host-data', `${path} is mounted from the node, so no backup contains it`, {advice})
+    warning('host-data', 'no backup contains what is mounted from the node', {advice, paths: [path]})
   const mounts = disksIn(guest.type, config)
-    .filter(({kind}) => kind === 'bind')
+    .filter(({kind, mountPath, volume}) => kind === 'bind' && !isSystemPath(volume) && !isDeviceNode(volume, mountPath))
     .map(({options, volume}) => {
       if (options['backup'] !== true) return folderFault(volume)
-      return problem('host-data', `no backup contains ${volume}, because backup=1 has no effect on a bind mount`, {
-        advice,
-      })
+      const reason = 'backup=1 has no effect on bind mounts, so no backup contains them'
+      return problem('host-data', reason, {advice, paths: [volume]})
     })
+  const folders = nodeFolders(config).filter((path) => !isSystemPath(path))
   const devices = controllers.map((key) =>
     warning('host-data', `no backup contains the disks on the passed-through controller ${key}`, {
       advice: 'Back them up from inside the VM.',
     }),
   )
-  return [...mounts, ...nodeFolders(config).map(folderFault), ...devices]
+  return [...mounts, ...folders.map(folderFault), ...devices]
+}
+
+function isSystemPath(path: string): boolean {
+  return SYSTEM_PATH.test(path)
+}
+
+/** A device that is mounted outside the container's `/dev` is a disk with data. */
+function isDeviceNode(source: string, target = ''): boolean {
+  return [source, target].every((path) => /^\/dev(?:\/|$)/.test(path))
 }
 
 function disksIn(type: GuestType, config: GuestConfig): DiskLine[] {

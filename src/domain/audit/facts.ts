@@ -10,9 +10,13 @@ import type {NodeStorage} from '../storage/storage.js'
 
 export type GuestConfig = Readonly<Record<string, unknown>>
 
-/** A job whose storage and retention include the defaults of the node and the storage. */
+/** A job whose settings include the defaults of the node and the storage. */
 export interface AuditedJob extends BackupJob {
   readonly storage: string
+  /** The paths and patterns of `exclude-path`, which applies only to containers. */
+  readonly excludedPaths?: readonly string[]
+  /** True if a hook script runs with the job. */
+  readonly hasHook?: boolean
 }
 
 export const NOTIFICATIONS_CHECK = 'notifications'

@@ -20,6 +20,15 @@ import {
   type Fields,
 } from '../reply.js'
 
+/** The settings of a node's `vzdump.conf`, and the retention of the storage. */
+export interface BackupDefaults {
+  readonly storage?: string
+  readonly keep?: string
+  readonly script?: string
+  /** A list, or text with one path per line. */
+  readonly excludePath?: unknown
+}
+
 /** `POST /nodes/{node}/vzdump` */
 export interface VzdumpOptions {
   readonly vmid: number
@@ -86,10 +95,17 @@ export class BackupRepository extends VolumeApi {
   }
 
   /** The vzdump settings of the node; with a storage, its retention policy. */
-  defaults(node: string, storage?: string): ResultAsync<{readonly storage?: string; readonly keep?: string}, Failure> {
+  defaults(node: string, storage?: string): ResultAsync<BackupDefaults, Failure> {
     return requestRecord(`read the backup defaults of node ${node}`, () =>
       this.node(node).vzdump.defaults.$get(defined({storage})),
-    ).map((row) => defined({storage: asText(row.storage), keep: asPropertyString(row['prune-backups'])}))
+    ).map((row) =>
+      defined({
+        storage: asText(row.storage),
+        keep: asPropertyString(row['prune-backups']),
+        script: asText(row.script),
+        excludePath: row['exclude-path'],
+      }),
+    )
   }
 
   list(node: string, storage: string, vmid?: number): ResultAsync<BackupVolume[], Failure> {

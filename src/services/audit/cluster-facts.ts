@@ -112,15 +112,14 @@ export class ClusterFactsReader {
     return {isOnline: true, history: history.value}
   }
 
-  /** A job without its own storage or retention takes them from the node's `vzdump.conf` and from the storage. */
+  /** A job takes the settings that it lacks from the node's `vzdump.conf` and from the storage. */
   async #withDefaults(
     job: BackupJob,
     storages: readonly StorageDefinition[],
     nodes: ReadonlyMap<string, NodeFacts>,
   ): Promise<AuditedJob> {
     const node = guestsOfJob(job, this.resources.guests).find((guest) => nodes.get(guest.node)?.isOnline)?.node
-    const isComplete = job.storage !== undefined && job.keep !== undefined
-    if (isComplete || !job.enabled || node === undefined) return {...job, storage: job.storage ?? 'local'}
+    if (!job.enabled || node === undefined) return {...job, storage: job.storage ?? 'local'}
 
     const answer = await this.requests.send(node, () =>
       this.pve.repository(BackupRepository).defaults(node, job.storage),
@@ -129,7 +128,14 @@ export class ClusterFactsReader {
     const storage = job.storage ?? defaults?.storage ?? 'local'
     const rules =
       defaults?.keep ?? storages.find((candidate) => candidate.storage === storage)?.options['prune-backups']
-    return {...job, storage, keep: job.keep ?? parseRetention(String(rules ?? 'keep-all=1')).unwrapOr({})}
+    const excluded = [job.options['exclude-path'] ?? defaults?.excludePath ?? []].flat()
+    return {
+      ...job,
+      storage,
+      keep: job.keep ?? parseRetention(String(rules ?? 'keep-all=1')).unwrapOr({}),
+      excludedPaths: excluded.flatMap((text) => String(text).split(/[\0\n]/)).filter((path) => path !== ''),
+      hasHook: (job.options['script'] ?? defaults?.script) !== undefined,
+    }
   }
 
   async #attempt<T>(

@@ -45,6 +45,7 @@ const leftover = (ageHours: number): Case => ({
   otherTasks: [task(ageHours, {type: 'qmrestore', id: '900000'}), task(200, {type: 'qmrestore', id: '900000'})],
   cluster: {testGuests: [{...WEB, vmid: 900_000, name: 'test-web'}]},
 })
+const noDocker = {excludedPaths: ['/var/lib/docker']}
 const noJob = {jobs: [], backups: []}
 
 /** The backups are on 192.0.2.20, and the guest's disk is on a share of this server. */
@@ -136,7 +137,9 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
       {config: {...CONFIG, scsi1: 'tank:vm-100-disk-1'}, backups: [backup(10, {saved: CONFIG})]},
     ],
   ],
+  'path-excluded': [['a container', 'warning', {guests: [{type: 'lxc'}], jobs: [noDocker]}]],
   'host-data': [
+    ['a mounted disk', 'warning', container('/dev/sdb1,mp=/data')],
     ['a bind mount', 'warning', container('/tank/photos,mp=/data')],
     ['a bind mount with backup=1', 'problem', container('/tank/photos,mp=/data,backup=1')],
     ['a controller', 'warning', {controllers: ['hostpci0']}],
@@ -251,6 +254,10 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
 
 const HEALTHY: Record<string, Case> = {
   'a nightly job': {},
+  'exclude-path for a VM': {jobs: [noDocker]},
+  'exclude-path in one of two jobs': {guests: [{type: 'lxc'}], jobs: [noDocker, {id: 'full'}]},
+  'a bind mount of a socket': container('/run/dbus,mp=/mnt/dbus'),
+  'a bind mount of devices': container('/dev/bus/usb,mp=/dev/bus/usb'),
   'a failed test of an older backup, if a later one has booted': {
     options: {tests: [{...failedTest, backup: backup(58)}, olderBooted]},
   },
@@ -351,6 +358,14 @@ describe('the rules of the backup audit', () => {
     expect(audit({runs: [run], backups: []}).findings[0]?.reason).to.equal(
       'the last run of job nightly failed: got timeout',
     )
+  })
+
+  it('makes one finding of all bind mounts', () => {
+    const config = {rootfs: CONFIG.scsi0, mp0: '/tank/a,mp=/a', mp1: '/tank/b,mp=/b'}
+    const {findings} = audit({guests: [{type: 'lxc'}, {type: 'lxc', name: 'db'}], config})
+    expect(findings.map(({message}) => message)).to.deep.equal([
+      'web, db: no backup contains what is mounted from the node: /tank/a, /tank/b',
+    ])
   })
 
   it('sorts problems before unknown parts and warnings', () => {

@@ -76,6 +76,7 @@ function judge(test: BackupTest | undefined, audit: GuestAudit | undefined): [Ro
   const findings = `the audit reports ${audit?.codes.join(', ')}`
   if (audit?.state === 'unknown') return ['not checked', findings]
   if (audit === undefined ? test?.reason === NO_BACKUP : audit.newest === undefined) {
+    if (audit?.ageSeconds !== undefined) return ['not checked', 'its backup storage is disabled between runs']
     const isNew = audit?.state === 'warning' && audit.codes.includes('first-backup-pending')
     return isNew ? ['new', 'waits for its first backup'] : ['no backup', 'there is nothing to restore']
   }

@@ -8,6 +8,7 @@ import {storageNamed, timeOf, type AuditedJob, type AuditFacts, type ClusterFact
 import {changeJob, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 import {safeStorage, scheduleBackups} from './remedies.js'
+import {isAsleep} from './sleeping.js'
 
 /** Without a job, a backup of this age shows that something else makes backups. A weekly script stays within it. */
 export const RECENT_MS = 8 * DAY_MS
@@ -132,7 +133,7 @@ function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault |
 
   const {content, enabled, nodes, shared} = storage
   const set = (flag: string, values: readonly string[]) => () => ['storage', 'set', job.storage, flag, values.join(',')]
-  if (!enabled) return unusable('is disabled', () => ['storage', 'enable', job.storage])
+  if (!enabled && !isAsleep(job, facts)) return unusable('is disabled', () => ['storage', 'enable', job.storage])
   if (!content.includes('backup')) return unusable('does not accept backups', set('--content', [...content, 'backup']))
   if (nodes === undefined || nodes.includes(guest.node)) return undefined
   const missing = [...new Set(guestsOfJob(job, facts.guests).map(({node}) => node))].filter(

@@ -99,7 +99,7 @@ export function newestGood({backups}: GuestFacts): InspectedBackup | undefined {
   return backups.find((backup) => isUsable(backup) && backup.unreadable === undefined)
 }
 
-export function storageNamed({storages}: ClusterFacts, name: string): StorageDefinition | undefined {
+export function storageNamed({storages}: Pick<ClusterFacts, 'storages'>, name: string): StorageDefinition | undefined {
   return storages.find(({storage}) => storage === name)
 }
 

@@ -12,6 +12,7 @@ import {integrityFaults} from './integrity.js'
 import {leftoverFaults} from './leftovers.js'
 import {notificationFaults} from './notifications.js'
 import {ageFaults, runFaults} from './runs.js'
+import {savedBeforeSleep} from './sleeping.js'
 import {survivalFaults} from './survival.js'
 import {lastTestOf, testFaults, type LastTest} from './test-results.js'
 
@@ -36,6 +37,7 @@ export interface GuestAudit extends GuestOnNode {
   readonly jobs: readonly string[]
   /** The newest backup that is not known to be damaged or another guest's. */
   readonly newest?: Pick<Backup, 'storage' | 'time' | 'volume'>
+  /** The age of `newest`, or of a later backup on a storage that sleeps. */
   readonly ageSeconds?: number
   readonly lastTest?: LastTest
   readonly codes: readonly AuditCode[]
@@ -101,13 +103,17 @@ function rowOf(
   const {guest} = subject
   const findings = all.filter(({vmids}) => vmids.includes(guest.vmid))
   const newest = newestGood(subject)
+  const savedMs = Math.max(
+    newest === undefined ? 0 : timeOf(newest),
+    savedBeforeSleep(subject, facts.jobs ?? [], facts),
+  )
   return defined({
     ...guestOnNode(guest),
     state: stateOf(findings),
     exempt: exemptionOf(guest, facts),
     jobs: enabledJobs(guest, facts).map(({id}) => id),
     newest: newest && {storage: newest.storage, time: newest.time, volume: newest.volume},
-    ageSeconds: newest && Math.max(0, Math.round((facts.nowMs - timeOf(newest)) / 1000)),
+    ageSeconds: savedMs === 0 ? undefined : Math.max(0, Math.round((facts.nowMs - savedMs) / 1000)),
     lastTest: lastTestOf(subject, facts, tests),
     codes: [...new Set(findings.map(({code}) => code))],
   })

@@ -10,6 +10,7 @@ import {newestGood, storageNamed, timeOf, type AuditedJob, type AuditFacts, type
 import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 import {finishedBackupFaults, withRunErrors} from './run-errors.js'
+import {isAsleep, savedBeforeSleep} from './sleeping.js'
 
 /** A run counts as missed if it has not started this long after its time. */
 export const GRACE_MS = 15 * 60_000
@@ -39,7 +40,8 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const faults = jobs.flatMap((job) => {
     const run = history.runs.get(job.id)?.find(({state}) => state !== 'running')
     const newest = backups.find(({storage}) => storage === job.storage)
-    const found = faultsOfJob({job, subject, history, run, backupMs: newest === undefined ? 0 : timeOf(newest)}, facts)
+    const backupMs = newest === undefined ? savedBeforeSleep(subject, [job], facts) : timeOf(newest)
+    const found = faultsOfJob({job, subject, history, run, backupMs}, facts)
     return found.map((fault) => (ABOUT_BACKUP.has(fault.code) ? fault : {...fault, job: job.id}))
   })
   if (!hasStaleLock(guest, history) || faults.some(({code}) => code === 'backup-failed')) return faults
@@ -50,6 +52,7 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
 export function ageFaults(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number): Fault[] {
   const newest = newestGood(subject)
   if (newest !== undefined && facts.nowMs - timeOf(newest) <= maxAgeMs) return []
+  if (facts.nowMs - savedBeforeSleep(subject, facts.jobs ?? [], facts) <= maxAgeMs) return []
   // A newer backup may be on a storage that could not be listed.
   const offline = facts.storages.flatMap(({storage}) => offlineStorage(storage, subject.guest, facts) ?? [])
   if (offline.length > 0) return offline
@@ -70,7 +73,7 @@ function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
 
   const failed = run && failedBackup(context, run, facts)
   if (failed?.severity === 'problem') return [failed]
-  const fault = offlineStorage(context.job.storage, subject.guest, facts) ?? overdueBackup(context, facts) ?? failed
+  const fault = unseenBackups(context, facts) ?? overdueBackup(context, facts) ?? failed
   if (fault !== undefined) return [fault]
   return run === undefined ? [] : finishedBackupFaults(run, subject.guest.vmid)
 }
@@ -101,6 +104,12 @@ function failedBackup(
     return quoted(warning('backup-failed', `a current backup exists, but ${reason}`, remedy))
   const fix = failedStorage(run) === undefined ? backUpNow(job.storage) : undefined
   return quoted(problem('backup-failed', reason, {fix, ...remedy}))
+}
+
+function unseenBackups({job, run, subject}: JobOfGuest, facts: AuditFacts): Fault | undefined {
+  if (!isAsleep(job, facts)) return offlineStorage(job.storage, subject.guest, facts)
+  if (run?.log !== undefined) return undefined
+  return warning('not-checked', `storage ${job.storage} is disabled, and there is no log of a run of job ${job.id}`)
 }
 
 function offlineStorage(name: string, guest: Guest, facts: AuditFacts): Fault | undefined {

@@ -7,6 +7,7 @@ import {
   type NodeFacts,
   type SkippedCheck,
 } from '../../domain/audit/facts.js'
+import {isAsleep} from '../../domain/audit/sleeping.js'
 import {parseRetention} from '../../domain/backup/retention.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
@@ -74,13 +75,21 @@ export class ClusterFactsReader {
       this.#lacks(`owner, disks, size, verification and key of the backups on ${storage}`, privileges)
     }
 
+    const auditedJobs = jobs && (await Promise.all(jobs.map((job) => this.#withDefaults(job, storages ?? [], nodes))))
+    const sleeping = auditedJobs?.filter((job) => isAsleep(job, {storages: storages ?? []}))
+    for (const storage of new Set(sleeping?.map((job) => job.storage)))
+      this.#skipped.push({
+        check: `backups on ${storage}`,
+        reason: 'the storage is disabled, so only the log of the last run was read',
+      })
+
     return defined({
       nowMs: pve.serverClock.now(),
       guests: resources.guests,
       seesAllGuests,
       seesAllStorages: seesAllStorages && storages !== undefined,
       nodes,
-      jobs: jobs && (await Promise.all(jobs.map((job) => this.#withDefaults(job, storages ?? [], nodes)))),
+      jobs: auditedJobs,
       storages: storages ?? [],
       usage: resources.storages,
       unlisted: unseen,

@@ -46,6 +46,7 @@ const leftover = (ageHours: number): Case => ({
   cluster: {testGuests: [{...WEB, vmid: 900_000, name: 'test-web'}]},
 })
 const noDocker = {excludedPaths: ['/var/lib/docker']}
+const asleep = {jobs: [{hasHook: true}], nas: {enabled: false}, backups: []}
 const noJob = {jobs: [], backups: []}
 
 /** The backups are on 192.0.2.20, and the guest's disk is on a share of this server. */
@@ -97,6 +98,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'backup-failed': [
     ['last night', 'problem', {runs: [failedRun(100)], backups: [backup(34)]}],
+    ['a backup server that sleeps', 'problem', {...asleep, runs: [failedRun(100)]}],
     ['a manual backup since', 'warning', {runs: [failedRun(100)], backups: [backup(1)]}],
     ['no log and no backup', 'problem', {runs: [task(10, jobErrors)], backups: [backup(34)]}],
   ],
@@ -105,6 +107,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['last night', 'problem', {runs: [task(34)], backups: [backup(34)]}],
     ['a manual backup since', 'warning', {runs: [task(34)], backups: [backup(1)]}],
     ['after a change of schedule', 'problem', {jobs: [{schedule: '04:00'}], runs: [task(34)], backups: [backup(34)]}],
+    ['a backup server that sleeps', 'problem', {...asleep, runs: [task(34, {log: logOf()})]}],
     ['no run on record', 'problem', {runs: [], backups: [backup(34)]}],
   ],
   'run-stuck': [
@@ -119,6 +122,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'backup-too-old': [['a limit of one hour', 'problem', {options: {maxAgeMs: 3_600_000}}]],
   'first-backup-pending': [
     ['a new guest', 'warning', {backups: [], otherTasks: [created]}],
+    ['a reused VMID on a backup server that sleeps', 'warning', {...asleep, otherTasks: [created]}],
     ['added to the job', 'problem', {backups: [], runs: [task(10, {log: readBackupLog([])})]}],
     ['a new job', 'warning', {backups: [backup(10, {storage: 'local'})], runs: []}],
   ],
@@ -245,6 +249,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
       'unknown',
       {backups: [], cluster: {unlisted: [{storage: 'nas', node: 'pve1', reason: 'needs VM.Backup', isDenied: true}]}},
     ],
+    ['a backup server that has never woken', 'unknown', {...asleep, runs: []}],
     ['the log', 'unknown', {runs: [task(10, jobErrors)]}],
     ['the archive', 'unknown', {backups: [backup(10, {unreadable: failure('no answer')})]}],
     ['a hidden storage', 'unknown', {jobs: [{storage: 'hidden'}], cluster: {seesAllStorages: false}}],
@@ -254,6 +259,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
 
 const HEALTHY: Record<string, Case> = {
   'a nightly job': {},
+  'a backup server that sleeps': {...asleep, options: {maxAgeMs: 86_400_000}},
   'exclude-path for a VM': {jobs: [noDocker]},
   'exclude-path in one of two jobs': {guests: [{type: 'lxc'}], jobs: [noDocker, {id: 'full'}]},
   'a bind mount of a socket': container('/run/dbus,mp=/mnt/dbus'),

@@ -41,6 +41,7 @@ export const AUDIT_CODES = [
   'same-storage',
   'not-mounted',
   'stored-in-itself',
+  'sync-behind',
   'key-mismatch',
   'key-only-on-nodes',
   'keeps-one-backup',

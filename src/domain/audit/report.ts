@@ -14,10 +14,19 @@ import {notificationFaults} from './notifications.js'
 import {ageFaults, runFaults} from './runs.js'
 import {savedBeforeSleep} from './sleeping.js'
 import {survivalFaults} from './survival.js'
+import {syncFaults} from './synced-copies.js'
 import {lastTestOf, testFaults, type LastTest} from './test-results.js'
 
 /** The six questions. */
-const RULES = [coverageFaults, runFaults, contentFaults, integrityFaults, survivalFaults, notificationFaults]
+const RULES = [
+  coverageFaults,
+  runFaults,
+  contentFaults,
+  integrityFaults,
+  survivalFaults,
+  syncFaults,
+  notificationFaults,
+]
 
 export interface AuditOptions {
   readonly ignore?: readonly IgnoreRule[]

@@ -59,6 +59,17 @@ function diskOnShareOf(server: string): Case {
   return {config: {scsi0: 'disks:100/vm-100-disk-0.qcow2'}, cluster: {storages}}
 }
 
+/** The backup server nas has five nightly backups, and the backup server far has backups of these ages in hours. */
+function secondServer(...ages: number[]): Case {
+  const server = {type: 'pbs', enabled: true, shared: true, content: ['backup'], options: {}}
+  const snapshot = (storage: string) => (age: number) =>
+    backup(age, {storage, volume: `${storage}:backup/vm/100/${age}`, verified: true})
+  return {
+    backups: [...[10, 34, 58, 82, 106].map(snapshot('nas')), ...ages.map(snapshot('far'))],
+    cluster: {storages: ['nas', 'far'].map((storage) => ({...server, storage}))},
+  }
+}
+
 /** Each case causes one finding, and gives the first guest this state. */
 const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'no-job': [
@@ -210,6 +221,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'not-mounted': [['the size of the system disk', 'warning', {nas: usbDisk}]],
   'stored-in-itself': [['a backup server', 'problem', {cluster: {servers: new Map([['nas', WEB]])}}]],
+  'sync-behind': [['three nights', 'warning', secondServer(82, 106)]],
   'key-mismatch': [
     ['no key', 'problem', {backups: [backup(10, encrypted('11:22'))]}],
     ['a new key', 'problem', {nas: keys, backups: [backup(10, encrypted('11:22'))]}],
@@ -259,6 +271,8 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
 
 const HEALTHY: Record<string, Case> = {
   'a nightly job': {},
+  'a sync job that is one night behind': secondServer(34, 58),
+  'old backups on another backup server': secondServer(500),
   'a backup server that sleeps': {...asleep, options: {maxAgeMs: 86_400_000}},
   'exclude-path for a VM': {jobs: [noDocker]},
   'exclude-path in one of two jobs': {guests: [{type: 'lxc'}], jobs: [noDocker, {id: 'full'}]},

@@ -5,6 +5,7 @@ import {canAcknowledge} from './catalog/findings.js'
 import type {Finding, FindingKind} from '../core/state/catalog-records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
 import {outageBehind} from '../core/runs/outages.js'
+import {monitored} from '../core/settings/monitored.js'
 import {highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
 import {PRIMARY, primaryTarget} from '../core/settings/target.js'
 
@@ -84,7 +85,6 @@ export function findingAlert(autopilot: Autopilot, finding: Finding, more: reado
     canAcknowledge(finding) && !hasCommand
       ? nextStep(purpose, 'autopilot', 'ack', id)
       : nextStep('To see more', ...(audit ? ['proxmox', 'backup', 'audit'] : ['autopilot', 'status']))
-  const lastRun = autopilot.state.lastStep(name, destination === undefined ? 'backup' : 'copy')
   return {
     ...subjectOf(finding),
     event: eventOf(finding),
@@ -93,19 +93,26 @@ export function findingAlert(autopilot: Autopilot, finding: Finding, more: reado
     title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[kind](destination === undefined ? 'backup' : 'copy'),
     body: lines.join('\n'),
     nextStep: step ?? fallback,
-    outage:
-      kind === 'backup-too-old' ? (outageBehind(autopilot, lastRun) ?? jobOutage(autopilot, name)) : audit?.outage,
+    ...possibleOutages(autopilot, finding),
   }
 }
 
-/** Returns the outage that keeps a Proxmox backup job from backing up a service, according to the health checks. */
-function jobOutage({catalog, health, settings}: Autopilot, name: string): string | undefined {
+/** Returns the outages that would explain a finding. */
+function possibleOutages(autopilot: Autopilot, finding: Finding): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
+  const {catalog, health, settings, state} = autopilot
+  const {audit, destination, kind} = finding
+  if (kind !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
+  const name = nameOf(finding)
+  const outage = outageBehind(autopilot, state.lastStep(name, destination === undefined ? 'backup' : 'copy'))
   const service = settings.services.find((candidate) => candidate.name === name)
-  if (service === undefined || catalog.owningJob(primaryTarget(settings, service)) === undefined) return undefined
+  const job = service && catalog.owningJob(primaryTarget(settings, service))
+  if (outage !== undefined || job === undefined) return {outage}
   const results = health.last()
   // A stopped guest has no health check that would name its node.
-  const offline = [...results.values()].find(({kind, state}) => (kind === 'api' || kind === 'node') && state === 'down')
-  return results.has(name) ? results.get(name)?.cause?.name : offline?.name
+  const offline = [...results.values()].find((result) => result.kind === 'node' && result.state === 'down')
+  const node = results.has(name) ? results.get(name)?.cause?.name : offline?.name
+  const needed = [monitored('api'), monitored('storage', job.storage)].map((subject) => subject.name)
+  return {outage: node === undefined ? needed : [node, ...needed], needsNightlyRun: true}
 }
 
 /** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */

@@ -8,13 +8,13 @@ import {
   adviceFor,
   ALL_SERVICES,
   canAcknowledge,
-  explainsAge,
   noticeExpiry,
   reconcile,
   type FindingChanges,
   type FindingScope,
 } from './catalog/findings.js'
 import type {Finding, FindingDraft, FindingKind} from '../core/state/catalog-records.js'
+import {isConsequence, isReplaced} from '../core/causes.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
 import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
@@ -25,22 +25,32 @@ import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
 /** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
-/** Saves the current backup problems, and queues alerts for those that are new or resolved. */
+/**
+ * Saves the current backup problems, and queues alerts for those that are new or resolved. A consequence of an open
+ * finding is neither kept nor reported. If it outlasts its cause, the next check finds it again.
+ */
 export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
+  if (current.length + opened.length + resolved.length === 0) return
   const {catalog, state} = autopilot
   state.transaction(() => {
     for (const finding of current) catalog.saveFinding(finding)
+    for (const finding of resolved) catalog.forgetFinding(finding)
     const outbox = autopilot.part(Outbox)
+    const open = catalog.openFindings()
+    for (const finding of open.filter((candidate) => isConsequence(candidate, open))) {
+      catalog.forgetFinding(finding)
+      outbox.dismiss(subjectOf(finding))
+    }
+
     // A problem can leave a notice behind, such as a damaged backup that is no longer the newest. That is no news.
     const isKnown = (finding: Finding) =>
       canAcknowledge(finding) && resolved.some((other) => other.severity === 'problem' && isAboutSame(other, finding))
-    const news = opened.filter((finding) => !isKnown(finding))
+    const news = opened.filter((finding) => !isKnown(finding) && !isConsequence(finding, open))
     for (const alert of findingAlerts(autopilot, news)) outbox.queue(alert)
     for (const finding of resolved) {
-      catalog.forgetFinding(finding)
       const isAwaited = finding.severity === 'problem'
       const isJob = finding.audit?.job !== undefined
-      if (isAwaited || isJob)
+      if ((isAwaited || isJob) && !isReplaced(finding, open))
         outbox.queue({
           event: 'service_recovered',
           name: nameOf(finding),
@@ -205,9 +215,6 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
 function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: boolean): FindingDraft[] {
   const {catalog, settings, state, timing} = autopilot
   const {destination, name, service} = target
-  // The audit knows why a job failed or did not run. The age still counts where the audit finds no reason.
-  const isAudited = destination.isPrimary || catalog.owningJob(target) !== undefined
-  if (isAudited && explainsAge(catalog.findings(ALL_SERVICES), service.name)) return []
   if (catalog.owningJob(target)?.isRunning && !isAgeReported(autopilot, target)) return []
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)

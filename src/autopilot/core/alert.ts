@@ -31,10 +31,12 @@ export interface ProblemAlert extends AlertText {
    */
   readonly impact?: string
   /**
-   * The node or other dependency whose outage caused this problem, such as `node pve2`. The alert is postponed until
-   * that outage is over.
+   * The nodes or other dependencies whose outage would explain this problem, such as `node pve2`. While one of them is
+   * down, the problem gets no alert of its own.
    */
-  readonly outage?: string | undefined
+  readonly outage?: string | readonly string[] | undefined
+  /** True if the problem outlasts such an outage until a Proxmox backup job runs again. */
+  readonly needsNightlyRun?: boolean
 }
 
 /** A success, recovery or summary. Good news always has the severity `info`. */

@@ -14,6 +14,8 @@ export const API = monitored('api')
 const QUORUM = monitored('quorum')
 /** A storage triggers an alert if it is forecast to be full within this number of days. */
 const MIN_DAYS_LEFT = 7
+/** A storage with this fraction in use explains why backups to it fail. */
+const FULL = 0.99
 
 /** True for a node or storage that was removed from the cluster. */
 export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: ClusterFacts): boolean {
@@ -66,13 +68,22 @@ export function clusterObservations(
           problem: `the storage is not available on ${on.join(', ')}`,
         })),
         ...storages.flatMap((entry): ClusterObservation[] => {
-          const {daysLeft = Number.POSITIVE_INFINITY} = entry
+          const {daysLeft = Number.POSITIVE_INFINITY, totalBytes = 0, usedBytes = 0} = entry
           const key = storageKey(entry)
           if (unavailableOn.has(key)) return []
           const [full] = fullStorages([entry])
           const soon = daysLeft < MIN_DAYS_LEFT ? `the storage will be full in ${Math.ceil(daysLeft)} days` : undefined
           const problem = full === undefined ? soon : `${full.message}, ${full.evidence}`
-          return [{...monitored('storage', key), event: 'disk_space_warning', dependsOn: [API], ...defined({problem})}]
+          const isFull = full !== undefined && usedBytes >= totalBytes * FULL
+          return [
+            {
+              ...monitored('storage', key),
+              event: 'disk_space_warning',
+              dependsOn: [API],
+              ...defined({problem}),
+              ...(isFull && {isFull}),
+            },
+          ]
         }),
       ]
     },

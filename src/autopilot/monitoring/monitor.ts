@@ -385,10 +385,11 @@ export class Monitor {
   }
 }
 
-function alertFor({event, name, since, text: body}: HealthChange, subject: Monitored): Alert {
+function alertFor({event, isFull, name, since, text: body}: HealthChange, subject: Monitored): Alert {
   if (event === 'service_recovered') return {event, name, body, since}
   const alert = {event, name, body, since, nextStep: healthStep(subject)}
   if (subject.kind === 'folder' && body === NO_RESPONSE) return {...alert, title: 'not responding'}
+  if (isFull) return {...alert, severity: 'critical', title: 'full'}
   if (subject.kind === 'heartbeat') return {...alert, severity: 'warning'}
   return event === DOWN && subject.kind === 'component' ? {...alert, title: 'needs attention'} : alert
 }

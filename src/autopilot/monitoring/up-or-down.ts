@@ -23,6 +23,8 @@ export interface Observation extends Monitored {
   /** True if the problem is part of normal operation, and so counts as maintenance. */
   readonly isExpected?: boolean
   readonly responseMs?: number
+  /** Set if a storage is so full that backups to it fail. */
+  readonly isFull?: true
 }
 
 type RootCause = Monitored & Pick<Observation, 'isExpected'>
@@ -39,6 +41,7 @@ export interface HealthChange {
   readonly name: string
   readonly text: string
   readonly since: number
+  readonly isFull?: true
 }
 
 /**
@@ -101,7 +104,7 @@ export function evaluateHealth(
     }
   })
   const after = new Map([...before, ...health.map((entry) => [entry.name, entry] as const)])
-  return {health, changes: observed.flatMap(({event}, at) => changeOf(event, health[at], before, after))}
+  return {health, changes: observed.flatMap((observation, at) => changeOf(observation, health[at], before, after))}
 }
 
 const MAX_NAMED = 10
@@ -109,7 +112,7 @@ const MAX_NAMED = 10
 const TOGETHER_MS = 60_000
 
 function changeOf(
-  event: ProblemEvent,
+  {event, isFull}: Observation,
   current: Health | undefined,
   before: ReadonlyMap<string, Health>,
   all: ReadonlyMap<string, Health>,
@@ -138,7 +141,7 @@ function changeOf(
     .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
     .map(({name}) => name)
   const names = affected.length === 0 ? '' : `\nAffected: ${shortList(affected, MAX_NAMED)}`
-  return [{event, name: current.name, since: current.since, text: `${current.problem}${names}`}]
+  return [{event, name: current.name, since: current.since, text: `${current.problem}${names}`, ...defined({isFull})}]
 }
 
 function next(

@@ -29,6 +29,8 @@ export interface DueMessage extends Pick<Notification, 'cause' | 'event' | 'next
 
 export interface AlertRules {
   readonly cooldownMs: number
+  /** False to send no reminders about an outage. Default: true. */
+  readonly reminds?: boolean
   /** Formats a time with its time zone. */
   timeText(time: number): string
 }
@@ -72,7 +74,7 @@ export function dueMessage(
   recorded: readonly SubjectChange[],
   last: LastReceived | undefined,
   now: number,
-  {cooldownMs, timeText}: AlertRules,
+  {cooldownMs, reminds = true, timeText}: AlertRules,
 ): DueMessage | undefined {
   // An event that is dated in the future comes from a wrong clock. Treat it as old, so that it does not suppress new
   // alerts.
@@ -131,7 +133,8 @@ export function dueMessage(
   if (topic === 'health') {
     const pause = Math.min(DAY_MS, Math.max(cooldownMs * REMINDER_COOLDOWNS, sent.sentAt - begun.at))
     const duration = `for ${formatDuration((now - from) / 1000)}`
-    return cooldownMs > 0 && now - sent.sentAt >= pause ? compose('lasts', [duration, ...texts], since()) : undefined
+    const isDue = reminds && cooldownMs > 0 && now - sent.sentAt >= pause
+    return isDue ? compose('lasts', [duration, ...texts], since()) : undefined
   }
 
   // If a backup keeps failing for the same reason, one alert per week is enough. The user also gets a separate alert

@@ -8,6 +8,8 @@ import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import {isOver, type StoredNotification, type Subject, type SubjectChange} from '../core/state/messages.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {nextStep, type Alert, type ProblemAlert} from '../core/alert.js'
+import {damageOf} from '../core/causes.js'
+import {explainingEvents} from './consequences.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived} from './due.js'
 
@@ -26,16 +28,10 @@ const BUSY_MS = 15 * 60_000
  * alerts, such as one about a failed channel.
  */
 const MAX_ROUNDS = 5
-/**
- * How long to wait after an outage ends before alerting about problems that it caused, in ms. For example, a missed
- * backup may succeed in this time.
- */
-const CATCH_UP_MS = 30 * 60_000
-/**
- * Maximum time to postpone an alert about a side effect of an outage. After this long, the problem might have a
- * different cause.
- */
-const MAX_OUTAGE_WAIT_MS = 24 * 3_600_000
+/** The daemon's audit finds out in this time why a job's backups are overdue. */
+const AUDIT_WAIT_MS = 10 * 60_000
+/** How long an alert waits for the health checks to confirm the outage that would explain it. */
+const MAX_SUSPICION_MS = 3_600_000
 
 /** Records alerts in the state database, and keeps every notification channel up to date on them. Queued alerts survive a crash. */
 export class Outbox {
@@ -62,15 +58,13 @@ export class Outbox {
     const known = state.messages.subject(key) ?? {key, turns: []}
     let informed: readonly Channel[] = []
     if (!isOver(known) || !isEnd) {
-      const {impact: effect, nextStep: step, outage, severity} = alert as Partial<ProblemAlert>
-      // Attribute the problem to the root cause of the outage, such as a lost quorum, because that is what the user
-      // gets an alert about.
-      const root = outage && (this.autopilot.health.last().get(outage)?.cause?.name ?? outage)
+      const {impact: effect, nextStep: step, severity} = alert as Partial<ProblemAlert>
       const turn: SubjectChange = {
         at: nextAfter(known.turns.at(-1), timing.now()),
         event,
         text,
-        ...defined({effect, since, title, severity, nextStep: step, outage: root}),
+        ...defined({effect, since, title, severity, nextStep: step}),
+        ...(!isEnd && this.possibleCauses(alert as ProblemAlert)),
       }
       const subject = {key, name, turns: [...known.turns, turn]}
       informed = this.settle(isEnd ? this.resolved(subject) : subject)
@@ -180,25 +174,42 @@ export class Outbox {
     return isRun && timing.now() - at < settings.cooldownMs / 4 && state.isRunning(name)
   }
 
+  /** True if an alert about a job's overdue backup waits for the audit, whose finding would replace it. */
+  private waitsForAudit({turns}: Subject): boolean {
+    const {settings, timing} = this.autopilot
+    const {at = 0, event, needsNightlyRun} = turns.at(-1) ?? {}
+    const isAudited = settings.monitoring.cluster && event === 'backup_stale' && needsNightlyRun === true
+    return isAudited && Math.abs(timing.now() - at) < AUDIT_WAIT_MS
+  }
+
+  /** Returns the problems that would explain an alert. They need not be open yet. */
+  private possibleCauses(alert: ProblemAlert): Pick<SubjectChange, 'causes' | 'needsNightlyRun'> {
+    const {catalog, health} = this.autopilot
+    const outages = [alert.outage ?? []].flat()
+    // The user gets an alert only about the root of an outage, such as a lost quorum.
+    const roots = outages.map((outage) => `health ${health.last().get(outage)?.cause?.name ?? outage}`)
+    const damage = alert.event === 'restore_test_failed' ? damageOf(alert.name, catalog.openFindings()) : []
+    const causes = [...roots, ...damage.map(({id}) => `backup #${id}`)]
+    if (causes.length === 0) return {}
+    return {causes, ...((alert.needsNightlyRun === true || damage.length > 0) && {needsNightlyRun: true})}
+  }
+
   /**
-   * True if an alert should wait because it is a side effect of an outage, such as a backup that failed while its node
-   * was down. It waits until `CATCH_UP_MS` after the outage ends, but no longer than `MAX_OUTAGE_WAIT_MS`.
+   * True if an alert waits, because it is a consequence of a problem that the channel hears about, such as a backup that
+   * failed while its node was down. If the consequence ends in that time, nothing is sent about it.
    */
-  private waitsForOutage({turns}: Subject, {on}: Channel): boolean {
+  private waitsForCause({key: own, turns}: Subject, {on}: Channel): boolean {
     const {health, state, timing} = this.autopilot
-    const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === true
-    const newest = turns.findLastIndex((turn) => !isEnd(turn))
-    const {outage} = turns[newest] ?? {}
-    if (outage === undefined || this.mutedUntil({key: `health ${outage}`, name: outage}) !== undefined) return false
-    const began = turns.findLastIndex((turn, index) => index < newest && isEnd(turn)) + 1
-    const {at: waitingSince = 0} = turns.slice(began).find((turn) => turn.outage !== undefined) ?? {}
-    if (Math.abs(timing.now() - waitingSince) >= MAX_OUTAGE_WAIT_MS) return false
-    // The suspected outage is not confirmed yet. Postpone the alert until the next health checks confirm or clear it.
-    if (health.last().get(outage)?.state === 'failing') return true
-    const events = state.messages.subject(`health ${outage}`)?.turns ?? []
-    const last = events.at(-1)
-    if (last === undefined || !events.some(({event}) => event !== 'service_recovered' && on.has(event))) return false
-    return !isOver({turns: events}) || Math.abs(timing.now() - last.at) < CATCH_UP_MS
+    const latest = turns.findLast(({event}) => kindOfEvent(event).isEnd !== true)
+    if (latest?.causes === undefined) return false
+    return latest.causes.some((key) => {
+      const name = key.slice(key.indexOf(' ') + 1)
+      const cause = state.messages.subject(key)
+      if (key === own || this.mutedUntil(cause ?? {key, name}) !== undefined) return false
+      // The next health checks will confirm or clear a suspected outage.
+      if (health.last().get(name)?.state === 'failing') return Math.abs(timing.now() - latest.at) < MAX_SUSPICION_MS
+      return explainingEvents(cause?.turns ?? [], latest, timing.now()).some(({event}) => on.has(event))
+    })
   }
 
   /** True for a health problem of a service that was removed from the config file. */
@@ -217,11 +228,13 @@ export class Outbox {
     const {key, name, turns} = subject
     const topic = key.split(' ')[0] as Topic
     const now = timing.now()
-    const rules = {cooldownMs: settings.cooldownMs, timeText: this.timeText}
+    // The outage of a node or a storage is one alert, however long it lasts.
+    const reminds = serviceInName(name) !== undefined
+    const rules = {cooldownMs: settings.cooldownMs, reminds, timeText: this.timeText}
     const isMuted = this.mutedUntil(subject) !== undefined
     let id: string | undefined
     const seen = turns.at(-1)?.at ?? now
-    const isEarly = this.waitsForRun(topic, subject)
+    const isEarly = this.waitsForRun(topic, subject) || this.waitsForAudit(subject)
     let isSettled = isOver(subject)
     const informed = settings.channels.filter((channel) => {
       if (name === nameOf(channel)) return false
@@ -232,7 +245,7 @@ export class Outbox {
       const last = lastReceived(isDoubtful ? waiting : sent)
       // A failing channel gets no alerts about other failing channels, because both failures probably have the same cause.
       const isFailing = topic === 'channel' && state.messages.isOpen(topic, nameOf(channel))
-      const isSilent = isMuted || isFailing || (!isOver(subject) && this.waitsForOutage(subject, channel))
+      const isSilent = isMuted || isFailing || (!isOver(subject) && this.waitsForCause(subject, channel))
       if (isSilent) isSettled = false
       const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, last, now, rules), last)
       const due = isEarly ? undefined : wanted
@@ -270,7 +283,7 @@ export class Outbox {
   private resolved(subject: Subject): Subject {
     const {settings, state} = this.autopilot
     const until = this.mutedUntil(subject)
-    const isCovered = settings.channels.some((channel) => this.waitsForOutage(subject, channel))
+    const isCovered = settings.channels.some((channel) => this.waitsForCause(subject, channel))
     if (until === undefined && !isCovered && !subject.key.startsWith('channel ')) return subject
     if (until === Infinity) state.messages.unmute(subject.name)
     const wasReported = settings.channels.some(({name}) => {

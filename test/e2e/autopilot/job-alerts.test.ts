@@ -215,9 +215,8 @@ describe('the backup audit in the autopilot', () => {
     await start()
     await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
     await cluster.simulator.faults.add({kind: 'fail', path: '/nodes/*/tasks', status: 403, times: 'always'})
-    expect(titles([...(await night()), ...(await night()), ...(await night())])).to.deep.equal([
-      'second: no recent backup',
-    ])
+    const alerts = [...(await night()), ...(await night()), ...(await night()), ...(await watch(900))]
+    expect(titles(alerts)).to.deep.equal(['second: no recent backup'])
   })
 
   it('sends one alert for a missed run', async () => {

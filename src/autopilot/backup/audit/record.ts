@@ -6,14 +6,11 @@ import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
 import {auditFaults} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
-import {failedStorage} from '../../../domain/job/last-run.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {ALL_SERVICES, explainsAge, reconcile} from '../catalog/findings.js'
+import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
 import type {AuditedFault, Finding, FindingDraft} from '../../core/state/catalog-records.js'
-import {Outbox} from '../../notifications/outbox.js'
 import {monitored} from '../../core/settings/monitored.js'
 import {isReported, makesBackups, NO_JOB, serviceOfGuest} from './scope.js'
-import {subjectOf} from '../finding-alerts.js'
 import {applyFindings} from '../findings.js'
 
 /** Alerts are read on a phone. */
@@ -52,13 +49,9 @@ export function recordAudit(
 
   const changes = reconcile(recorded, {service: ALL_SERVICES, kinds: ['audit']}, drafts, timing.now())
   const worse = changes.current.filter((now) => recorded.some((before) => before.id === now.id && isWorse(now, before)))
-  const superseded = changes.resolved.filter((finding) => isSuperseded(finding, changes.current))
-  for (const finding of superseded) dropSilently(autopilot, finding)
-  const resolved = changes.resolved.filter((finding) => !superseded.includes(finding))
   // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
   const alerted = [...changes.opened, ...worse].filter(({audit}) => !audit?.faults[0]?.isNew)
-  applyFindings(autopilot, {...changes, resolved, opened: alerted})
-  dropExplained(autopilot, changes.current)
+  applyFindings(autopilot, {...changes, opened: alerted})
   const hasProblem = drafts.some(({audit}) =>
     audit?.faults.some(({service, severity}) => service && severity === 'problem'),
   )
@@ -140,14 +133,15 @@ function draftOf(autopilot: Autopilot, subject: string, faults: readonly Fault[]
   // The audit would suggest a second backup job.
   if (code === 'same-node' && audited.every(({service}) => service !== undefined))
     step = 'To copy the backups to another machine: homelab autopilot add copy'
-  const outages = new Set(faults.map((fault) => outageOf(fault, facts)))
+  const [first = [], ...others] = faults.map((fault) => outagesOf(fault, facts))
+  const outages = first.filter((outage) => others.every((names) => names.includes(outage)))
   return {
     kind: 'audit',
     subject,
     severity: severity === 'problem' ? 'problem' : 'warning',
     message: causes.join('; '),
     nextStep: step,
-    audit: {code, faults: audited, ...defined({job, outage: outages.size === 1 ? [...outages][0] : undefined})},
+    audit: {code, faults: audited, outages, ...defined({job})},
   }
 }
 
@@ -163,35 +157,12 @@ function auditedFault(autopilot: Autopilot, {code, guest, isNew, job, reason, se
   }
 }
 
-/** The storage or node whose outage would explain a failed run. The outbox knows whether there was one. */
-function outageOf({guest, job = ''}: Fault, facts: AuditFacts): string | undefined {
+/** The storage, node or cluster whose outage would explain a job's fault. The outbox knows whether there was one. */
+function outagesOf({code, guest, job}: Fault, facts: AuditFacts): string[] {
   const storage = facts.jobs?.find(({id}) => id === job)?.storage
-  if (storage === undefined || guest === undefined) return undefined
-  const run = facts.nodes
-    .get(guest.node)
-    ?.history?.runs.get(job)
-    ?.find(({state}) => state !== 'running')
-  const isOffline = facts.unlisted.some((gap) => gap.storage === storage) || (run && failedStorage(run)) !== undefined
-  if (!isOffline) return monitored('node', guest.node).name
-  return monitored('storage', storageNamed(facts, storage)?.shared ? storage : `${guest.node}/${storage}`).name
-}
-
-/** Removes "no recent backup" where the audit has found the reason. That is no recovery, so it sends nothing. */
-function dropExplained(autopilot: Autopilot, audited: readonly Finding[]): void {
-  for (const finding of autopilot.catalog.findings()) {
-    const {destination, kind, service} = finding
-    if (kind !== 'backup-too-old' || destination !== undefined || !explainsAge(audited, service)) continue
-    dropSilently(autopilot, finding)
-  }
-}
-
-/** True if the services of a finding still get no backups for another reason, as when a failing job is disabled. */
-function isSuperseded({audit}: Finding, current: readonly Finding[]): boolean {
-  const services = audit?.faults.flatMap(({service}) => service ?? []) ?? []
-  return services.length > 0 && services.every((service) => explainsAge(current, service))
-}
-
-function dropSilently(autopilot: Autopilot, finding: Finding): void {
-  autopilot.catalog.forgetFinding(finding)
-  autopilot.part(Outbox).dismiss(subjectOf(finding))
+  const outages = code === 'run-missed' ? [monitored('api')] : []
+  if (storage !== undefined && storageNamed(facts, storage)?.shared) outages.push(monitored('storage', storage))
+  if (storage !== undefined && guest !== undefined)
+    outages.push(monitored('node', guest.node), monitored('storage', `${guest.node}/${storage}`))
+  return outages.map(({name}) => name)
 }

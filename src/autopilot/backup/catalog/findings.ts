@@ -67,11 +67,6 @@ export function canAcknowledge({severity}: Pick<Finding, 'severity'>): boolean {
   return severity === 'notice'
 }
 
-/** True if a finding of the audit already says why a service has no recent backup. */
-export function explainsAge(findings: readonly Finding[], service: string): boolean {
-  return findings.some(({audit}) => audit?.faults.some((fault) => fault.service === service && fault.stopsBackups))
-}
-
 /** True if a notice is about lost or corrupted files, or lost database rows. */
 export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {
   return kind === 'files-corrupted' || kind === 'files-lost' || kind === 'rows-lost'

@@ -225,8 +225,8 @@ export interface AuditDetails {
   readonly code: AuditCode
   /** The ID of the Proxmox backup job that fails or does not run. */
   readonly job?: string
-  /** The node or storage whose outage would explain the finding, such as `node pve2`. */
-  readonly outage?: string
+  /** The nodes and storages whose outage would explain all faults, such as `node pve2`. */
+  readonly outages?: readonly string[]
   readonly faults: readonly AuditedFault[]
 }
 

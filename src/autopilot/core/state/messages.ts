@@ -43,8 +43,10 @@ export interface SubjectChange {
   /** The alert severity, if it differs from the default for this event type. */
   readonly severity?: Severity
   readonly nextStep?: string
-  /** The outage that caused the problem, named after the failed item, such as `node pve2`. */
-  readonly outage?: string
+  /** The keys of the subjects that would explain the problem, such as `health node pve2`. */
+  readonly causes?: readonly string[]
+  /** Set if the problem outlasts its cause until the next scheduled backup or test. */
+  readonly needsNightlyRun?: true
 }
 
 /**

@@ -13,6 +13,7 @@ import {CHANNELS} from '../../../../src/autopilot/notifications/channels/list.js
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
 import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
+import {reportFindings} from '../../../../src/autopilot/backup/findings.js'
 import {doctorAlert} from '../../../../src/autopilot/monitoring/doctor-monitor.js'
 import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {updateFindings} from '../../../../src/domain/doctor/node-rules.js'
@@ -197,7 +198,7 @@ describe('alerts', () => {
     expect((await lab.alerts()).join()).to.contain('the disk is full')
   })
 
-  it('a problem that is blamed on a dead node is reported after a day', async () => {
+  it('a problem that is blamed on a dead node is reported only if it outlasts the outage', async () => {
     const node = monitored('node', 'pve2')
     lab.outbox.queue({event: 'node_down', name: node.name, body: 'offline', nextStep: healthStep(node)})
     const afterFailure = async (): Promise<string> => {
@@ -206,7 +207,36 @@ describe('alerts', () => {
     }
     expect(await afterFailure()).not.to.contain('no answer')
     lab.clock.advance(DAY_MS)
-    expect(await afterFailure()).to.contain('no answer')
+    expect(await afterFailure()).to.equal('')
+    lab.outbox.queue({event: 'service_recovered', name: node.name, body: 'online'})
+    expect((await lab.alerts()).join()).not.to.contain('no answer')
+    lab.clock.advance(DAY_MS / 24)
+    expect((await lab.alerts()).join()).to.contain('no answer')
+  })
+
+  it('only a full storage explains a failed backup, and one that is almost full does not', async () => {
+    for (const severity of ['warning', 'critical'] as const) {
+      const storage = monitored('storage', severity)
+      const {name} = storage
+      lab.outbox.queue({event: 'disk_space_warning', name, severity, body: 'no room', nextStep: healthStep(storage)})
+      lab.outbox.queue({...backupFailed(`db-${severity}`, 'no space left'), outage: name})
+    }
+
+    expect((await lab.alerts()).join())
+      .to.contain('db-warning')
+      .and.not.contain('db-critical')
+  })
+
+  it('a test that fails on a damaged backup has no alert of its own', async () => {
+    await lab.night()
+    const damage = {kind: 'replica-damaged', subject: '', severity: 'problem', message: 'cut', nextStep: ''} as const
+    reportFindings(lab.autopilot, {service: 'db'}, [damage])
+    lab.outbox.queue({...backupFailed('db', 'cannot be read'), event: 'restore_test_failed'})
+    expect(await lab.alerts()).to.have.length(1)
+    reportFindings(lab.autopilot, {service: 'db'}, [])
+    lab.clock.advance(DAY_MS)
+    lab.outbox.queue({event: 'service_recovered', name: 'db', body: 'passed', topic: 'restore-test'})
+    expect(await lab.alerts()).to.have.length(1)
   })
 
   it('the weekly summary does not count a copy whose destination has an open problem', async () => {

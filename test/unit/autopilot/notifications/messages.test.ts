@@ -167,7 +167,7 @@ describe('messages', () => {
     await home.minutes(5)
     expect(home.messages.map(({title, url}) => [title, url])).to.have.deep.members([
       ['db: down', 'https://lab.lan/services/db'],
-      ['storage nas: almost full', 'https://lab.lan/'],
+      ['storage nas: full', 'https://lab.lan/'],
     ])
   })
 

@@ -110,7 +110,7 @@ function isRemovedService({settings}: Autopilot, name: string): boolean {
 function problemAlert({key, name, turns}: Subject): OpenAlert {
   const current = turns.slice(turns.findLastIndex(({event}) => kindOfEvent(event).isEnd) + 1)
   const [first, latest] = [current[0]!, current.at(-1)!]
-  const {event, nextStep, outage, text, title} = latest
+  const {causes = [], event, nextStep, text, title} = latest
   const impacts = current.flatMap(({effect}) => effect ?? [])
   return {
     id: key,
@@ -119,15 +119,16 @@ function problemAlert({key, name, turns}: Subject): OpenAlert {
     service: name,
     text: [...new Set([text, ...impacts, nextStep])].filter(Boolean).join('\n'),
     createdAt: first.since ?? first.at,
-    causedBy: outage === undefined ? [] : [`health ${outage}`],
+    causedBy: causes,
     // Two health checks can fail with the same text for different reasons.
     ...defined({nextStep, title, cause: key.startsWith('health ') ? undefined : text}),
   }
 }
 
 function alertOfFinding(autopilot: Autopilot, finding: Finding): OpenAlert {
-  const {body, event, name, nextStep, outage, severity, title} = findingAlert(autopilot, finding)
-  const causes = [finding.kind === 'backup-too-old' ? `backup ${name}` : [], outage ? `health ${outage}` : []]
+  const {body, event, name, nextStep, outage = [], severity, title} = findingAlert(autopilot, finding)
+  const outages = [outage].flat().map((down) => `health ${down}`)
+  const causes = [finding.kind === 'backup-too-old' ? `backup ${name}` : [], outages]
   return {
     id: keyOf(finding),
     event,

@@ -1,6 +1,11 @@
 import {canAcknowledge, noticeExpiry, reconcile} from '../../src/autopilot/backup/catalog/findings.js'
 import {backupsToCompare, type History, inspect} from '../../src/autopilot/backup/changes/inspection.js'
-import type {FileEntry, Finding, Receipt} from '../../src/autopilot/core/state/catalog-records.js'
+import {
+  toRecord,
+  type FileEntry,
+  type StoredFinding,
+  type Receipt,
+} from '../../src/autopilot/core/state/catalog-records.js'
 import {expiredReplicas} from '../../src/autopilot/backup/catalog/retention.js'
 import type {Component} from '../../src/autopilot/core/settings/component.js'
 import type {Retention} from '../../src/domain/backup/retention.js'
@@ -37,9 +42,9 @@ export class InspectedService {
   warnings: string[] = []
   sizeBytes = 1000
   history: History | undefined
-  findings: readonly Finding[] = []
+  findings: readonly StoredFinding[] = []
   /** Every finding that was ever opened. */
-  readonly opened: Finding[] = []
+  readonly opened: StoredFinding[] = []
   backups: {receipt: Receipt; files: FileEntry[]}[] = []
   #nights = 0
   #writes = 0
@@ -81,14 +86,14 @@ export class InspectedService {
   }
 
   /** Acknowledges the selected findings, as far as `autopilot ack` would. */
-  acknowledge(isSelected: (finding: Finding) => boolean = () => true): void {
+  acknowledge(isSelected: (finding: StoredFinding) => boolean = () => true): void {
     const acknowledgedAt = START + this.#nights * DAY_MS
     this.findings = this.findings.map((finding) =>
       canAcknowledge(finding) && isSelected(finding) ? {...finding, acknowledgedAt} : finding,
     )
   }
 
-  get open(): Finding[] {
+  get open(): StoredFinding[] {
     return this.findings.filter(({acknowledgedAt}) => acknowledgedAt === undefined)
   }
 
@@ -146,7 +151,7 @@ export class InspectedService {
     this.opened.push(...changes.opened)
     this.history = JSON.parse(JSON.stringify(history)) as History
     this.backups.push({
-      receipt: {...label, id: label.run, sizeBytes: this.sizeBytes, components, findings: this.open},
+      receipt: {...label, id: label.run, sizeBytes: this.sizeBytes, components, findings: this.open.map(toRecord)},
       files,
     })
 

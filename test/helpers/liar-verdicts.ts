@@ -1,5 +1,5 @@
 import {isDeepStrictEqual} from 'node:util'
-import type {FindingKind, Backup} from '../../src/autopilot/core/state/catalog-records.js'
+import type {FindingCode, Backup} from '../../src/autopilot/core/state/catalog-records.js'
 import type {Tamperer} from './liar-replicas.js'
 import {DESTINATIONS, openSite, type DestinationName, type Role, type Site} from './liar-sites.js'
 import {dice} from './random-clusters.js'
@@ -9,7 +9,7 @@ interface Verdict {
   /** State of the service. */
   readonly state: 'ok' | 'problem' | 'unknown'
   /** The open findings. Each has sent one alert. */
-  readonly findings: readonly FindingKind[]
+  readonly findings: readonly FindingCode[]
   /** The replicas that are still listed as verified. */
   readonly verified: readonly ('newest' | 'older')[]
 }

@@ -255,7 +255,7 @@ export async function randomDay(seed: number): Promise<readonly string[]> {
   }
   const remove = (replica: StoredReplica): void => {
     const findings = new Catalog(database, () => world.now).openFindings(replica.service)
-    if (replica.isCorrupt && findings.some(({kind}) => kind === 'replica-damaged')) world.cleanedUp.add(replica)
+    if (replica.isCorrupt && findings.some(({code}) => code === 'replica-damaged')) world.cleanedUp.add(replica)
     world.storage.remove(replica)
   }
   const acts: readonly (() => void)[] = [

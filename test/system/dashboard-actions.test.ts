@@ -7,7 +7,7 @@ import {text} from 'node:stream/consumers'
 
 import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {actionsOf} from '../../src/autopilot/cli/actions.js'
-import type {Finding} from '../../src/autopilot/core/state/catalog-records.js'
+import type {StoredFinding} from '../../src/autopilot/core/state/catalog-records.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
@@ -91,14 +91,14 @@ describe('actions of the dashboard', () => {
       await loadSqlite(),
     )._unsafeUnwrap()
     const catalog = new Catalog(database, Date.now)
-    const notice: Finding = {
+    const notice: StoredFinding = {
       id: 'abc123',
       service: 'db',
-      kind: 'size-dropped',
+      code: 'size-dropped',
       subject: 'db',
       severity: 'notice',
       message: 'The backup shrank',
-      nextStep: 'Check the guest',
+      advice: 'Check the guest',
       openedAt: Date.now(),
     }
     catalog.saveFinding(notice)

@@ -345,11 +345,11 @@ describe('dashboard', () => {
     new Catalog(database, Date.now).saveFinding({
       id: 'abc123',
       service: 'photos',
-      kind: 'files-lost',
+      code: 'files-lost',
       subject: `${inbox}/may`,
       severity: 'notice',
       message: 'inbox/may lost 12 of 12 files',
-      nextStep: 'Restore the files',
+      advice: 'Restore the files',
       openedAt: Date.now(),
       ignore: {setting: 'volatile', subject: `${inbox}/may`},
     })

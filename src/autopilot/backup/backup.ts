@@ -6,7 +6,7 @@ import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {reconcile} from './catalog/findings.js'
 import type {Async} from '../core/drivers/payload.js'
-import type {Label, Receipt} from '../core/state/catalog-records.js'
+import {toRecord, type Label, type Receipt} from '../core/state/catalog-records.js'
 import {findingStatus, type FindingStatus} from './catalog/status.js'
 import {addressOf} from '../core/programs/program.js'
 import {ServiceRuns, type Notice, type RunResult} from '../core/runs/service-runs.js'
@@ -243,12 +243,12 @@ function makeBackup(
     safeTry(async function* () {
       const captured = yield* drivers.source(service).capture(context, (payload) => upload.write(payload))
       const {components, findings, history} = yield* inspectBackup(autopilot, service, label, captured)
-      const scope = {service: service.name, kinds: CONTENT_FINDINGS}
+      const scope = {service: service.name, codes: CONTENT_FINDINGS}
       const changes = reconcile(catalog.findings(service.name), scope, findings, timing.now())
       const listed = yield* upload.commit({
         components,
         warnings: [...captured.warnings, ...captured.value.warnings],
-        findings: changes.current.filter(({acknowledgedAt}) => acknowledgedAt === undefined),
+        findings: changes.current.filter(({acknowledgedAt}) => acknowledgedAt === undefined).map(toRecord),
         baselines: history.baselines,
       })
       return ok({stored: listed, changes, history, cleanupFailure: captured.cleanupFailure})

@@ -29,11 +29,11 @@ export function reportClone(autopilot: Autopilot, computer: string): void {
   if (IS_REPORTED.get(state, computer)) return
   IS_REPORTED.set(state, computer, true)
   const draft = {
-    kind: 'installation-cloned',
+    code: 'installation-cloned',
     subject: computer,
     severity: 'notice',
     message: `the machine ${computer} has stored backups with this autopilot's signing key and config file. They are restored only if you select them with --backup`,
-    nextStep: 'If that machine is a clone, stop its autopilot, or give it other destinations',
+    advice: 'If that machine is a clone, stop its autopilot, or give it other destinations',
   } as const
   applyFindings(autopilot, reconcile([], {service: ALL_SERVICES}, [draft], timing.now()))
 }

@@ -148,7 +148,7 @@ export class CopyRuns extends Runs<Target, 'copy', StoreOptions> {
   protected notice(result: Result<CopyResult, Failure>, name: string): Notice | undefined {
     if (result.isOk() || result.error.kind !== 'check-failed') return undefined
     const findings = this.autopilot.catalog.openFindings(name.split('@')[0])
-    const isReported = findings.some(({kind}) => kind === 'replica-damaged')
+    const isReported = findings.some(({code}) => code === 'replica-damaged')
     return isReported ? undefined : {event: 'backup_failed', failure: result.error}
   }
 

@@ -2,7 +2,7 @@ import type {AuditCode} from '../../domain/audit/codes.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {restoreCommand} from './changes/wording.js'
 import {canAcknowledge} from './catalog/findings.js'
-import type {Finding, FindingKind} from '../core/state/catalog-records.js'
+import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
 import {outageBehind} from '../core/runs/outages.js'
 import {monitored} from '../core/settings/monitored.js'
@@ -13,7 +13,7 @@ import {PRIMARY, primaryTarget} from '../core/settings/target.js'
 const MAX_LISTED = 10
 
 /** The alert title for each kind of backup problem. A title must make sense on its own, on a lock screen. */
-const TITLES: Readonly<Record<FindingKind, (noun: 'backup' | 'copy') => string>> = {
+const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>> = {
   'access-missing': () => 'the autopilot must be deployed again',
   audit: () => 'backups are at risk',
   'backup-too-old': (noun) => `no recent ${noun}`,
@@ -54,7 +54,7 @@ const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {
 }
 
 /** Builds the alerts for new findings. The notices of one backup share one alert, which is keyed by the first of them. */
-export function findingAlerts(autopilot: Autopilot, findings: readonly Finding[]): ProblemAlert[] {
+export function findingAlerts(autopilot: Autopilot, findings: readonly StoredFinding[]): ProblemAlert[] {
   const notices = findings.filter((finding) => canAcknowledge(finding) && finding.destination === undefined)
   const [first, ...more] = notices.toSorted((a, b) => Number(b.holds !== undefined) - Number(a.holds !== undefined))
   const others = findings.filter((finding) => !notices.includes(finding))
@@ -66,10 +66,14 @@ export function findingAlerts(autopilot: Autopilot, findings: readonly Finding[]
  * Builds the alert for a finding. It suggests the command that fixes the cause, or else the command to acknowledge it.
  * @param more further notices to name in the same alert
  */
-export function findingAlert(autopilot: Autopilot, finding: Finding, more: readonly Finding[] = []): ProblemAlert {
-  const {audit, destination, holds = [], id, kind, message} = finding
+export function findingAlert(
+  autopilot: Autopilot,
+  finding: StoredFinding,
+  more: readonly StoredFinding[] = [],
+): ProblemAlert {
+  const {audit, destination, holds = [], id, code, message} = finding
   const name = nameOf(finding)
-  const {explanations, hasCommand, step} = splitAdvice(finding.nextStep, safeCommands(finding))
+  const {explanations, hasCommand, step} = splitAdvice(finding.advice, safeCommands(finding))
   const messages = [message, ...more.slice(0, MAX_LISTED - 1).map((notice) => notice.message)]
   if (more.length >= MAX_LISTED) messages.push(`and ${more.length - MAX_LISTED + 1} more`)
   const lines = [...messages, ...explanations]
@@ -80,7 +84,7 @@ export function findingAlert(autopilot: Autopilot, finding: Finding, more: reado
     lines.push(`This notice stays open until it is acknowledged (${ids}).`)
   if (canAcknowledge(finding) && finding.ignore !== undefined)
     lines.push(nextStep('If this happens regularly', 'autopilot', 'ignore', id))
-  const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
+  const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const fallback =
     canAcknowledge(finding) && !hasCommand
       ? nextStep(purpose, 'autopilot', 'ack', id)
@@ -90,7 +94,7 @@ export function findingAlert(autopilot: Autopilot, finding: Finding, more: reado
     event: eventOf(finding),
     severity: highestSeverity([finding, ...more].map((each) => severityOf(each))),
     name,
-    title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[kind](destination === undefined ? 'backup' : 'copy'),
+    title: (audit && AUDIT_TITLES[audit.code]) ?? TITLES[code](destination === undefined ? 'backup' : 'copy'),
     body: lines.join('\n'),
     nextStep: step ?? fallback,
     ...possibleOutages(autopilot, finding),
@@ -98,10 +102,13 @@ export function findingAlert(autopilot: Autopilot, finding: Finding, more: reado
 }
 
 /** Returns the outages that would explain a finding. */
-function possibleOutages(autopilot: Autopilot, finding: Finding): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
+function possibleOutages(
+  autopilot: Autopilot,
+  finding: StoredFinding,
+): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
   const {catalog, health, settings, state} = autopilot
-  const {audit, destination, kind} = finding
-  if (kind !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
+  const {audit, destination, code} = finding
+  if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
   const name = nameOf(finding)
   const outage = outageBehind(autopilot, state.lastStep(name, destination === undefined ? 'backup' : 'copy'))
   const service = settings.services.find((candidate) => candidate.name === name)
@@ -116,7 +123,7 @@ function possibleOutages(autopilot: Autopilot, finding: Finding): Pick<ProblemAl
 }
 
 /** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */
-function safeCommands({destination, holds = [], service}: Finding): string[] {
+function safeCommands({destination, holds = [], service}: StoredFinding): string[] {
   const copying = destination === undefined ? [] : [`copy ${service} --to ${destination}`, `adopt ${destination}`]
   const backups = [`run ${service}`, `list ${service}`, ...copying].map((words) => `backup ${words}`)
   const restores = holds.flatMap((hold) => [restoreCommand(service, hold), restoreCommand(service, hold, false)])
@@ -124,24 +131,24 @@ function safeCommands({destination, holds = [], service}: Finding): string[] {
   return [...restores, ...others.map((words) => `homelab autopilot ${words}`)]
 }
 
-function eventOf({audit, kind, severity}: Finding): ProblemEvent {
+function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {
   if (audit?.code === 'no-job') return 'backup_notice'
-  if (kind === 'backup-too-old') return 'backup_stale'
-  if (kind === 'prune-failed') return 'copies_kept'
+  if (code === 'backup-too-old') return 'backup_stale'
+  if (code === 'prune-failed') return 'copies_kept'
   return severity === 'problem' ? 'backup_failed' : 'backup_notice'
 }
 
 /** Returns how urgent a finding is. It is critical only if data is at risk now. */
-function severityOf({audit, destination, isCritical, kind, severity}: Finding): Severity {
+function severityOf({audit, destination, isCritical, code, severity}: StoredFinding): Severity {
   if (severity !== 'problem') return isCritical ? 'critical' : 'warning'
   // A guest without a job and missing permissions are gaps in the setup, and no reason to wake anybody.
-  if (audit?.code === 'no-job' || kind === 'access-missing' || kind === 'not-restorable') return 'warning'
+  if (audit?.code === 'no-job' || code === 'access-missing' || code === 'not-restorable') return 'warning'
   // If a copy has a problem, the primary destination still has the backup.
   return destination === undefined ? 'critical' : 'warning'
 }
 
 /** Returns the name to show in an alert: `db` for a service, or `db@usb` for its copies at the destination `usb`. */
-export function nameOf({audit, destination, service}: Finding): string {
+export function nameOf({audit, destination, service}: StoredFinding): string {
   if (audit !== undefined) return audit.job === undefined ? 'backup audit' : `job ${audit.job}`
   return [service, destination].filter(Boolean).join('@') || PRIMARY
 }
@@ -150,7 +157,7 @@ export function nameOf({audit, destination, service}: Finding): string {
  * Returns the key of the alert for a backup problem. Other backup alerts are keyed by service name, so the `#` prefix
  * prevents collisions.
  */
-export function subjectOf({id}: Finding) {
+export function subjectOf({id}: StoredFinding) {
   return {topic: 'backup', id: `#${id}`} as const
 }
 

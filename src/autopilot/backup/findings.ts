@@ -13,7 +13,7 @@ import {
   type FindingChanges,
   type FindingScope,
 } from './catalog/findings.js'
-import type {Finding, FindingDraft, FindingKind} from '../core/state/catalog-records.js'
+import type {StoredFinding, FindingDraft, FindingCode} from '../core/state/catalog-records.js'
 import {isConsequence, isReplaced} from '../core/causes.js'
 import {targetStatus} from './catalog/target-status.js'
 import {assess} from './catalog/verdict.js'
@@ -43,7 +43,7 @@ export function applyFindings(autopilot: Autopilot, {current, opened, resolved}:
     }
 
     // A problem can leave a notice behind, such as a damaged backup that is no longer the newest. That is no news.
-    const isKnown = (finding: Finding) =>
+    const isKnown = (finding: StoredFinding) =>
       canAcknowledge(finding) && resolved.some((other) => other.severity === 'problem' && isAboutSame(other, finding))
     const news = opened.filter((finding) => !isKnown(finding) && !isConsequence(finding, open))
     for (const alert of findingAlerts(autopilot, news)) outbox.queue(alert)
@@ -62,8 +62,8 @@ export function applyFindings(autopilot: Autopilot, {current, opened, resolved}:
   })
 }
 
-function isAboutSame(a: Finding, b: Finding): boolean {
-  return a.kind === b.kind && a.subject === b.subject
+function isAboutSame(a: StoredFinding, b: StoredFinding): boolean {
+  return a.code === b.code && a.subject === b.subject
 }
 
 export function reportFindings(autopilot: Autopilot, scope: FindingScope, drafts: readonly FindingDraft[]): void {
@@ -73,8 +73,8 @@ export function reportFindings(autopilot: Autopilot, scope: FindingScope, drafts
   )
 }
 
-export function scopeOf({destination, service}: Target, kinds: readonly FindingKind[]): FindingScope {
-  return {service: service.name, kinds, ...(!destination.isPrimary && {destination: destination.name})}
+export function scopeOf({destination, service}: Target, kinds: readonly FindingCode[]): FindingScope {
+  return {service: service.name, codes: kinds, ...(!destination.isPrimary && {destination: destination.name})}
 }
 
 /**
@@ -94,7 +94,7 @@ function review(autopilot: Autopilot, target: Target, mayReportAge: () => boolea
     const isWatched = target.service.backup && target.service.name !== CLUSTER_EXPORT
     const drafts = isWatched ? replicaFindings(autopilot, target) : []
     const due = drafts.filter(
-      ({kind}) => kind !== 'backup-too-old' || isAgeReported(autopilot, target) || mayReportAge(),
+      ({code}) => code !== 'backup-too-old' || isAgeReported(autopilot, target) || mayReportAge(),
     )
     reportFindings(autopilot, scope, due)
   })
@@ -104,7 +104,7 @@ function isAgeReported({catalog}: Autopilot, target: Target): boolean {
   const scope = scopeOf(target, [])
   return catalog
     .findings(scope.service)
-    .some(({destination, kind}) => kind === 'backup-too-old' && destination === scope.destination)
+    .some(({destination, code}) => code === 'backup-too-old' && destination === scope.destination)
 }
 
 /** Reports overdue backups, and destinations that share a disk. */
@@ -118,7 +118,7 @@ export function reviewAll(autopilot: Autopilot): void {
 }
 
 /** Looks up a notice by its ID. Fails with `not-found` for an unknown ID, and with `refused` for a problem or warning. */
-export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<Finding, Failure> {
+export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<StoredFinding, Failure> {
   const finding = catalog.findings().find((candidate) => candidate.id === id)
   if (finding === undefined) {
     const ids = catalog.openFindings().map((open) => open.id)
@@ -131,14 +131,14 @@ export function findingToAcknowledge({catalog}: Autopilot, id: string): Result<F
     ? ok(finding)
     : fail('refused', `${id} is a ${finding.severity}, which stays open until it is fixed: ${finding.message}`, {
         hint:
-          finding.kind === 'backup-too-old'
-            ? `${finding.nextStep}. To allow older backups, set max_age in the config file`
+          finding.code === 'backup-too-old'
+            ? `${finding.advice}. To allow older backups, set max_age in the config file`
             : adviceFor(finding).join('. '),
       })
 }
 
 /** Closes a notice. The backups that it holds can be pruned after the next backup. */
-export function acknowledge(autopilot: Autopilot, finding: Finding): void {
+export function acknowledge(autopilot: Autopilot, finding: StoredFinding): void {
   const {catalog, settings, state, timing} = autopilot
   state.transaction(() => {
     catalog.saveFinding({acknowledgedAt: timing.now(), ...finding})
@@ -152,8 +152,8 @@ export function acknowledge(autopilot: Autopilot, finding: Finding): void {
     if (target === undefined) return
     for (const replica of catalog.replicas(target)) {
       const {condition} = assess(replica)
-      if (condition === 'missing' && finding.kind === 'history-deleted') catalog.forget(target, replica.receipt.id)
-      if (condition === 'damaged' && finding.kind === 'replica-damaged')
+      if (condition === 'missing' && finding.code === 'history-deleted') catalog.forget(target, replica.receipt.id)
+      if (condition === 'damaged' && finding.code === 'replica-damaged')
         catalog.save(target, {...replica, isAcknowledged: true})
     }
 
@@ -187,11 +187,11 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
     // The usual advice for a damaged backup is to back up again. That is pointless if the newest backup is intact.
     const isSuperseded = newest?.condition === 'ok'
     drafts.push({
-      kind: 'replica-damaged',
+      code: 'replica-damaged',
       subject: '',
       severity: damaged[0] === newest ? 'problem' : 'notice',
       message: `${count}${where}: ${damaged[0].reason}`,
-      nextStep: isSuperseded
+      advice: isSuperseded
         ? `The newest ${backupOrCopy} is intact, but check the disk for errors`
         : (repairHint(target) ?? `Check the disk, then store the data again: ${storeCommand(target)}`),
     })
@@ -200,12 +200,12 @@ function replicaFindings(autopilot: Autopilot, target: Target): FindingDraft[] {
   if (missing.length > 0) {
     const missingBackups = missing.length === 1 ? `1 ${backupOrCopy}` : `${missing.length} ${plural(backupOrCopy)}`
     drafts.push({
-      kind: 'history-deleted',
+      code: 'history-deleted',
       // Each further deletion is a new notice.
       subject: String(missing.length),
       severity: 'notice',
       message: `someone else deleted ${missingBackups}${where} that the retention policy should have kept`,
-      nextStep: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
+      advice: `Check who can write to the destination. To see what is left: homelab autopilot backup list ${service.name}`,
     })
   }
 
@@ -238,13 +238,11 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
   const age = newest ? `the last ${backupLabel} is from ${formatTime(newest.time)}` : `there is no ${backupLabel} yet`
   return [
     {
-      kind: 'backup-too-old',
+      code: 'backup-too-old',
       subject: '',
       severity: 'problem',
       message: cause === undefined ? age : `${age}: ${String(cause)}`,
-      nextStep: destination.isSynced
-        ? 'Check the sync job on the backup server'
-        : `To try now: ${storeCommand(target)}`,
+      advice: destination.isSynced ? 'Check the sync job on the backup server' : `To try now: ${storeCommand(target)}`,
     },
   ]
 }
@@ -255,7 +253,7 @@ function overdueFinding(autopilot: Autopilot, target: Target, hasOtherProblem: b
  */
 export function targetsOnSameDevice({catalog, settings}: Autopilot): Target[] {
   const targets = settings.services.flatMap((service) => targetsOf(settings, service))
-  const findings = catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'shared-disk')
+  const findings = catalog.findings(ALL_SERVICES).filter(({code}) => code === 'shared-disk')
   const reported = new Set(findings.map(({destination}) => destination))
   const unreported = targets.filter(({destination}) => !reported.has(destination.name))
   const byDevice = new Map<number, Target[]>()
@@ -290,13 +288,13 @@ function reviewDisks(autopilot: Autopilot): void {
     const sharedDisk = disks.get(device)
     if (sharedDisk === undefined) disks.set(device, `the same disk as ${name}`)
     const draft: FindingDraft = {
-      kind: 'shared-disk',
+      code: 'shared-disk',
       subject: '',
       severity: 'warning',
       message: `the copies in ${name} are on ${sharedDisk}, and would be lost if that disk fails`,
-      nextStep: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
+      advice: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
     }
-    const scope: FindingScope = {service: ALL_SERVICES, destination: name, kinds: ['shared-disk']}
+    const scope: FindingScope = {service: ALL_SERVICES, destination: name, codes: ['shared-disk']}
     reportFindings(autopilot, scope, sharedDisk === undefined ? [] : [draft])
   }
 }

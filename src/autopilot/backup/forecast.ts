@@ -185,11 +185,11 @@ export function spaceWarning(forecast: DestinationForecast): FindingDraft | unde
   const sizes = `the retention policy needs about ${formatSize(neededBytes)}, but only ${formatSize(space.availableBytes)} are available`
   const freeSpaceHint = `Keep fewer ${backupsOrCopies} or use a larger disk`
   return {
-    kind: 'low-space',
+    code: 'low-space',
     subject: '',
     severity: 'warning',
     message: `the ${backupsOrCopies} will not fit in ${space.folder}: ${sizes}`,
-    nextStep:
+    advice:
       deduplicatedBytes <= space.availableBytes
         ? `${freeSpaceHint}, or set "backend: restic", which needs about ${formatSize(deduplicatedBytes)}`
         : `${freeSpaceHint}. For details: homelab autopilot estimate`,
@@ -213,7 +213,7 @@ export function downloadLines(forecasts: readonly DestinationForecast[]): string
  * alerts, it warns only after a service's first backup. Later runs just update or clear an existing warning.
  */
 export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean): Promise<DestinationForecast[]> {
-  const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'low-space')
+  const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({code}) => code === 'low-space')
   if (autopilot.signal.aborted || (!hasFirstBackup && recorded.length === 0)) return []
   const forecasts = await forecastDestinations(autopilot)
   for (const forecast of forecasts) {
@@ -221,7 +221,7 @@ export async function reviewSpace(autopilot: Autopilot, hasFirstBackup: boolean)
     const isDue = hasFirstBackup || recorded.some((finding) => finding.destination === destination)
     const isOffline = forecast.space === undefined && forecast.download === undefined
     if (!isDue || isOffline) continue
-    const scope: FindingScope = {service: ALL_SERVICES, kinds: ['low-space'], ...defined({destination})}
+    const scope: FindingScope = {service: ALL_SERVICES, codes: ['low-space'], ...defined({destination})}
     const lack = spaceWarning(forecast)
     reportFindings(autopilot, scope, lack === undefined ? [] : [lack])
   }

@@ -105,7 +105,7 @@ async function probe(autopilot: Autopilot, target: Target, stored: Receipt, isIn
 
 function review(autopilot: Autopilot): void {
   const {catalog, settings} = autopilot
-  const reported = catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'not-immutable')
+  const reported = catalog.findings(ALL_SERVICES).filter(({code}) => code === 'not-immutable')
   const immutable = settings.copies.filter(({isImmutable}) => isImmutable)
   const names = [...immutable.map(({name}) => name), ...reported.flatMap(({destination}) => destination ?? [])]
   const services = settings.services.filter(({backup}) => backup)
@@ -119,8 +119,8 @@ function review(autopilot: Autopilot): void {
     const drafts: FindingDraft[] =
       message === undefined
         ? []
-        : [{kind: 'not-immutable', subject: '', severity: 'problem', message, nextStep: NEXT_STEP}]
-    reportFindings(autopilot, {service: ALL_SERVICES, destination: name, kinds: ['not-immutable']}, drafts)
+        : [{code: 'not-immutable', subject: '', severity: 'problem', message, advice: NEXT_STEP}]
+    reportFindings(autopilot, {service: ALL_SERVICES, destination: name, codes: ['not-immutable']}, drafts)
   }
 }
 

@@ -8,7 +8,7 @@ import type {FileQuery, WrittenData} from '../core/drivers/destination.js'
 import {backupsToCompare, inspect, type Inspection, type InspectionInput} from './changes/inspection.js'
 import type {Async} from '../core/drivers/payload.js'
 import {
-  FINDING_KINDS,
+  FINDING_CODES,
   type FileEntry,
   type Hold,
   type Label,
@@ -23,7 +23,7 @@ import {knownBackups, readFileList} from './lookup.js'
 import {REPLICA_FINDINGS} from './findings.js'
 
 /** The kinds of problems that are found by comparing a new backup with earlier ones. */
-export const CONTENT_FINDINGS = FINDING_KINDS.filter(
+export const CONTENT_FINDINGS = FINDING_CODES.filter(
   (kind) =>
     ![
       ...REPLICA_FINDINGS,
@@ -91,7 +91,7 @@ export function inspectBackup(
     // can miss ransomware.
     if (diff?.isErr() === true)
       current.warnings.push(`file contents were not compared with the previous backup: ${diff.error.message}`)
-    const findings = catalog.findings(service.name).filter(({kind}) => CONTENT_FINDINGS.includes(kind))
+    const findings = catalog.findings(service.name).filter(({code}) => CONTENT_FINDINGS.includes(code))
     const history = catalog.history(service.name)
     const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))
     const input = {

@@ -5,7 +5,7 @@ import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {FileQuery} from '../core/drivers/destination.js'
 import type {Async, Payload} from '../core/drivers/payload.js'
-import type {Damage, FileEntry, Finding, Receipt, Backup} from '../core/state/catalog-records.js'
+import type {Damage, FileEntry, StoredFinding, Receipt, Backup} from '../core/state/catalog-records.js'
 import {heldReplicas} from './catalog/retention.js'
 import {plannedOfflineMs} from './catalog/schedule.js'
 import {isNewer, isTrusted, recordedBackup, selectBackup, type BackupChoice} from './catalog/selection.js'
@@ -169,7 +169,7 @@ function recordDamage(autopilot: Autopilot, target: Target, {id}: Receipt, damag
 export function heldBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-): {readonly finding: Finding; readonly backup: Backup}[] {
+): {readonly finding: StoredFinding; readonly backup: Backup}[] {
   const backups = targetsOf(autopilot.settings, service).flatMap((target) => knownBackups(autopilot, target))
   return autopilot.catalog.openFindings(service.name).flatMap((finding) => {
     const held = backups.filter((backup) => backup.heldBy?.includes(finding.id) === true && isTrusted(backup))

@@ -202,7 +202,7 @@ function report(autopilot: Autopilot, target: Target, pruned: Result<string[], F
   const drafts = warnings.map((message): FindingDraft => {
     const nextStep =
       'The destination will keep filling up until old backups can be deleted again. Check its permissions and free space'
-    return {kind: 'prune-failed', subject: '', severity: 'warning', message, nextStep}
+    return {code: 'prune-failed', subject: '', severity: 'warning', message, advice: nextStep}
   })
   reportFindings(autopilot, scopeOf(target, ['prune-failed']), [...drafts, ...pileUp(autopilot, target)])
   reviewTarget(autopilot, target)
@@ -215,11 +215,11 @@ function pileUp(autopilot: Autopilot, target: Target): FindingDraft[] {
   if (beyondRetention(autopilot, target, autopilot.timing.now(), []).length <= TOLERATED_EXTRA_BACKUPS) return []
   return [
     {
-      kind: 'prune-failed',
+      code: 'prune-failed',
       subject: 'server',
       severity: 'warning',
       message: `old backups are piling up on ${address}`,
-      nextStep: 'Add a prune job on the Proxmox Backup Server. The autopilot does not delete old backups there',
+      advice: 'Add a prune job on the Proxmox Backup Server. The autopilot does not delete old backups there',
     },
   ]
 }

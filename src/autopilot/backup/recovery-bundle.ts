@@ -249,7 +249,7 @@ export function exportNotes(autopilot: Autopilot): string[] {
   const {clusterExport: service} = settings
   if (service === undefined || !settings.monitoring.cluster) return []
   const {ageSeconds = 0, isOverdue, newest} = targetStatus(autopilot, primaryTarget(settings, service), timing.now())
-  const notes = catalog.openFindings(service.name).map(({message, nextStep}) => `${message}. ${nextStep}`)
+  const notes = catalog.openFindings(service.name).map(({message, advice}) => `${message}. ${advice}`)
   const isKept = BUNDLE_CHECK.get(autopilot.state, primaryTarget(settings, service).name) === 'kept'
   if (notes.length === 0 && !isKept && isOverdue && ageSeconds * 1000 > 2 * DAY_MS)
     notes.push(`the last export of the cluster config is ${formatDuration(ageSeconds)} old. ${retryStep(service)}`)
@@ -280,7 +280,7 @@ function review(autopilot: Autopilot, target: Target, failed: Failure | undefine
     return
   const message = `cannot export the cluster config: ${failed.message}`
   const nextStep = retryStep(target.service)
-  const draft: FindingDraft = {kind: 'export-failed', subject: '', severity: 'warning', message, nextStep}
+  const draft: FindingDraft = {code: 'export-failed', subject: '', severity: 'warning', message, advice: nextStep}
   reportFindings(autopilot, scope, [draft])
 }
 

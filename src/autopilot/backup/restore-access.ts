@@ -13,7 +13,7 @@ export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   const {catalog, drivers, settings, signal} = autopilot
   const missing = await autopilot.installation.missingGrants?.(autopilot)
   if (missing !== undefined && !signal.aborted)
-    reportFindings(autopilot, {service: ALL_SERVICES, kinds: ['access-missing']}, missing)
+    reportFindings(autopilot, {service: ALL_SERVICES, codes: ['access-missing']}, missing)
 
   const demands = settings.services.flatMap((service) => {
     const receipts = service.backup
@@ -25,17 +25,17 @@ export async function reviewRestoreAccess(autopilot: Autopilot): Promise<void> {
   })
   const blocked = demands.length === 0 ? [] : await drivers.unrestorable?.(demands)
   if (blocked === undefined || signal.aborted) return
-  if (blocked.length === 0 && !catalog.findings(ALL_SERVICES).some(({kind}) => kind === 'not-restorable')) return
+  if (blocked.length === 0 && !catalog.findings(ALL_SERVICES).some(({code}) => code === 'not-restorable')) return
   const guests = blocked.map(({name, settings: names}) => `${name} (${names})`).join(', ')
   const draft: FindingDraft = {
-    kind: 'not-restorable',
+    code: 'not-restorable',
     subject: blocked
       .map(({name}) => name)
       .sort()
       .join('\n'),
     severity: blocked.every(({isMinor}) => isMinor) ? 'warning' : 'problem',
     message: `the current credentials cannot restore some settings of ${guests}. Only root@pam may restore them, and ${blocked[0]?.reason}`,
-    nextStep: 'Allow SSH as root to the nodes, or log in as root@pam with a password',
+    advice: 'Allow SSH as root to the nodes, or log in as root@pam with a password',
   }
-  reportFindings(autopilot, {service: ALL_SERVICES, kinds: ['not-restorable']}, blocked.length === 0 ? [] : [draft])
+  reportFindings(autopilot, {service: ALL_SERVICES, codes: ['not-restorable']}, blocked.length === 0 ? [] : [draft])
 }

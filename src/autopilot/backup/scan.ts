@@ -8,6 +8,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {Destination, Listed, Listing} from '../core/drivers/destination.js'
 import type {Async} from '../core/drivers/payload.js'
 import {
+  fromRecord,
   isPlaceholder,
   type Measurement,
   type Observation,
@@ -327,7 +328,9 @@ function recoverRecords(
 function recoverHolds(autopilot: Autopilot, {service}: Target, {baselines = [], findings = []}: Receipt): void {
   const {catalog} = autopilot
   const recorded = new Set(catalog.findings(service.name).map(({id}) => id))
-  const opened = findings.filter(({id}) => !recorded.has(id)).map((finding) => ({...finding, service: service.name}))
+  const opened = findings
+    .filter(({id}) => !recorded.has(id))
+    .map((finding) => ({...fromRecord(finding), service: service.name}))
   applyFindings(autopilot, {current: opened, opened: service.isRemoved ? [] : opened, resolved: []})
   const history = catalog.history(service.name)
   const known = (history?.baselines ?? []).filter(({run}) => !baselines.some((baseline) => baseline.run === run))

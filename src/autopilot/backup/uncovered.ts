@@ -17,7 +17,7 @@ const MAX_LISTED = 3
 export async function reviewUncovered(autopilot: Autopilot, services: readonly ServiceSettings[]): Promise<void> {
   const hosts = await autopilot.drivers.uncovered?.(services)
   if (hosts === undefined || autopilot.signal.aborted) return
-  const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({kind}) => kind === 'data-uncovered')
+  const recorded = autopilot.catalog.findings(ALL_SERVICES).filter(({code}) => code === 'data-uncovered')
   if (hosts.length === 0 && recorded.length === 0) return
   const drafts = hosts.flatMap(({host, items}): FindingDraft[] => {
     const known = recorded.find(({subject}) => subject.startsWith(`${host}\n`))
@@ -27,17 +27,17 @@ export async function reviewUncovered(autopilot: Autopilot, services: readonly S
     const isKnown = known !== undefined && titles.every((title) => known.subject.includes(`\n${title}\n`))
     return [draftFor(host, items, isKnown ? known.subject : [host, ...titles, ''].join('\n'))]
   })
-  reportFindings(autopilot, {service: ALL_SERVICES, kinds: ['data-uncovered']}, drafts)
+  reportFindings(autopilot, {service: ALL_SERVICES, codes: ['data-uncovered']}, drafts)
 }
 
 function draftFor(host: string, items: readonly UncoveredItem[], subject: string): FindingDraft {
   const listed = items.slice(0, MAX_LISTED).map(({title}) => title)
   const more = items.length > MAX_LISTED ? ` and ${items.length - MAX_LISTED} more` : ''
   return {
-    kind: 'data-uncovered',
+    code: 'data-uncovered',
     subject,
     severity: 'notice',
     message: `no service backs up ${listed.join(', ')}${more} on ${host}`,
-    nextStep: 'To see the lines to add to the config file: homelab autopilot validate --online',
+    advice: 'To see the lines to add to the config file: homelab autopilot validate --online',
   }
 }

@@ -6,7 +6,7 @@ import {counted} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {canAcknowledge} from '../backup/catalog/findings.js'
-import type {Finding} from '../core/state/catalog-records.js'
+import type {StoredFinding} from '../core/state/catalog-records.js'
 import {openFindingsOf} from '../backup/catalog/status.js'
 import {BackupRuns} from '../backup/backup.js'
 import {acknowledge, findingToAcknowledge} from '../backup/findings.js'
@@ -150,7 +150,7 @@ export function actionsOf(installed: Autopilot, engine: Engine): Readonly<Record
 
 /** Returns the dashboard action that acknowledges a reported problem of a service, like the `autopilot ack` command. */
 function acknowledgeAction(autopilot: Autopilot, command: (...words: readonly string[]) => string): Action {
-  const candidates = (service: ServiceSettings): Finding[] =>
+  const candidates = (service: ServiceSettings): StoredFinding[] =>
     openFindingsOf(autopilot, service).filter((finding) => canAcknowledge(finding))
   return {
     label: 'Acknowledge',
@@ -180,7 +180,7 @@ function ignoreAction(
   {environment}: Engine,
   command: (...words: readonly string[]) => string,
 ): Action {
-  const candidates = (service: ServiceSettings): Finding[] =>
+  const candidates = (service: ServiceSettings): StoredFinding[] =>
     openFindingsOf(autopilot, service).filter(({ignore}) => ignore !== undefined)
   return {
     label: 'Ignore',

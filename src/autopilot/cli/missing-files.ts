@@ -89,7 +89,7 @@ export function planMissing(
 async function findLostFiles(context: RestoreCommand, chosen: Backup, scope: string): Promise<Planned | undefined> {
   for (const {backup, finding} of heldBefore(context.autopilot, context.service, chosen).toReversed()) {
     const tree = pathOfSubject(finding.subject)
-    if (finding.kind !== 'files-lost' || !(isWithin(tree, scope) || isWithin(scope, tree))) continue
+    if (finding.code !== 'files-lost' || !(isWithin(tree, scope) || isWithin(scope, tree))) continue
     const planned = await withCopies(context, backup, (from) =>
       planMissing(context, from, isWithin(tree, scope) ? tree : scope),
     )

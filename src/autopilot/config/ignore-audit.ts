@@ -8,14 +8,14 @@ import {adviceFor, isIgnorableAudit} from '../backup/catalog/findings.js'
 import {subjectOf} from '../backup/finding-alerts.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Async} from '../core/drivers/payload.js'
-import type {Finding} from '../core/state/catalog-records.js'
+import type {StoredFinding} from '../core/state/catalog-records.js'
 import {Outbox} from '../notifications/outbox.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {inline} from './draft.js'
 
 /** The entries for `audit.ignore` of a context, which `backup audit` and `doctor` read too. */
 export interface AuditIgnorePlan {
-  readonly finding: Finding
+  readonly finding: StoredFinding
   readonly context: {readonly file: string; readonly name: string}
   /** One `CODE:VMID:REASON` for each fault, so that another guest or another reason is still reported. */
   readonly entries: readonly string[]
@@ -27,7 +27,7 @@ export interface AuditIgnorePlan {
  */
 export async function planAuditIgnore(
   autopilot: Autopilot,
-  finding: Finding,
+  finding: StoredFinding,
   {file, name, project}: Pick<ContextSettings, 'file' | 'name' | 'project'>,
 ): Promise<Result<AuditIgnorePlan, Failure>> {
   if (!isIgnorableAudit(finding))

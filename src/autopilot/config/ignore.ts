@@ -10,7 +10,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import type {Async} from '../core/drivers/payload.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {Finding, IgnoreRule} from '../core/state/catalog-records.js'
+import type {StoredFinding, IgnoreRule} from '../core/state/catalog-records.js'
 import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {inline} from './draft.js'
 import type {Insertion} from './insert.js'
@@ -19,7 +19,7 @@ import {changeConfig, checkEditable, fileWithService, overwriteConfig, withInser
 
 /** The entry in the config file that declares the cause of a finding intended. */
 export interface IgnorePlan {
-  readonly finding: Finding
+  readonly finding: StoredFinding
   readonly service: ServiceSettings
   readonly setting: IgnoreRule['setting']
   /** The chosen path or component. */
@@ -85,10 +85,10 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
   })
 }
 
-function effectOf(finding: Finding, setting: IgnoreRule['setting'], subject: string): string {
+function effectOf(finding: StoredFinding, setting: IgnoreRule['setting'], subject: string): string {
   if (setting === 'volatile')
     return `Deleted or overwritten data in ${inline(subject)} will no longer be reported. It is still backed up, but not checked for changes during a backup.`
-  return finding.kind === 'component-empty'
+  return finding.code === 'component-empty'
     ? `The present contents of ${inline(pathOfSubject(subject))} will be accepted. If it is emptied or replaced again, that will be reported.`
     : `The absence of ${inline(subject)} from the backups of ${finding.service} will no longer be reported.`
 }

@@ -1,12 +1,12 @@
 /** Decides which findings are only consequences of another one, so that one cause is one finding. */
 import type {AuditCode} from '../../domain/audit/codes.js'
-import type {Finding, FindingKind} from './state/catalog-records.js'
+import type {StoredFinding, FindingCode} from './state/catalog-records.js'
 
 /** `stopped`: no job makes new backups of a service. `damaged`: its newest backup is damaged. */
 type Cause = 'damaged' | 'stopped'
 
 /** The causes that explain each kind of finding. Notices are missing on purpose: they hold backups from before a loss. */
-const EXPLAINED_BY: Partial<Record<AuditCode | FindingKind, readonly Cause[]>> = {
+const EXPLAINED_BY: Partial<Record<AuditCode | FindingCode, readonly Cause[]>> = {
   'backup-missing': ['damaged', 'stopped'],
   'backup-shrank': ['damaged'],
   'backup-too-old': ['damaged', 'stopped'],
@@ -15,17 +15,17 @@ const EXPLAINED_BY: Partial<Record<AuditCode | FindingKind, readonly Cause[]>> =
 
 /** The part of a finding that concerns one service at one destination. */
 interface Part {
-  readonly code: AuditCode | FindingKind
+  readonly code: AuditCode | FindingCode
   readonly service: string | undefined
   readonly destination?: string | undefined
   /** Set if this part is a cause. */
   readonly cause: Cause | undefined
 }
 
-function partsOf({audit, destination, kind, service, severity}: Finding): Part[] {
+function partsOf({audit, destination, code, service, severity}: StoredFinding): Part[] {
   if (audit === undefined) {
-    const isDamaged = kind === 'replica-damaged' && severity === 'problem'
-    return [{code: kind, service, destination, cause: isDamaged ? 'damaged' : undefined}]
+    const isDamaged = code === 'replica-damaged' && severity === 'problem'
+    return [{code, service, destination, cause: isDamaged ? 'damaged' : undefined}]
   }
 
   return audit.faults.map((fault) => {
@@ -38,8 +38,8 @@ function partsOf({audit, destination, kind, service, severity}: Finding): Part[]
 function causesOf(
   {destination, service}: Omit<Part, 'cause' | 'code'>,
   causes: readonly Cause[],
-  open: readonly Finding[],
-): Finding[] {
+  open: readonly StoredFinding[],
+): StoredFinding[] {
   const explains = (other: Part): boolean =>
     other.cause !== undefined &&
     causes.includes(other.cause) &&
@@ -49,20 +49,20 @@ function causesOf(
 }
 
 /** True if the open findings explain everything that a finding says. A cause is never a consequence. */
-export function isConsequence(finding: Finding, open: readonly Finding[]): boolean {
+export function isConsequence(finding: StoredFinding, open: readonly StoredFinding[]): boolean {
   return partsOf(finding).every(
     (part) => part.cause === undefined && causesOf(part, EXPLAINED_BY[part.code] ?? [], open).length > 0,
   )
 }
 
 /** True if a finding has ended only because another one describes its cause now, as when a failing job is disabled. */
-export function isReplaced(finding: Finding, open: readonly Finding[]): boolean {
+export function isReplaced(finding: StoredFinding, open: readonly StoredFinding[]): boolean {
   const parts = partsOf(finding).filter(({service}) => service !== undefined)
   const causes = ({cause, code}: Part): readonly Cause[] => (cause === undefined ? (EXPLAINED_BY[code] ?? []) : [cause])
   return parts.length > 0 && parts.every((part) => causesOf(part, causes(part), open).length > 0)
 }
 
 /** Returns the open findings which say that the newest backup of a service is damaged. */
-export function damageOf(service: string, open: readonly Finding[]): Finding[] {
+export function damageOf(service: string, open: readonly StoredFinding[]): StoredFinding[] {
   return causesOf({service}, ['damaged'], open)
 }

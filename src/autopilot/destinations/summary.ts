@@ -1,6 +1,6 @@
 import * as z from 'zod/mini'
 import {SEVERITIES} from '../../domain/finding.js'
-import {FINDING_KINDS, type Summary} from '../core/state/catalog-records.js'
+import {FINDING_CODES, type Summary} from '../core/state/catalog-records.js'
 
 const text = z.optional(z.string())
 const flag = z.optional(z.literal(true))
@@ -36,7 +36,7 @@ const findingSchema = z.object({
   id: z.string(),
   service: z.string(),
   destination: text,
-  kind: z.enum(FINDING_KINDS),
+  kind: z.enum(FINDING_CODES),
   subject: z.string(),
   severity: z.enum(SEVERITIES),
   isCritical: flag,

@@ -54,7 +54,7 @@ export class UpdateBackups {
 
     const problems = catalog
       .openFindings(name)
-      .filter(({kind, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(kind))
+      .filter(({code, severity}) => severity === 'problem' && CONTENT_FINDINGS.includes(code))
       .map(({message}) => message)
     const backup = this.find(parent, service)
     if (backup !== undefined && problems.length === 0) return ok(backup)

@@ -6,7 +6,7 @@ import {inline} from '../../autopilot/config/draft.js'
 import {applyAuditIgnore, planAuditIgnore} from '../../autopilot/config/ignore-audit.js'
 import {applyIgnore, planIgnore, previewIgnore} from '../../autopilot/config/ignore.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
-import type {Finding} from '../../autopilot/core/state/catalog-records.js'
+import type {StoredFinding} from '../../autopilot/core/state/catalog-records.js'
 import type {Typed} from '../../cli/ask-missing.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
@@ -86,7 +86,7 @@ export default class AutopilotIgnore extends AutopilotCommand {
     )
   }
 
-  private async ignoreAudited(autopilot: Autopilot, finding: Finding): Promise<object> {
+  private async ignoreAudited(autopilot: Autopilot, finding: StoredFinding): Promise<object> {
     const {flags} = await this.parse(AutopilotIgnore)
     if (flags.path !== undefined) this.unwrap(fail('usage', `--path: finding ${finding.id} is not about a folder`))
     const context = this.unwrap(await this.clusterContext(autopilot.settings))
@@ -114,6 +114,6 @@ export default class AutopilotIgnore extends AutopilotCommand {
   }
 }
 
-function auditFinding({catalog}: Autopilot, id: string): Finding | undefined {
+function auditFinding({catalog}: Autopilot, id: string): StoredFinding | undefined {
   return catalog.findings().find((finding) => finding.id === id && finding.audit !== undefined)
 }

@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {parse} from 'yaml'
 import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
-import type {Finding} from '../../../src/autopilot/core/state/catalog-records.js'
+import type {StoredFinding} from '../../../src/autopilot/core/state/catalog-records.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
@@ -12,14 +12,14 @@ import {DEFAULT_DATABASE} from '../../../src/autopilot/config/database-file.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {runCommand} from '../../helpers/run-command.js'
 
-const NOTICE: Finding = {
+const NOTICE: StoredFinding = {
   id: 'aaa111',
   service: 'photos',
-  kind: 'files-lost',
+  code: 'files-lost',
   subject: '/srv/photos/import/may',
   severity: 'notice',
   message: '/srv/photos/import/may lost 12 of 12 files',
-  nextStep: 'Restore the files',
+  advice: 'Restore the files',
   openedAt: 1,
   ignore: {setting: 'volatile', subject: '/srv/photos/import/may', parent: '/srv/photos/import'},
 }
@@ -92,7 +92,7 @@ describe('autopilot ignore', () => {
     ])
     const rule = {setting: 'not_backed_up', subject: 'scsi1'} as const
     catalog.forgetFinding(NOTICE)
-    catalog.saveFinding({...NOTICE, service: 'db', kind: 'backup-too-old', severity: 'problem', ignore: rule})
+    catalog.saveFinding({...NOTICE, service: 'db', code: 'backup-too-old', severity: 'problem', ignore: rule})
     const {stderr, stdout} = await ignore()
     expect(stdout, stderr).to.contain('homelab autopilot backup run db')
     expect(parse(config()).services).to.deep.equal([{name: 'db', type: 'vm', vmid: 101, not_backed_up: ['scsi1']}])

@@ -108,7 +108,7 @@ describe('alerts about a dead node', () => {
     const alerts = await outage()
     expect(alerts.map(({severity, title}) => `${severity} ${title}`)).to.deep.equal(['critical node pve2: down'])
     expect(alerts[0]?.text).to.contain('Affected: git')
-    expect(autopilot.catalog.openFindings().map(({kind}) => kind)).to.deep.equal(['backup-too-old'])
+    expect(autopilot.catalog.openFindings().map(({code}) => code)).to.deep.equal(['backup-too-old'])
 
     await cluster.run(['proxmox', 'vm', 'start', 'git'])
     await watch(1)

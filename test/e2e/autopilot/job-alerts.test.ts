@@ -45,7 +45,7 @@ describe('the backup audit in the autopilot', () => {
   const now = (): number => Math.floor(cluster.simulator.world.clock.nowMs())
   const titles = (sent: readonly Message[]): string[] => sent.map(({title}) => title)
   const states = (): string[] => serviceStatus(autopilot, now()).map(({state}) => state)
-  const codes = (): unknown[] => autopilot.catalog.openFindings().map(({audit, kind}) => audit?.code ?? kind)
+  const codes = (): unknown[] => autopilot.catalog.openFindings().map(({audit, code}) => audit?.code ?? code)
 
   async function start(services: readonly object[] = IN_JOB, backup: object = {storage: 'nas'}): Promise<Message[]> {
     const sleep = async (ms: number) => void (await cluster.simulator.advance(ms / 1000))

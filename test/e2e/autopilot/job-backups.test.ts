@@ -56,7 +56,7 @@ describe('the backups of a Proxmox job in the catalog', () => {
   const primary = () => primaryTarget(autopilot.settings, scratch)
   const backups = () => knownBackups(autopilot, primary())
   const state = (): string => targetStatus(autopilot, primary(), now()).state
-  const findings = (): string[] => autopilot.catalog.openFindings().map(({kind}) => kind)
+  const findings = (): string[] => autopilot.catalog.openFindings().map(({code}) => code)
   const configReads = (): number => lab.cluster.requests.filter((sent) => sent.path.endsWith('extractconfig')).length
 
   async function start(backup: Partial<BackupSettings> = {}, copies: DestinationSettings[] = []): Promise<void> {

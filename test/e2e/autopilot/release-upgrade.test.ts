@@ -63,7 +63,7 @@ describe('an upgrade from Proxmox VE 9.2 to 9.3 in the middle of a week', () => 
       auditIgnore: async () => [{code: 'no-job'}],
     })
     const targets = primaryTargets(autopilot.settings)
-    const findings = () => autopilot.catalog.openFindings().map(({kind, subject}) => `${kind} ${subject}`)
+    const findings = () => autopilot.catalog.openFindings().map(({code, subject}) => `${code} ${subject}`)
     async function day(): Promise<void> {
       await simulator.advance(DAY)
       await autopilot.fresh().part(BackupRuns).start([OWN], {parallel: 1, signal: new AbortController().signal})

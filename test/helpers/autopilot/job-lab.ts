@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import type {Autopilot} from '../../../src/autopilot/core/autopilot.js'
 import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
-import type {Finding} from '../../../src/autopilot/core/state/catalog-records.js'
+import type {StoredFinding} from '../../../src/autopilot/core/state/catalog-records.js'
 import {serviceStatus, type ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import {nextStep, type ProblemAlert} from '../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
@@ -180,12 +180,12 @@ export class JobLab {
     return knownBackups(this.autopilot, this.target(target)).map(({state}) => state)
   }
 
-  findings(): Finding[] {
+  findings(): StoredFinding[] {
     return this.autopilot.catalog.openFindings()
   }
 
   findingKinds(): string[] {
-    return this.findings().map(({kind}) => kind)
+    return this.findings().map(({code}) => code)
   }
 
   acknowledge(id: string): Result<void, Failure> {

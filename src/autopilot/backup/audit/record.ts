@@ -8,7 +8,7 @@ import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
-import type {AuditedFault, Finding, FindingDraft} from '../../core/state/catalog-records.js'
+import type {AuditedFault, StoredFinding, FindingDraft} from '../../core/state/catalog-records.js'
 import {monitored} from '../../core/settings/monitored.js'
 import {isReported, makesBackups, NO_JOB, serviceOfGuest} from './scope.js'
 import {applyFindings} from '../findings.js'
@@ -47,7 +47,7 @@ export function recordAudit(
   const faults = [...found, ...kept].filter((fault) => !isIgnored(ignore, fault))
   const drafts = [...groupBy(faults, causeOf)].map(([cause, group]) => draftOf(autopilot, cause, group, facts))
 
-  const changes = reconcile(recorded, {service: ALL_SERVICES, kinds: ['audit']}, drafts, timing.now())
+  const changes = reconcile(recorded, {service: ALL_SERVICES, codes: ['audit']}, drafts, timing.now())
   const worse = changes.current.filter((now) => recorded.some((before) => before.id === now.id && isWorse(now, before)))
   // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
   const alerted = [...changes.opened, ...worse].filter(({audit}) => !audit?.faults[0]?.isNew)
@@ -92,7 +92,7 @@ function undecidedJobs({nodes}: AuditFacts, faults: readonly Fault[]): Set<strin
   return new Set(runs.flatMap(([job, [last]]) => (last?.state === 'running' && !stuck.has(job) ? job : [])))
 }
 
-function recordedFaults({audit}: Finding, {guests}: AuditFacts): Fault[] {
+function recordedFaults({audit}: StoredFinding, {guests}: AuditFacts): Fault[] {
   return (audit?.faults ?? []).flatMap(({code, reason, severity, vmid}) => {
     const guest = guests.find((candidate) => candidate.vmid === vmid)
     const isDeleted = vmid !== undefined && guest === undefined
@@ -111,7 +111,7 @@ function withoutNumbers(reason: string): string {
 }
 
 /** True if a finding needs another alert: it became a problem, or another guest has it. A job also needs a new reason. */
-function isWorse({audit}: Finding, before: Finding): boolean {
+function isWorse({audit}: StoredFinding, before: StoredFinding): boolean {
   const known = before.audit?.faults.filter(({severity}) => severity === 'problem') ?? []
   const isKnown = ({reason, vmid}: AuditedFault): boolean =>
     known.some(
@@ -136,11 +136,11 @@ function draftOf(autopilot: Autopilot, subject: string, faults: readonly Fault[]
   const [first = [], ...others] = faults.map((fault) => outagesOf(fault, facts))
   const outages = first.filter((outage) => others.every((names) => names.includes(outage)))
   return {
-    kind: 'audit',
+    code: 'audit',
     subject,
     severity: severity === 'problem' ? 'problem' : 'warning',
     message: causes.join('; '),
-    nextStep: step,
+    advice: step,
     audit: {code, faults: audited, outages, ...defined({job})},
   }
 }

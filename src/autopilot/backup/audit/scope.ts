@@ -5,7 +5,7 @@ import type {AuditFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {FindingKind} from '../../core/state/catalog-records.js'
+import type {FindingCode} from '../../core/state/catalog-records.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget} from '../../core/settings/target.js'
 
@@ -26,7 +26,7 @@ const NEVER_REPORTED: ReadonlySet<AuditCode> = new Set<AuditCode>([
 const ONE_LOCATION: ReadonlySet<AuditCode> = new Set(['same-node', 'same-storage', 'stored-in-itself'])
 
 /** The catalog's own findings for the same faults. It checks for all of them in the backups that the autopilot makes. */
-const IN_CATALOG: Partial<Record<AuditCode, FindingKind>> = {
+const IN_CATALOG: Partial<Record<AuditCode, FindingCode>> = {
   'backup-damaged': 'replica-damaged',
   'backup-shrank': 'size-dropped',
   'disk-excluded': 'component-excluded',
@@ -54,7 +54,7 @@ export function isReported(autopilot: Autopilot, {code, guest, severity}: Fault,
 
   if (ONE_LOCATION.has(code)) return copyTargets(settings, [service]).length === 0
   if (makesBackups(autopilot, service)) return !NO_JOB.has(code) && !(code in IN_CATALOG)
-  return !catalog.findings(service.name).some(({destination, kind}) => kind === IN_CATALOG[code] && !destination)
+  return !catalog.findings(service.name).some(({destination, code: kind}) => kind === IN_CATALOG[code] && !destination)
 }
 
 /** The service that makes or watches the backups of a guest. */

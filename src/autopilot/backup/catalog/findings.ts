@@ -1,6 +1,6 @@
 import {createHash} from 'node:crypto'
 import {DAY_MS} from '../../../domain/time/duration.js'
-import type {Finding, FindingDraft, FindingKind} from '../../core/state/catalog-records.js'
+import type {StoredFinding, FindingDraft, FindingCode} from '../../core/state/catalog-records.js'
 
 /** How long a notice stays open, and holds its backups, if nobody acknowledges it. */
 const NOTICE_MS = 90 * DAY_MS
@@ -12,15 +12,15 @@ export const ALL_SERVICES = ''
 export interface FindingScope {
   readonly service: string
   readonly destination?: string
-  /** The kinds of backup problems that the check is allowed to report or resolve. Default: all kinds. */
-  readonly kinds?: readonly FindingKind[]
+  /** The codes of the findings that the check is allowed to report or resolve. Default: all codes. */
+  readonly codes?: readonly FindingCode[]
 }
 
 export interface FindingChanges {
   /** The backup problems that still exist, including those that the user has acknowledged. */
-  readonly current: readonly Finding[]
-  readonly opened: readonly Finding[]
-  readonly resolved: readonly Finding[]
+  readonly current: readonly StoredFinding[]
+  readonly opened: readonly StoredFinding[]
+  readonly resolved: readonly StoredFinding[]
 }
 
 /**
@@ -28,20 +28,20 @@ export interface FindingChanges {
  * reported only once.
  */
 export function reconcile(
-  recorded: readonly Finding[],
+  recorded: readonly StoredFinding[],
   scope: FindingScope,
   drafts: readonly FindingDraft[],
   now: number,
 ): FindingChanges {
-  const {destination, kinds, service} = scope
+  const {destination, codes, service} = scope
   const inScope = recorded.filter(
     (finding) =>
-      finding.service === service && finding.destination === destination && (kinds?.includes(finding.kind) ?? true),
+      finding.service === service && finding.destination === destination && (codes?.includes(finding.code) ?? true),
   )
-  const current = drafts.map((draft): Finding => {
+  const current = drafts.map((draft): StoredFinding => {
     const known = inScope.find((finding) => isSameFinding(finding, draft))
     if (known !== undefined) return {...known, ...draft}
-    const seed = JSON.stringify([service, destination, draft.kind, draft.subject, canAcknowledge(draft), now])
+    const seed = JSON.stringify([service, destination, draft.code, draft.subject, canAcknowledge(draft), now])
     const id = createHash('sha256').update(seed).digest('hex').slice(0, 6)
     return {...draft, id, service, openedAt: now, ...(destination !== undefined && {destination})}
   })
@@ -54,40 +54,40 @@ export function reconcile(
 
 /** A notice never turns into a problem, so that its acknowledgement cannot hide the problem. */
 function isSameFinding(a: FindingDraft, b: FindingDraft): boolean {
-  return a.kind === b.kind && a.subject === b.subject && canAcknowledge(a) === canAcknowledge(b)
+  return a.code === b.code && a.subject === b.subject && canAcknowledge(a) === canAcknowledge(b)
 }
 
 /** Returns when a notice ends by itself, in ms since 1970. Undefined for a problem or a warning. */
-export function noticeExpiry({holds = [], openedAt, severity}: Finding): number | undefined {
+export function noticeExpiry({holds = [], openedAt, severity}: StoredFinding): number | undefined {
   return severity === 'notice' ? Math.max(openedAt, ...holds.map(({time}) => time)) + NOTICE_MS : undefined
 }
 
 /** Only a notice can be acknowledged. A problem or a warning is a condition, which lasts until its cause is gone. */
-export function canAcknowledge({severity}: Pick<Finding, 'severity'>): boolean {
+export function canAcknowledge({severity}: Pick<StoredFinding, 'severity'>): boolean {
   return severity === 'notice'
 }
 
 /** True if a notice is about lost or corrupted files, or lost database rows. */
-export function isDataLoss({kind}: Pick<Finding, 'kind'>): boolean {
+export function isDataLoss({kind}: {readonly kind: FindingCode}): boolean {
   return kind === 'files-corrupted' || kind === 'files-lost' || kind === 'rows-lost'
 }
 
 /** True for a finding of the audit that can be intended. A failing job, or a service without backups, cannot. */
-export function isIgnorableAudit({audit}: Finding): boolean {
+export function isIgnorableAudit({audit}: StoredFinding): boolean {
   return audit !== undefined && audit.job === undefined && !audit.faults.some(({stopsBackups}) => stopsBackups)
 }
 
 /** Returns the lines that tell the user what to do about a reported problem. */
-export function adviceFor(finding: Finding): string[] {
-  const {audit, holds = [], id, ignore, kind, nextStep} = finding
+export function adviceFor(finding: StoredFinding): string[] {
+  const {audit, holds = [], id, ignore, code, advice} = finding
   // Ignoring the audit's code would not help here, because the service would still lack backups.
   if (audit?.job === undefined && audit?.faults.some(({stopsBackups}) => stopsBackups))
-    return [nextStep, 'If a guest needs no backups, add it to except in the config file, or set backup: false for it']
-  if (isIgnorableAudit(finding)) return [nextStep, `If this is intended: homelab autopilot ignore ${id}`]
+    return [advice, 'If a guest needs no backups, add it to except in the config file, or set backup: false for it']
+  if (isIgnorableAudit(finding)) return [advice, `If this is intended: homelab autopilot ignore ${id}`]
   const held = holds.length === 0 ? [] : ['The last backup before this change is held (kept from deletion)']
-  const purpose = kind === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
+  const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'
   const ack = canAcknowledge(finding) ? [`${purpose}: homelab autopilot ack ${id}`] : []
   const when = canAcknowledge(finding) ? 'If it happens regularly' : 'If this is intended'
   const ignoring = ignore === undefined ? [] : [`${when}: homelab autopilot ignore ${id}`]
-  return [nextStep, ...held, ...ack, ...ignoring]
+  return [advice, ...held, ...ack, ...ignoring]
 }

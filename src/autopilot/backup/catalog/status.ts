@@ -9,7 +9,7 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget, UNSCHEDULED, type Target} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
 import {adviceFor, ALL_SERVICES, noticeExpiry} from './findings.js'
-import {isPlaceholder, type Finding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
+import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {untestedDumps} from './load-history.js'
 import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {problemOf} from './verdict.js'
@@ -83,7 +83,8 @@ export interface CopyStatus {
 }
 
 /** An unacknowledged problem or notice, as `--json` and the dashboard show it. */
-export interface FindingStatus extends Pick<Finding, 'destination' | 'id' | 'kind' | 'message' | 'severity'> {
+export interface FindingStatus extends Pick<StoredFinding, 'destination' | 'id' | 'message' | 'severity'> {
+  readonly kind: StoredFinding['code']
   /** The code of a finding of the backup audit. */
   readonly code?: AuditCode
   readonly nextSteps: readonly string[]
@@ -210,7 +211,7 @@ export function hasBackups({backup}: ServiceStatus): boolean {
  * Returns the unacknowledged problems and notices to show in the status of a service, including those about its
  * destinations.
  */
-export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): Finding[] {
+export function openFindingsOf({catalog, settings}: CatalogView, service: ServiceSettings): StoredFinding[] {
   if (!service.backup) return []
   const copies = copyTargets(settings, [service])
   return findingsAbout(catalog.openFindings(), service, copies)
@@ -224,12 +225,12 @@ export function clusterFindings({catalog}: CatalogView): FindingStatus[] {
     .map((finding) => findingStatus(finding))
 }
 
-export function findingStatus(finding: Finding): FindingStatus {
-  const {destination, holds = [], id, kind, message, openedAt, severity} = finding
+export function findingStatus(finding: StoredFinding): FindingStatus {
+  const {destination, holds = [], id, code, message, openedAt, severity} = finding
   const expiry = holds.length === 0 ? undefined : noticeExpiry(finding)
   return {
     id,
-    kind,
+    kind: code,
     severity,
     message,
     nextSteps: adviceFor(finding),
@@ -330,8 +331,12 @@ function copyStatus(records: AutopilotState, {destination, name}: Target, status
   return {place, state, ...defined({time, ageSeconds, problem}), ...(isOffline && {offline: true})}
 }
 
-function findingsAbout(findings: readonly Finding[], service: ServiceSettings, copies: readonly Target[]): Finding[] {
-  return findings.flatMap((finding): Finding[] => {
+function findingsAbout(
+  findings: readonly StoredFinding[],
+  service: ServiceSettings,
+  copies: readonly Target[],
+): StoredFinding[] {
+  return findings.flatMap((finding): StoredFinding[] => {
     if (finding.audit === undefined) return concernsService(finding, service, copies) ? [finding] : []
     // A failed job is only a warning for a guest that has been backed up since.
     const faults = finding.audit.faults.filter((fault) => fault.service === service.name)
@@ -341,13 +346,13 @@ function findingsAbout(findings: readonly Finding[], service: ServiceSettings, c
 }
 
 function concernsService(
-  {destination, kind, service, subject}: Finding,
+  {destination, code, service, subject}: StoredFinding,
   {name}: ServiceSettings,
   copies: readonly Target[],
 ): boolean {
   // A permission problem lists the affected services in `subject`, one per line. An empty list means that all services
   // are affected.
-  if (kind === 'not-restorable' || (kind === 'access-missing' && subject !== ''))
+  if (code === 'not-restorable' || (code === 'access-missing' && subject !== ''))
     return subject.split('\n').includes(name)
   // Ignore problems with a destination that has been removed from the config file.
   const isConfigured = destination === undefined || copies.some((target) => target.destination.name === destination)

@@ -1,7 +1,7 @@
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Component} from '../../core/settings/component.js'
-import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
+import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 import {type Comparison, hasContents, isGone, type Loss} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {isWithinAny} from './paths.js'
@@ -52,9 +52,9 @@ export function withCounts(component: Component, entries: Iterable<FileEntry>): 
  * Returns the name of the disk, volume, path or database that a reported problem is about. Undefined if the problem is
  * about something else.
  */
-export function componentOf({kind, subject, holds = []}: FindingDraft): string | undefined {
-  if (!kind.startsWith('component-')) return undefined
-  const hasRun = kind === 'component-missing' || (kind === 'component-empty' && holds.length > 0)
+export function componentOf({code, subject, holds = []}: FindingDraft): string | undefined {
+  if (!code.startsWith('component-')) return undefined
+  const hasRun = code === 'component-missing' || (code === 'component-empty' && holds.length > 0)
   return hasRun ? pathOfSubject(subject) : subject
 }
 
@@ -83,20 +83,20 @@ export function inspectComponents(context: ComponentContext): FindingDraft[] {
 }
 
 /** Returns what becomes of a recorded finding about a component. Undefined if it has ended. */
-function continued(finding: Finding, context: ComponentContext): FindingDraft | undefined {
+function continued(finding: StoredFinding, context: ComponentContext): FindingDraft | undefined {
   const {components, earlier, isRestored, isSkipped, notBackedUp, previous, wasRemoved} = context
   const name = componentOf(finding)
   if (name === undefined) return undefined
   const component = components.find((candidate) => candidate.name === name)
   const [hold] = finding.holds ?? []
-  if (finding.kind === 'component-problem') {
+  if (finding.code === 'component-problem') {
     // A folder that was unreadable is a component of its own only while it has the problem.
     const hasVanished = component === undefined && !isWithinAny(name, includedPaths(components))
     return hasVanished && hold !== undefined ? missingFinding(name, hold, context) : undefined
   }
 
-  if (finding.kind === 'component-empty' && notBackedUp.includes(finding.subject)) return undefined
-  if (finding.kind === 'component-excluded')
+  if (finding.code === 'component-empty' && notBackedUp.includes(finding.subject)) return undefined
+  if (finding.code === 'component-excluded')
     return component?.leftOut !== undefined && !component.isIntended ? finding : undefined
 
   if (component === undefined || component.leftOut !== undefined) {
@@ -106,7 +106,7 @@ function continued(finding: Finding, context: ComponentContext): FindingDraft | 
     return isIntended ? removedNotice(name, hold, context) : finding
   }
 
-  if (finding.kind === 'component-missing' && finding.severity === 'notice') return undefined
+  if (finding.code === 'component-missing' && finding.severity === 'notice') return undefined
   if (hold === undefined)
     return component.files === 0 && !component.mayBeEmpty && !isSkipped(name) ? finding : undefined
   const reference = isRestored ? previous : earlier.find(({run}) => run === hold.run)
@@ -117,11 +117,11 @@ function continued(finding: Finding, context: ComponentContext): FindingDraft | 
 function problemFinding(component: Component, context: ComponentContext): FindingDraft {
   const {database, name, problem = '', remedy} = component
   return {
-    kind: 'component-problem',
+    code: 'component-problem',
     subject: name,
     severity: 'problem',
     message: `${quotedPath(name)} is not protected: ${quoted(problem)}`,
-    nextStep: retryStep(remedy ?? 'Fix the cause', context),
+    advice: retryStep(remedy ?? 'Fix the cause', context),
     holds: lastHolds(name, context),
     ...(database === undefined && {ignore: {setting: 'not_backed_up', subject: name}}),
   }
@@ -138,11 +138,11 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
   if (componentIn(previous, name)?.leftOut !== undefined) return undefined
   return {
-    kind: 'component-excluded',
+    code: 'component-excluded',
     subject: name,
     severity: 'problem',
     message: `${quotedPath(name)} is not in the backup: ${quoted(leftOut)}`,
-    nextStep: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
+    advice: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
     holds: lastHolds(name, context),
     ignore: {setting: 'not_backed_up', subject: name},
   }
@@ -153,7 +153,7 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
   const {isSkipped, notBackedUp, open, previous} = context
   if (files === undefined) return undefined
   // The directory has just come back, so it rightly differs from the previous backup.
-  if (open.some((finding) => finding.kind === 'component-empty' && componentOf(finding) === name)) return undefined
+  if (open.some((finding) => finding.code === 'component-empty' && componentOf(finding) === name)) return undefined
   const before = componentIn(previous, name)
   if (previous !== undefined && before !== undefined && before.leftOut === undefined && before.problem === undefined)
     return isReplaced(component, previous, context) ? replacedFinding(component, previous, context) : undefined
@@ -161,11 +161,11 @@ function emptyFinding(component: Component, context: ComponentContext): FindingD
   if (files > 0 || mayBeEmpty || isSkipped(name) || (previous !== undefined && previous.components === undefined))
     return undefined
   return {
-    kind: 'component-empty',
+    code: 'component-empty',
     subject: name,
     severity: 'problem',
     message: `${quotedPath(name)} is empty`,
-    nextStep: retryStep('Check that its disk is mounted', context),
+    advice: retryStep('Check that its disk is mounted', context),
     ignore: {setting: 'volatile', subject: name},
   }
 }
@@ -198,20 +198,20 @@ function replacedFinding(
   {files, name}: Component,
   reference: Receipt,
   context: ComponentContext,
-  recorded?: Finding,
+  recorded?: StoredFinding,
 ): FindingDraft {
-  if (recorded?.kind === 'component-empty') return recorded
+  if (recorded?.code === 'component-empty') return recorded
   const filesBefore = componentIn(reference, name)?.files ?? 0
   const isEmpty = files === 0 && filesBefore > 0
   const what = isEmpty
     ? `is empty (it had ${counted(filesBefore, 'file')} before). Its disk may not be mounted`
     : 'is a new directory with other contents. Its disk may not be mounted, or its volume was deleted'
   return {
-    kind: 'component-empty',
+    code: 'component-empty',
     subject: subjectSince(name, reference),
     severity: 'problem',
     message: `${quotedPath(name)} ${what}`,
-    nextStep: retryStep('Mount its disk, or restore its data', context),
+    advice: retryStep('Mount its disk, or restore its data', context),
     holds: [holdOf(reference)],
     // The entry names this event, so that it cannot hide an unmounted disk later.
     ignore: {setting: 'not_backed_up', subject: subjectSince(name, reference)},
@@ -244,11 +244,11 @@ function missingFinding(name: string, before: Hold, context: ComponentContext): 
 
 function removedNotice(name: string, before: Hold, {files, service}: ComponentContext): FindingDraft {
   return {
-    kind: 'component-missing',
+    code: 'component-missing',
     subject: subjectSince(name, before),
     severity: 'notice',
     message: `${quotedPath(name)} was removed and is no longer backed up`,
-    nextStep: `To restore the missing data, run: ${restoreCommand(service, before, files !== undefined)}`,
+    advice: `To restore the missing data, run: ${restoreCommand(service, before, files !== undefined)}`,
     holds: [holdOf(before)],
   }
 }

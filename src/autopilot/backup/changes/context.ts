@@ -1,5 +1,5 @@
 import type {Component} from '../../core/settings/component.js'
-import type {Finding, Hold, Receipt} from '../../core/state/catalog-records.js'
+import type {StoredFinding, Hold, Receipt} from '../../core/state/catalog-records.js'
 import type {Comparison} from './compare.js'
 import type {FileTable} from './file-table.js'
 
@@ -18,7 +18,7 @@ export interface InspectionContext {
   /** All earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
   /** The service's problems, and its notices that are not acknowledged. */
-  readonly open: readonly Finding[]
+  readonly open: readonly StoredFinding[]
   /** Compares the new backup with an earlier one. Returns undefined if either has no file list. */
   readonly comparisonWith: (hold: Hold) => Comparison | undefined
   /** True for a path where files come and go, so that they never count as lost. */

@@ -2,7 +2,7 @@ import {defined} from '../../../domain/defined.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {Finding, FindingDraft, Hold, IgnoreRule} from '../../core/state/catalog-records.js'
+import type {StoredFinding, FindingDraft, Hold, IgnoreRule} from '../../core/state/catalog-records.js'
 import {compare, type Comparison, contains, type Loss} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {commonTree, isWithinAny, parentOf, withoutNumbers} from './paths.js'
@@ -78,18 +78,18 @@ export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, conte
   const files = losses.length === 1 ? example : `${counted(losses.length, 'file')}, such as ${example},`
   const path = commonTree(losses.map(({file}) => file.path))
   return {
-    kind: 'files-corrupted',
+    code: 'files-corrupted',
     subject: subjectSince(path, before),
     severity: 'notice',
     message: `The contents of ${files} changed, but the size and modification time did not. The disk may be failing`,
-    nextStep: `Check the disk. To restore the earlier contents, run: ${restoreCommand(context.service, before)}`,
+    advice: `Check the disk. To restore the earlier contents, run: ${restoreCommand(context.service, before)}`,
     holds: [holdOf(before)],
     ...defined({ignore: ignoreRule(path, context)}),
   }
 }
 
 /** True if the new backup has all files again that the backups held by a notice have in its folder. */
-export function areFilesBack({holds = [], kind, subject}: Finding, context: InspectionContext): boolean {
+export function areFilesBack({holds = [], code, subject}: StoredFinding, context: InspectionContext): boolean {
   const {comparisonWith, isSkipped, previous} = context
   const tree = pathOfSubject(subject)
   // The folder has become volatile, so the comparison says nothing about it.
@@ -103,7 +103,7 @@ export function areFilesBack({holds = [], kind, subject}: Finding, context: Insp
   // Without checksums, the lost files may only look restored, because some damage keeps a file's size and time. Count
   // them as restored only if the previous backup still showed them as missing or changed.
   const latest = previous && comparisonWith(previous)
-  if (latest === undefined || kind === 'files-corrupted') return false
+  if (latest === undefined || code === 'files-corrupted') return false
   return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier, {isSkipped})))
 }
 
@@ -113,7 +113,7 @@ export function areFilesBack({holds = [], kind, subject}: Finding, context: Insp
  */
 function backupToHold(path: string, {earlier, losses}: Comparison, {comparisonWith, open}: InspectionContext): Hold {
   const lost = losses.filter(({file}) => isWithin(file.path, path))
-  const held = open.flatMap(({holds = [], kind}) => (kind === 'files-lost' ? holds : []))
+  const held = open.flatMap(({holds = [], code}) => (code === 'files-lost' ? holds : []))
   const backups = new Set(held.flatMap((hold) => comparisonWith(hold)?.earlier ?? []))
   return [...backups].findLast((backup) => lost.every(({file}) => contains(backup, file))) ?? earlier
 }
@@ -127,11 +127,11 @@ function lossNotice(
   areAllDeleted = false,
 ): FindingDraft {
   return {
-    kind: 'files-lost',
+    code: 'files-lost',
     subject: subjectSince(path, before),
     severity: 'notice',
     message,
-    nextStep: `To get the files back, run: ${restoreCommand(context.service, holds[0]!, !areAllDeleted)}`,
+    advice: `To get the files back, run: ${restoreCommand(context.service, holds[0]!, !areAllDeleted)}`,
     holds: [...new Map(holds.map((hold) => [hold.run, holdOf(hold)])).values()],
     ...defined({ignore: ignoreRule(path, context)}),
   }

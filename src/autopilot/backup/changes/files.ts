@@ -1,6 +1,6 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {Finding, FindingDraft, Hold, StoredHistory} from '../../core/state/catalog-records.js'
+import type {StoredFinding, FindingDraft, Hold, StoredHistory} from '../../core/state/catalog-records.js'
 import {FileAges, MIN_AGE_MS, type Rewrite} from './ages.js'
 import {type Comparison, contains, hasContents, type IndexedBackup} from './compare.js'
 import {componentOf, holdsData, pathsOf} from './components.js'
@@ -54,7 +54,7 @@ export function inspectFiles(
 ): {findings: FindingDraft[]; history: FileHistory} {
   const {comparisonWith, now, previous} = context
   const ages = new FileAges(history.rewrites ?? [], now)
-  const recorded = context.open.filter(({kind}) => kind === 'files-lost' || kind === 'files-corrupted')
+  const recorded = context.open.filter(({code}) => code === 'files-lost' || code === 'files-corrupted')
   const resolved = recorded.filter((notice) => areFilesBack(notice, context))
   const findings: FindingDraft[] = recorded.filter((notice) => !resolved.includes(notice))
   const references = [...uncomparedBaselines(history), ...(previous === undefined ? [] : [previous])]
@@ -91,7 +91,7 @@ export function inspectFiles(
 function changesToCheck(
   references: readonly Hold[],
   componentFindings: readonly FindingDraft[],
-  resolved: readonly Finding[],
+  resolved: readonly StoredFinding[],
   context: InspectionContext,
 ): Comparison[] {
   const {comparisonWith, open} = context
@@ -104,7 +104,7 @@ function changesToCheck(
   // from before.
   const ended = open
     .filter((finding) => holdsData(finding) && componentOf(finding) !== undefined)
-    .filter(({kind, subject}) => !componentFindings.some((draft) => draft.kind === kind && draft.subject === subject))
+    .filter(({code, subject}) => !componentFindings.some((draft) => draft.code === code && draft.subject === subject))
     .map((finding) => ({paths: pathsOfFinding(finding, context), comparisons: comparisonsOf(finding.holds)}))
     .filter(({comparisons}) => comparisons.length > 0)
   const returned = ended.flatMap(({comparisons, paths}) =>
@@ -132,9 +132,9 @@ function changesToCheck(
 }
 
 /** Returns the paths whose changes after this backup already have a notice. For the previous backup, there are none. */
-function reportedSince(backup: IndexedBackup, open: readonly Finding[]): string[] {
+function reportedSince(backup: IndexedBackup, open: readonly StoredFinding[]): string[] {
   return open
-    .filter(({kind}) => kind === 'files-lost')
+    .filter(({code}) => code === 'files-lost')
     .filter(({holds = []}) => holds.some(({run, time}) => run === backup.run || time > backup.time))
     .map(({subject}) => pathOfSubject(subject))
 }

@@ -26,11 +26,11 @@ export function inspectIdentity({components, previous, service}: InspectionConte
   const isOtherUid = areDisjoint(uidsOf(earlier), uidsOf(components))
   if ((isOtherUid ?? areDisjoint(identifiersOf(earlier), identifiersOf(components))) !== true) return []
   const draft: FindingDraft = {
-    kind: 'guest-replaced',
+    code: 'guest-replaced',
     subject: subjectSince(service, previous),
     severity: 'notice',
     message: `The guest has a different ${isOtherUid ? 'uid' : 'UUID or MAC address'} than in the previous backup, so it may be a new guest`,
-    nextStep: `If data is missing, run: ${restoreCommand(service, previous, false)}`,
+    advice: `If data is missing, run: ${restoreCommand(service, previous, false)}`,
     holds: [holdOf(previous)],
   }
   return [draft]
@@ -66,11 +66,11 @@ export function inspectSize(
 
   if (sizeBytes * 2 < largest.sizeBytes) {
     const draft: FindingDraft = {
-      kind: 'size-dropped',
+      code: 'size-dropped',
       subject: subjectSince(service, largest),
       severity: 'notice',
       message: `The backup shrank from ${formatSize(largest.sizeBytes)} to ${formatSize(sizeBytes)}`,
-      nextStep: `If data is missing, run: ${restoreCommand(service, largest, false)}`,
+      advice: `If data is missing, run: ${restoreCommand(service, largest, false)}`,
       holds: [holdOf(largest)],
     }
     return {findings: [draft], history: {baselines: []}}

@@ -10,7 +10,7 @@ import {inspectRows, pathsCheckedByRows} from './rows.js'
 import {inspectWarnings, type SeenWarnings} from './warnings.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import type {FileEntry, Finding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
+import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 
 /** What a service's earlier backups leave for the comparison of the next one. Stored as JSON in the state database. */
 export interface History extends FileHistory, GuestHistory {
@@ -54,7 +54,7 @@ export interface InspectionInput {
    * The problems and notices already reported for the service, even if the user has acknowledged them. Excludes
    * problems with backup destinations.
    */
-  readonly findings: readonly Finding[]
+  readonly findings: readonly StoredFinding[]
 }
 
 export interface Inspection {
@@ -69,7 +69,7 @@ export interface Inspection {
 }
 
 /** Returns the backups whose file lists `inspect` needs, apart from the previous one. */
-export function backupsToCompare(history: History | undefined, findings: readonly Finding[]): Hold[] {
+export function backupsToCompare(history: History | undefined, findings: readonly StoredFinding[]): Hold[] {
   const held = findings.filter((finding) => isOpen(finding)).flatMap(({holds = []}) => holds)
   return [...uncomparedBaselines(history ?? {baselines: []}), ...held]
 }
@@ -93,7 +93,7 @@ export function inspect(input: InspectionInput): Inspection {
     isRestored,
     hasPreHook: service.pre !== undefined,
   })
-  const replaced = componentFindings.flatMap((draft) => (draft.kind === 'component-empty' ? componentOf(draft)! : []))
+  const replaced = componentFindings.flatMap((draft) => (draft.code === 'component-empty' ? componentOf(draft)! : []))
   const contents =
     files === undefined
       ? inspectSize(context, history, current.sizeBytes)
@@ -102,7 +102,7 @@ export function inspect(input: InspectionInput): Inspection {
   const warnings = inspectWarnings({service: service.name, now, warnings: current.warnings, findings, seen})
 
   // Nothing in a guest's backup can show that lost data is back.
-  const guestNotices = open.filter(({kind}) => kind === 'guest-replaced' || kind === 'size-dropped')
+  const guestNotices = open.filter(({code}) => code === 'guest-replaced' || code === 'size-dropped')
   const gap = history.gap ?? {after: previous?.components === undefined ? 0 : previous.time, before: now}
   return {
     components,
@@ -163,6 +163,6 @@ function contextOf(input: InspectionInput): InspectionContext {
   }
 }
 
-function isOpen({acknowledgedAt}: Finding): boolean {
+function isOpen({acknowledgedAt}: StoredFinding): boolean {
   return acknowledgedAt === undefined
 }

@@ -1,7 +1,7 @@
 import {counted} from '../../../domain/text/lines.js'
 import type {Component} from '../../core/settings/component.js'
 import type {DatabaseSummary, RowTotals} from '../../core/settings/database.js'
-import type {Finding, FindingDraft, Receipt} from '../../core/state/catalog-records.js'
+import type {StoredFinding, FindingDraft, Receipt} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
 import {isWithinAny} from './paths.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
@@ -40,7 +40,7 @@ export function pathsCheckedByRows(components: readonly Component[], earlier: re
  */
 export function inspectRows(context: InspectionContext, reported: readonly string[]): FindingDraft[] {
   const {components, earlier, isSkipped, previous, service} = context
-  const open = context.open.filter((finding) => finding.kind === 'rows-lost' && !areRowsBack(finding, context))
+  const open = context.open.filter((finding) => finding.code === 'rows-lost' && !areRowsBack(finding, context))
   const opened = components.flatMap((component): FindingDraft[] => {
     const {database, name} = component
     if (isSkipped(name) || isStoredIn(component, reported)) return []
@@ -51,11 +51,11 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
     if (reference === undefined || loss === undefined) return []
     return [
       {
-        kind: 'rows-lost',
+        code: 'rows-lost',
         subject: subjectSince(name, reference),
         severity: 'notice',
         message: `${quotedPath(name)} ${loss}`,
-        nextStep: `To restore the lost rows, run: ${restoreCommand(service, reference)}`,
+        advice: `To restore the lost rows, run: ${restoreCommand(service, reference)}`,
         holds: [holdOf(reference)],
         ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
       },
@@ -110,7 +110,7 @@ function rowLoss(before: RowTotals, now: RowTotals): string | undefined {
 }
 
 /** True if each database has at least half of the rows again that it has in the notice's held backup. */
-function areRowsBack({holds = [], subject}: Finding, {components, earlier}: InspectionContext): boolean {
+function areRowsBack({holds = [], subject}: StoredFinding, {components, earlier}: InspectionContext): boolean {
   const name = pathOfSubject(subject)
   const heldComponents = earlier.find(({run}) => run === holds[0]?.run)?.components
   const [held, now] = [countsOf(name, heldComponents), countsOf(name, components)]

@@ -1,5 +1,5 @@
 import {DAY_MS} from '../../../domain/time/duration.js'
-import type {Finding, FindingDraft} from '../../core/state/catalog-records.js'
+import type {StoredFinding, FindingDraft} from '../../core/state/catalog-records.js'
 import {hashOf} from './paths.js'
 import {quoted} from './wording.js'
 
@@ -19,7 +19,7 @@ interface WarningInput {
   readonly now: number
   readonly warnings: readonly string[]
   /** The service's findings, including the acknowledged ones. */
-  readonly findings: readonly Finding[]
+  readonly findings: readonly StoredFinding[]
   readonly seen: SeenWarnings
 }
 
@@ -29,17 +29,17 @@ export function inspectWarnings(input: WarningInput): {findings: FindingDraft[];
   const present = new Map(warnings.toReversed().map((warning) => [classOf(warning), warning]))
   const lastSeen = (subject: string) => (present.has(subject) ? now : (input.seen[subject] ?? now))
   const recorded = input.findings.filter(
-    ({kind, subject}) => kind === 'source-warning' && now - lastSeen(subject) <= QUIET_MS,
+    ({code, subject}) => code === 'source-warning' && now - lastSeen(subject) <= QUIET_MS,
   )
   const opened = [...present]
     .filter(([subject]) => !recorded.some((finding) => finding.subject === subject))
     .slice(0, Math.max(0, MAX_NOTICES - recorded.filter(({acknowledgedAt}) => acknowledgedAt === undefined).length))
     .map(([subject, warning]): FindingDraft => ({
-      kind: 'source-warning',
+      code: 'source-warning',
       subject,
       severity: 'notice',
       message: `The backup finished with a warning: ${quoted(warning)}`,
-      nextStep: `Fix the cause, then run: homelab autopilot backup run ${service}`,
+      advice: `Fix the cause, then run: homelab autopilot backup run ${service}`,
     }))
   const findings = [...recorded, ...opened]
   return {findings, seen: Object.fromEntries(findings.map(({subject}) => [subject, lastSeen(subject)]))}

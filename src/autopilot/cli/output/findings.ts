@@ -115,7 +115,7 @@ export async function reportSpace(
   for (const forecast of forecasts) {
     const lack = spaceWarning(forecast)
     const {space, unknown} = forecast
-    if (lack !== undefined) await command.warning(`${lack.message}. ${lack.nextStep}`)
+    if (lack !== undefined) await command.warning(`${lack.message}. ${lack.advice}`)
     else if (space !== undefined && forecast.neededBytes !== undefined) {
       const share = Math.max(1, Math.ceil((100 * forecast.neededBytes) / Math.max(1, space.availableBytes)))
       const uncountedNote = unknown === undefined ? '' : `, not counting ${unknown.join(', ')}`

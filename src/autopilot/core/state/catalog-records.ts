@@ -1,6 +1,6 @@
 import type {AuditCode} from '../../../domain/audit/codes.js'
 import type {Fault} from '../../../domain/audit/finding.js'
-import type {Severity} from '../../../domain/finding.js'
+import type {Finding} from '../../../domain/finding.js'
 import type {ArchivedFile} from '../programs/tar.js'
 import type {Component} from '../settings/component.js'
 import {isExternalRun} from '../settings/run.js'
@@ -36,7 +36,7 @@ export interface Summary {
    * The problems and notices that were open when the backup was made. Some of them, such as data loss, block the
    * pruning of older backups. They are saved with the backup in case the state database is lost.
    */
-  readonly findings?: readonly Finding[]
+  readonly findings?: readonly FindingRecord[]
   /**
    * The older backups that this backup was compared with, to detect files that disappear gradually. The retention
    * policy must not delete these older backups.
@@ -150,7 +150,7 @@ export interface Replica {
  */
 export type Hold = Pick<Label, 'run' | 'time'>
 
-export const FINDING_KINDS = [
+export const FINDING_CODES = [
   // Problems found by comparing a new backup with earlier ones.
   'component-empty',
   'component-excluded',
@@ -183,31 +183,22 @@ export const FINDING_KINDS = [
   // Problems and warnings of the backup audit.
   'audit',
 ] as const
-export type FindingKind = (typeof FINDING_KINDS)[number]
+export type FindingCode = (typeof FINDING_CODES)[number]
 
-/** A backup problem that a check has just found. It has not been saved or given an ID yet. */
-export interface FindingDraft {
-  readonly kind: FindingKind
-  /**
-   * The disk, path, database or backup that the problem is about. Only one problem of a given kind can be open per
-   * subject.
-   */
-  readonly subject: string
-  readonly severity: Severity
+/**
+ * A finding that has not been saved or given an ID yet. Only one finding with a given code can be open per subject.
+ */
+export interface FindingDraft extends Finding<FindingCode> {
   /** Set on a notice if half of the service is affected. Its alert is then critical. */
   readonly isCritical?: true
   /**
-   * The message for the user, as one sentence without a final period. For example: `/srv/photos lost 120 of 400 files`.
-   */
-  readonly message: string
-  /**
    * What the user should do about the problem. Do not include the command to acknowledge it, which is appended later.
    */
-  readonly nextStep: string
+  readonly advice: string
   readonly holds?: readonly Hold[]
   /** How the user can declare the cause intended. Absent if no setting can. */
   readonly ignore?: IgnoreRule
-  /** Set for the kind `audit`. */
+  /** Set for the code `audit`. */
   readonly audit?: AuditDetails
 }
 
@@ -239,7 +230,7 @@ export interface AuditedFault extends Pick<Fault, 'code' | 'isNew' | 'reason' | 
 }
 
 /** A problem, notice or warning that is reported to the user. */
-export interface Finding extends FindingDraft {
+export interface StoredFinding extends FindingDraft {
   /** The ID of the reported problem: six hex digits. */
   readonly id: string
   readonly service: string
@@ -249,6 +240,20 @@ export interface Finding extends FindingDraft {
   readonly openedAt: number
   /** When the user acknowledged the notice. It then holds no backups. Only a notice can be acknowledged. */
   readonly acknowledgedAt?: number
+}
+
+/** A finding as receipts and the state database spell it. Receipts are signed, so these names cannot change. */
+export interface FindingRecord extends Omit<StoredFinding, 'advice' | 'code'> {
+  readonly kind: FindingCode
+  readonly nextStep: string
+}
+
+export function toRecord({advice, code, ...rest}: StoredFinding): FindingRecord {
+  return {...rest, kind: code, nextStep: advice}
+}
+
+export function fromRecord({kind, nextStep, ...rest}: FindingRecord): StoredFinding {
+  return {...rest, code: kind, advice: nextStep}
 }
 
 /** A file in a backup, as tar lists it. Entries from restic's index have no `sha256`. */

@@ -3,7 +3,16 @@ import {isInFuture} from '../../../domain/time/clock.js'
 import type {Target} from '../settings/target.js'
 import {parseJson, type Database, type Row} from './database.js'
 import type {Listing, OwningJob} from '../drivers/destination.js'
-import type {Finding, Hold, Observation, Replica, StoredHistory} from './catalog-records.js'
+import {
+  fromRecord,
+  toRecord,
+  type FindingRecord,
+  type StoredFinding,
+  type Hold,
+  type Observation,
+  type Replica,
+  type StoredHistory,
+} from './catalog-records.js'
 
 /**
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
@@ -228,24 +237,25 @@ export class Catalog {
   }
 
   /** Returns the findings (problems and notices reported to the user), including acknowledged ones, oldest first. */
-  findings(service?: string): Finding[] {
+  findings(service?: string): StoredFinding[] {
     const sql = 'select finding from findings where service = coalesce(?, service)'
     return this.database
       .all(sql, service ?? null)
-      .flatMap((row) => parseJson<Finding>(row['finding']) ?? [])
+      .flatMap((row) => parseJson<FindingRecord>(row['finding']) ?? [])
+      .map(fromRecord)
       .sort((a, b) => a.openedAt - b.openedAt)
   }
 
-  openFindings(service?: string): Finding[] {
+  openFindings(service?: string): StoredFinding[] {
     return this.findings(service).filter(({acknowledgedAt}) => acknowledgedAt === undefined)
   }
 
-  saveFinding(finding: Finding): void {
+  saveFinding(finding: StoredFinding): void {
     const {id, service} = finding
-    this.database.put('findings', {service, id, finding: JSON.stringify(finding)})
+    this.database.put('findings', {service, id, finding: JSON.stringify(toRecord(finding))})
   }
 
-  forgetFinding({id, service}: Finding): void {
+  forgetFinding({id, service}: StoredFinding): void {
     this.database.run('delete from findings where service = ? and id = ?', service, id)
   }
 

@@ -9,7 +9,7 @@ import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
-import type {Finding, Backup} from '../../core/state/catalog-records.js'
+import {fromRecord, type StoredFinding, type Backup} from '../../core/state/catalog-records.js'
 import {isNewer, selectBackup, shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
 import {listBackups} from '../../backup/lookup.js'
@@ -20,7 +20,7 @@ import {targetsOf, type Target} from '../../core/settings/target.js'
 
 /** A backup that is kept because it predates a suspected data loss, together with the report of that loss. */
 export interface HeldBackup {
-  readonly finding: Finding
+  readonly finding: StoredFinding
   readonly backup: Backup
 }
 
@@ -90,7 +90,7 @@ export function findBackups(
     // problems from its metadata.
     const findings = [
       ...catalog.openFindings(service.name),
-      ...(chosen.from === undefined ? [] : (chosen.findings ?? [])),
+      ...(chosen.from === undefined ? [] : (chosen.findings ?? []).map(fromRecord)),
     ]
     const held = findings.flatMap((finding) =>
       (finding.holds ?? []).flatMap(({run, time}) => {

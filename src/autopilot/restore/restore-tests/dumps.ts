@@ -60,7 +60,7 @@ export async function loadDueDumps(
     }
 
     const problems = databases.flatMap(({name}) => problemOf(service, name, historyOf(name)))
-    reportFindings(autopilot, {service: service.name, kinds: ['dump-not-loadable']}, problems)
+    reportFindings(autopilot, {service: service.name, codes: ['dump-not-loadable']}, problems)
     messages.push(...problems.map(({message}) => `${service.name}: ${message}`))
   }
 
@@ -104,11 +104,11 @@ function problemOf(service: ServiceSettings, database: string, {failure, loaded}
   if (failure === undefined) return []
   return [
     {
-      kind: 'dump-not-loadable',
+      code: 'dump-not-loadable',
       subject: database,
       severity: 'problem',
       message: `the dump of ${database} does not load: ${failure}`,
-      nextStep: `Fix the cause in the database, then back it up again: homelab autopilot backup run ${service.name}`,
+      advice: `Fix the cause in the database, then back it up again: homelab autopilot backup run ${service.name}`,
       ...(loaded && {holds: [loaded]}),
     },
   ]

@@ -123,7 +123,7 @@ function openProblems({catalog, state}: Autopilot, services: readonly ServiceSta
   )
   const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
   // A finding of the audit names its guests, so it is listed once.
-  const audited = catalog.openFindings().flatMap(({kind, message}) => (kind === 'audit' ? message : []))
+  const audited = catalog.openFindings().flatMap(({code, message}) => (code === 'audit' ? message : []))
   const ofServices = services.flatMap(({backup, findings = [], name, problem, state: condition}) => {
     const messages = findings.map(({message}) => message)
     const own = condition === 'ok' ? [] : [problem ?? (backup === 'stale' ? 'no recent backup' : 'no backup')]

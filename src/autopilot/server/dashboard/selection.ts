@@ -4,7 +4,7 @@
  */
 
 import {pathOfSubject} from '../../backup/changes/wording.js'
-import type {Finding} from '../../core/state/catalog-records.js'
+import type {StoredFinding} from '../../core/state/catalog-records.js'
 
 const FIELD = /^path\d*$/
 
@@ -19,8 +19,8 @@ export function selectionFields(paths: readonly string[]): Record<string, string
 }
 
 /** Returns the folder that a notice of lost files is about, as a selection. It is empty for other findings. */
-export function lostPaths({kind, subject}: Finding): string[] {
-  return kind === 'files-lost' && subject.startsWith('/') ? [pathOfSubject(subject)] : []
+export function lostPaths({code, subject}: StoredFinding): string[] {
+  return code === 'files-lost' && subject.startsWith('/') ? [pathOfSubject(subject)] : []
 }
 
 /**

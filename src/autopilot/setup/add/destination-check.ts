@@ -220,7 +220,7 @@ async function checkSpace(
   // The forecast has no free space for a destination that has never been scanned.
   const missingBytes = (forecast.neededBytes ?? 0) - availableBytes
   const lack = spaceWarning({space: {folder, availableBytes, ...(missingBytes > 0 && {missingBytes})}, ...forecast})
-  return ok(lack === undefined ? [] : [`${lack.message}. ${lack.nextStep}`])
+  return ok(lack === undefined ? [] : [`${lack.message}. ${lack.advice}`])
 }
 
 async function sameDiskWarnings(

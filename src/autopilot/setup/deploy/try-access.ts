@@ -83,11 +83,11 @@ export async function missingGrants(autopilot: Autopilot): Promise<FindingDraft[
         : [`cannot see ${shortList(hidden)} (if a guest gets a new VMID, the API token loses access to it)`]),
     ]
     const draft: FindingDraft = {
-      kind: 'access-missing',
+      code: 'access-missing',
       subject: sorted([...missing.flatMap(({service}) => service ?? []), ...hidden]).join('\n'),
       severity: 'problem',
       message: `the deployed autopilot ${problems.join(', and ')}`,
-      nextStep: DEPLOY_AGAIN,
+      advice: DEPLOY_AGAIN,
     }
     return ok(problems.length === 0 ? [] : [draft])
   })

@@ -2,13 +2,14 @@ import {expect} from 'chai'
 import fc from 'fast-check'
 import {Catalog} from '../../../../src/autopilot/core/state/catalog.js'
 import {noticeExpiry, reconcile} from '../../../../src/autopilot/backup/catalog/findings.js'
-import type {
-  Finding,
-  FindingDraft,
-  Observation,
-  Receipt,
-  Replica,
-  Backup,
+import {
+  type FindingRecord,
+  type StoredFinding,
+  type FindingDraft,
+  type Observation,
+  type Receipt,
+  type Replica,
+  type Backup,
 } from '../../../../src/autopilot/core/state/catalog-records.js'
 import {expiredReplicas} from '../../../../src/autopilot/backup/catalog/retention.js'
 import {selectBackup} from '../../../../src/autopilot/backup/catalog/selection.js'
@@ -193,15 +194,15 @@ describe('retention', () => {
 describe('findings', () => {
   const hold = {run: 'before', time: NOW - DAY_MS}
   const draft: FindingDraft = {
-    kind: 'files-lost',
+    code: 'files-lost',
     subject: '/srv',
     severity: 'notice',
     message: 'lost',
-    nextStep: 'restore',
+    advice: 'restore',
     holds: [hold],
   }
   const scope = {service: 'photos'}
-  const open = (): Finding => reconcile([], scope, [draft], NOW).opened[0]!
+  const open = (): StoredFinding => reconcile([], scope, [draft], NOW).opened[0]!
 
   it('a lasting condition stays one finding, also after it was acknowledged', () => {
     const acknowledged = {...open(), acknowledgedAt: NOW}
@@ -212,7 +213,7 @@ describe('findings', () => {
   it('a check resolves only the findings of its own scope', () => {
     const finding = open()
     expect(reconcile([finding], {...scope, destination: 'usb'}, [], NOW).resolved).to.eql([])
-    expect(reconcile([finding], {...scope, kinds: ['replica-damaged']}, [], NOW).resolved).to.eql([])
+    expect(reconcile([finding], {...scope, codes: ['replica-damaged']}, [], NOW).resolved).to.eql([])
     expect(reconcile([finding], scope, [], NOW).resolved).to.eql([finding])
   })
 
@@ -223,7 +224,7 @@ describe('findings', () => {
 })
 
 describe('the problem of a backup', () => {
-  const finding = (severity: Finding['severity'], message: string): Finding => {
+  const finding = (severity: StoredFinding['severity'], message: string): FindingRecord => {
     return {
       id: 'a',
       service: 'photos',

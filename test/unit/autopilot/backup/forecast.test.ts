@@ -8,7 +8,7 @@ import {JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 describe('the forecast for destinations', () => {
   let lab: JobLab
   let freeBytes: number
-  const findings = () => lab.autopilot.catalog.openFindings().filter(({kind}) => kind === 'low-space')
+  const findings = () => lab.autopilot.catalog.openFindings().filter(({code}) => code === 'low-space')
 
   beforeEach(async () => {
     lab = await JobLab.create()
@@ -25,7 +25,7 @@ describe('the forecast for destinations', () => {
     const [opened] = findings()
     expect(opened).to.include({severity: 'warning'})
     expect(opened?.message).to.contain('needs about 1.1 GiB, but only 600 MiB are available')
-    expect(opened?.nextStep).to.contain('backend: restic')
+    expect(opened?.advice).to.contain('backend: restic')
     await lab.night()
     expect(findings().map(({id}) => id)).to.deep.equal([opened?.id])
 

@@ -7,7 +7,7 @@ import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {json} from 'node:stream/consumers'
 import sinon from 'sinon'
-import {FINDING_KINDS} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {FINDING_CODES} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {healthStep, nextStep, splitAdvice, stateAlert} from '../../../../src/autopilot/core/alert.js'
 import {CHANNELS} from '../../../../src/autopilot/notifications/channels/list.js'
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
@@ -68,8 +68,8 @@ describe('alerts', () => {
     const steps = new Set<string | undefined>([
       ...problems.map((notification) => notification.nextStep),
       ...subjects.map((kind) => healthStep(monitored(kind, 'db'))),
-      ...FINDING_KINDS.map(
-        (kind) => findingAlert(lab.autopilot, {...FINDING, kind, nextStep: 'Check the disk'}).nextStep,
+      ...FINDING_CODES.map(
+        (kind) => findingAlert(lab.autopilot, {...FINDING, code: kind, advice: 'Check the disk'}).nextStep,
       ),
       doctorAlert({...updates!, check: 'updates'}).nextStep,
       doctorAlert({...updates!, check: 'pools', fix: 'ssh root@pve1 zpool status'}).nextStep,
@@ -113,7 +113,7 @@ describe('alerts', () => {
     ]
     for (const name of planted) {
       const advice = `Mount /mnt/${name}. Then run: homelab autopilot backup run db`
-      const alert = findingAlert(lab.autopilot, {...FINDING, kind: 'component-problem', nextStep: advice})
+      const alert = findingAlert(lab.autopilot, {...FINDING, code: 'component-problem', advice})
       expect(alert.nextStep, name).to.equal('To see more: homelab autopilot status')
       expect(alert.body, name).not.to.include('homelab')
     }
@@ -229,7 +229,7 @@ describe('alerts', () => {
 
   it('a test that fails on a damaged backup has no alert of its own', async () => {
     await lab.night()
-    const damage = {kind: 'replica-damaged', subject: '', severity: 'problem', message: 'cut', nextStep: ''} as const
+    const damage = {code: 'replica-damaged', subject: '', severity: 'problem', message: 'cut', advice: ''} as const
     reportFindings(lab.autopilot, {service: 'db'}, [damage])
     lab.outbox.queue({...backupFailed('db', 'cannot be read'), event: 'restore_test_failed'})
     expect(await lab.alerts()).to.have.length(1)
@@ -244,10 +244,10 @@ describe('alerts', () => {
     await lab.nights(2)
     lab.autopilot.catalog.saveFinding({
       ...FINDING,
-      kind: 'not-immutable',
+      code: 'not-immutable',
       severity: 'problem',
       destination: 'usb',
-      nextStep: '',
+      advice: '',
     })
     expect(weeklySummary(lab.autopilot).body).to.contain('Copied to usb: 0 of 1 service.')
   })

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
-import {FINDING_KINDS} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {FINDING_CODES} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {DoctorMonitor} from '../../../../src/autopilot/monitoring/doctor-monitor.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {disconnected, notChecked, type Diagnosis} from '../../../../src/domain/doctor/finding.js'
@@ -73,15 +73,15 @@ describe('alerts do not depend on wording', () => {
   it('a finding about backups has the same alert with any message', async () => {
     const autopilot = new StubAutopilot({database: await memoryDatabase()})
     const stored = {id: 'abc123', service: 'db', subject: '', openedAt: 0}
-    for (const kind of FINDING_KINDS)
+    for (const kind of FINDING_CODES)
       for (const severity of SEVERITIES) {
         const [first, ...others] = Object.values(WORDINGS).map((reword) => ({
           ...findingAlert(autopilot, {
             ...stored,
-            kind,
+            code: kind,
             severity,
             message: reword('no backup'),
-            nextStep: reword('Look'),
+            advice: reword('Look'),
           }),
           body: '',
         }))

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import type {Component} from '../../../../src/autopilot/core/settings/component.js'
-import type {Backup, FindingKind} from '../../../../src/autopilot/core/state/catalog-records.js'
+import type {Backup, FindingCode} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {chooseAmong} from '../../../../src/autopilot/restore/choice.js'
 
 const PHOTOS: Component = {name: '/photos', files: 9}
@@ -11,7 +11,7 @@ function backup(day: number, components: Component[], more: Partial<Backup> = {}
   return {id: `day${day}`, run: `run${day}`, time: day, sizeBytes: 1, service: 'nas', state: 'ok', components, ...more}
 }
 
-function finding(kind: FindingKind, subject: string, severity: 'notice' | 'problem' = 'problem'): Partial<Backup> {
+function finding(kind: FindingCode, subject: string, severity: 'notice' | 'problem' = 'problem'): Partial<Backup> {
   return {findings: [{id: 'a', service: 'nas', openedAt: 0, kind, subject, severity, message: kind, nextStep: ''}]}
 }
 

@@ -3,7 +3,7 @@ import type {Hono} from 'hono'
 import {ok, okAsync} from 'neverthrow'
 import sinon from 'sinon'
 
-import type {Finding, Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
+import type {StoredFinding, Receipt} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {findingAlert} from '../../../../src/autopilot/backup/finding-alerts.js'
 import {nextStep} from '../../../../src/autopilot/core/alert.js'
 import {EVENT_NAMES} from '../../../../src/autopilot/core/settings/notification.js'
@@ -41,25 +41,25 @@ const receiptOf = (hoursAgo: number): Receipt => ({
   sizeBytes: 10,
 })
 
-const NOTICE: Finding = {
+const NOTICE: StoredFinding = {
   id: 'aaa111',
   service: 'db',
-  kind: 'files-lost',
+  code: 'files-lost',
   subject: '/srv',
   severity: 'notice',
   message: '/srv/<b> lost 12 of 20 files',
-  nextStep: 'Restore the files',
+  advice: 'Restore the files',
   openedAt: NOW,
   holds: [{run: `run-${BACKUPS}`, time: NOW - BACKUPS * HOUR_MS}],
 }
-const PROBLEM: Finding = {
+const PROBLEM: StoredFinding = {
   id: 'bbb222',
   service: 'db',
-  kind: 'component-excluded',
+  code: 'component-excluded',
   subject: 'scsi1',
   severity: 'problem',
   message: 'scsi1 was excluded',
-  nextStep: 'Include the disk',
+  advice: 'Include the disk',
   openedAt: NOW,
 }
 
@@ -143,12 +143,12 @@ describe('findings in the dashboard', () => {
       .returns(restore as never)
     expect(await get('/'))
       .to.contain('That backup was restored to /home/ann/restored')
-      .and.not.contain(NOTICE.nextStep)
+      .and.not.contain(NOTICE.advice)
   })
 
   it('the next steps of a finding name a config file that is not at a default path', async () => {
     Object.assign(autopilot.installation, {customFile: '/etc/lab.yaml'})
-    autopilot.catalog.saveFinding({...NOTICE, nextStep: 'For details: homelab autopilot estimate'})
+    autopilot.catalog.saveFinding({...NOTICE, advice: 'For details: homelab autopilot estimate'})
     expect(await get('/')).to.contain('homelab autopilot estimate --file /etc/lab.yaml')
   })
 
@@ -211,7 +211,7 @@ describe('findings in the dashboard', () => {
 
   it('the Acknowledge action refuses a backup that is too old, and the finding of another service', async () => {
     autopilot.catalog.saveFinding(NOTICE)
-    autopilot.catalog.saveFinding({...PROBLEM, kind: 'backup-too-old'})
+    autopilot.catalog.saveFinding({...PROBLEM, code: 'backup-too-old'})
     autopilot.catalog.saveFinding({...PROBLEM, id: 'ccc333', service: 'git'})
     expect(await get('/services/db')).not.to.contain('finding=bbb222')
     for (const id of ['bbb222', 'ccc333'])
@@ -221,7 +221,7 @@ describe('findings in the dashboard', () => {
   it('the alerts page offers each button only for the findings that it applies to', async () => {
     const ignore = {setting: 'volatile', subject: '/srv'} as const
     autopilot.catalog.saveFinding({...NOTICE, ignore})
-    autopilot.catalog.saveFinding({...PROBLEM, kind: 'backup-too-old'})
+    autopilot.catalog.saveFinding({...PROBLEM, code: 'backup-too-old'})
     const buttons = (await get('/alerts')).matchAll(/href="\/services\/db\/do\/([^"]+)"/g)
     expect([...buttons].map(([, action]) => action)).to.deep.equal([
       `restore?backup=backup-${BACKUPS}&amp;path0=%2Fsrv`,
@@ -260,7 +260,7 @@ describe('findings in the dashboard', () => {
     it('failed and overdue backups with one cause share a card, with the highest severity', async () => {
       for (const name of ['db', 'git']) {
         failed(name, 'the disk is full')
-        autopilot.catalog.saveFinding({...PROBLEM, id: name, service: name, kind: 'backup-too-old'})
+        autopilot.catalog.saveFinding({...PROBLEM, id: name, service: name, code: 'backup-too-old'})
       }
 
       expect(await cards('Open alerts')).to.deep.equal(['bad db and 1 other: backup failed'])
@@ -302,7 +302,7 @@ describe('findings in the dashboard', () => {
         ...PROBLEM,
         id: 'ccc333',
         service: '',
-        kind: 'audit',
+        code: 'audit',
         audit: {code: 'run-missed', job: 'nightly', faults: []},
       })
       expect(await cards('Open alerts')).to.deep.equal(['bad job nightly: did not run'])
@@ -324,7 +324,7 @@ describe('findings in the dashboard', () => {
   })
 
   it('homelab_copy_ok is 0 while a problem about its destination is open', async () => {
-    autopilot.catalog.saveFinding({...PROBLEM, kind: 'history-deleted', destination: 'usb'})
+    autopilot.catalog.saveFinding({...PROBLEM, code: 'history-deleted', destination: 'usb'})
     expect(await get('/metrics')).to.contain('homelab_copy_ok{service="db",place="usb"} 0')
   })
 })

@@ -350,8 +350,8 @@ describe('pages of the dashboard', () => {
       store(night(1), {kind: 'damaged', at: NOW, message: 'wrong checksum'})
       store(night(0))
       const holds = [{run: `run-${night(6)}`, time: night(6)}]
-      const finding = {id: 'a', service: 'db', subject: '', message: '', nextStep: '', openedAt: NOW, holds}
-      autopilot.catalog.saveFinding({...finding, kind: 'files-lost', severity: 'notice'})
+      const finding = {id: 'a', service: 'db', subject: '', message: '', advice: '', openedAt: NOW, holds}
+      autopilot.catalog.saveFinding({...finding, code: 'files-lost', severity: 'notice'})
       expect(lastDays(9)).to.equal('none expired held missing missing missing missing damaged ok')
     })
 

@@ -16,7 +16,7 @@ import {
 } from '../../../core/settings/notification.js'
 import {withConfigFile} from '../../../core/settings/suggested-commands.js'
 import {CLUSTER_EXPORT} from '../../../core/settings/target.js'
-import type {Finding} from '../../../core/state/catalog-records.js'
+import type {StoredFinding} from '../../../core/state/catalog-records.js'
 import type {StoredNotification, Subject} from '../../../core/state/messages.js'
 import type {OpenFinding} from '../components/findings.js'
 
@@ -90,9 +90,9 @@ export function alertsOf(autopilot: Autopilot, findings: readonly OpenFinding[])
   }
 }
 
-const keyOf = ({id}: Pick<Finding, 'id'>): string => FINDING_KEY + id
+const keyOf = ({id}: Pick<StoredFinding, 'id'>): string => FINDING_KEY + id
 
-function isAboutCluster({audit, service}: Finding): boolean {
+function isAboutCluster({audit, service}: StoredFinding): boolean {
   return service === CLUSTER_EXPORT || (service === ALL_SERVICES && audit !== undefined)
 }
 
@@ -125,10 +125,10 @@ function problemAlert({key, name, turns}: Subject): OpenAlert {
   }
 }
 
-function alertOfFinding(autopilot: Autopilot, finding: Finding): OpenAlert {
+function alertOfFinding(autopilot: Autopilot, finding: StoredFinding): OpenAlert {
   const {body, event, name, nextStep, outage = [], severity, title} = findingAlert(autopilot, finding)
   const outages = [outage].flat().map((down) => `health ${down}`)
-  const causes = [finding.kind === 'backup-too-old' ? `backup ${name}` : [], outages]
+  const causes = [finding.code === 'backup-too-old' ? `backup ${name}` : [], outages]
   return {
     id: keyOf(finding),
     event,

@@ -64,7 +64,7 @@ esac`
     lab
       .open()
       .catalog.openFindings(lab.service.name)
-      .map(({message, nextStep}) => `${message}. ${nextStep}`.replaceAll(lab.source, ''))
+      .map(({message, advice}) => `${message}. ${advice}`.replaceAll(lab.source, ''))
 
   it('recognizes databases by their contents, whatever they are named', async () => {
     writeServer()

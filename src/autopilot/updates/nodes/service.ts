@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {contentFaults} from '../../../domain/audit/contents.js'
-import {newestGood, timeOf, type GuestFacts} from '../../../domain/audit/facts.js'
+import {newestGood, timeOf, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {
   quorumRisk,
@@ -302,20 +302,18 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
   private guestsWithoutBackup(guests: readonly Guest[]): ResultAsync<string[], Failure> {
     if (guests.length === 0) return new ResultAsync(Promise.resolve(ok([])))
     const {suspectBackups, maxBackupAgeSeconds: maxAgeSeconds} = this.settings
-    const hasBackup = (subject: GuestFacts, nowMs: number): boolean => {
+    const hasBackup = (subject: GuestFacts, facts: AuditFacts): boolean => {
       const newest = newestGood(subject)
       // Without its saved configuration, the backup may be another guest's.
       if (newest?.saved === undefined || suspectBackups.has(newest.volume)) return false
-      const isEmpty = contentFaults(subject).some(({code}) => code === 'no-disks')
-      return !isEmpty && nowMs - timeOf(newest) <= maxAgeSeconds * 1000
+      const isEmpty = contentFaults(subject, facts).some(({code}) => code === 'no-disks')
+      return !isEmpty && facts.nowMs - timeOf(newest) <= maxAgeSeconds * 1000
     }
 
     return this.pve
       .service(BackupAuditService)
       .collect({vmids: guests.map(({vmid}) => vmid)})
-      .map(({audited, nowMs}) =>
-        audited.filter((subject) => !hasBackup(subject, nowMs)).map(({guest}) => nameOf(guest)),
-      )
+      .map((facts) => facts.audited.filter((subject) => !hasBackup(subject, facts)).map(({guest}) => nameOf(guest)))
   }
 }
 

@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import type {ContextSettings} from '../../config/configuration.js'
 import {addAuditIgnore} from '../../config/contexts.js'
 import type {AppEnvironment} from '../../config/locations.js'
-import {ignoreRuleText} from '../../domain/audit/ignore.js'
+import {ignoreRuleText, ruleFor} from '../../domain/audit/ignore.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {adviceFor, isIgnorableAudit} from '../backup/catalog/findings.js'
 import {subjectOf} from '../backup/finding-alerts.js'
@@ -36,7 +36,7 @@ export async function planAuditIgnore(
     })
 
   const faults = finding.audit?.faults ?? []
-  const entries = faults.map(({code, reason, vmid}) => ignoreRuleText({code, guest: vmid?.toString(), reason}))
+  const entries = faults.map((fault) => ignoreRuleText(ruleFor(fault, fault.vmid?.toString())))
   const byHand = `Add ${inline(entries)} to audit.ignore of your context`
   // The next deployment would overwrite a change to the container's copy.
   if (await isDeployed(autopilot))

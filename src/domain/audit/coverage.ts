@@ -56,7 +56,8 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
 
   const remedy = scheduleBackups(guest, facts)
   if (recent.length > 0) return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
-  if (isNewGuest(subject, facts)) return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
+  if (isNewGuest(subject, facts))
+    return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
   return [problem('no-job', NOT_IN_JOB, remedy)]
 }
 

@@ -38,7 +38,14 @@ export function ignoreRuleText({code, guest, reason}: IgnoreRule): string {
   return guest === undefined ? code : `${code}:${guest}`
 }
 
-export function isIgnored(rules: readonly IgnoreRule[], {code, guest, reason}: Fault): boolean {
+/** The rule for exactly this fault. It names the paths, so that it does not hide another mount later. */
+export function ruleFor({code, paths, reason}: Pick<Fault, 'code' | 'paths' | 'reason'>, guest?: string): IgnoreRule {
+  return {code, guest, reason: paths === undefined ? reason : `${reason}: ${paths.join(', ')}`}
+}
+
+export function isIgnored(rules: readonly IgnoreRule[], fault: Fault): boolean {
+  const {code, guest} = fault
+  const {reason} = ruleFor(fault)
   const isGuest = (word: string) => guest !== undefined && findGuestsByName([guest], word).length > 0
   return rules.some(
     (rule) =>

@@ -28,6 +28,7 @@ const ONE_LOCATION: ReadonlySet<AuditCode> = new Set(['same-node', 'same-storage
 /** The catalog's own findings for the same faults. It checks for all of them in the backups that the autopilot makes. */
 const IN_CATALOG: Partial<Record<AuditCode, FindingCode>> = {
   'backup-damaged': 'replica-damaged',
+  'backup-had-errors': 'source-warning',
   'backup-shrank': 'size-dropped',
   'disk-excluded': 'component-excluded',
   'host-data': 'component-excluded',

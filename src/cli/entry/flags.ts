@@ -35,7 +35,7 @@ export const ownerFlags = {
 
 /** Flags for all fields that can be set. */
 export function fieldFlags(
-  {fields}: EntryKind,
+  {fields, path}: EntryKind,
   isNew: boolean,
   isWanted: (field: EntryField) => boolean = () => true,
 ): Interfaces.FlagInput {
@@ -43,7 +43,7 @@ export function fieldFlags(
     Object.entries(fields).flatMap(([name, field]) => {
       const {flag: description, isRequired, type} = field
       if (description === undefined || !isWanted(field)) return []
-      const flag = flagFor(description, field)
+      const flag = flagFor(description, field, path)
       return [
         [
           type === 'secret' ? `${flagOf(name)}-file` : flagOf(name),
@@ -54,7 +54,8 @@ export function fieldFlags(
   )
 }
 
-function flagFor(description: string, {choices, type = 'text'}: EntryField): Interfaces.FlagInput[string] {
+function flagFor(description: string, field: EntryField, path: string): Interfaces.FlagInput[string] {
+  const {api, choices, type = 'text'} = field
   switch (type) {
     case 'flag':
     case 'inverse':
@@ -70,6 +71,9 @@ function flagFor(description: string, {choices, type = 'text'}: EntryField): Int
     case 'list':
       return textFlag(description, 'a,b')
     case 'text':
-      return choices === undefined ? textFlag(description, 'TEXT') : openChoiceFlag(description, choices)
+      if (choices === undefined) return textFlag(description, 'TEXT')
+      // The server cannot name the valid choices for a part of the path. It would only call the path not implemented.
+      if (path.includes(`{${api}}`)) return Flags.string({description, options: [...choices]})
+      return openChoiceFlag(description, choices)
   }
 }

@@ -161,6 +161,16 @@ describe('the API privileges of a deployed autopilot', () => {
     }
   })
 
+  it('the deployed privileges suffice to test a VM that is larger than the free memory', async () => {
+    await start({backup: {storage: 'nas'}, services: [DB]})
+    const guests = store().of('guests')
+    const large = {memory: '1048576', numa: 1, numa0: 'cpus=0,memory=1048576'}
+    guests.update(100, {config: {...guests.get(100)!.config, ...large}})
+    await ends(lab.deploy())
+    await ends(lab.inContainer('backup', 'run'))
+    expect((await ends(lab.inContainer('backup', 'test', 'db'))).stdout).to.contain('"booted"')
+  })
+
   it('a dry run of deploy lists each privilege with its reason, and changes nothing', async () => {
     await start(TESTS)
     const {grants, sideEffects, steps} = (await ends(lab.deploy('--dry-run'))).json()

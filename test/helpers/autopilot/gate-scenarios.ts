@@ -1,5 +1,7 @@
 import {expect} from 'chai'
 import {TEST_POOL} from '../../../src/autopilot/platforms/proxmox/deployed.js'
+import {memoryOverrides, vmOverrides} from '../../../src/domain/restore-test/adapt.js'
+import {GIB} from '../../../src/domain/units.js'
 import {nodeCommand} from '../../../src/domain/shell/node-commands.js'
 import type {DeployedLab} from './deployed-lab.js'
 
@@ -18,6 +20,12 @@ const ISOLATION = [
 ]
 const createVm = (options: string[]) => nodeCommand('restore', 'qm', 'create', 9000, '--archive', OWN_VM, ...options)
 const testVm = (...options: string[]) => createVm([...ISOLATION.flat(), ...options])
+
+/** What a restore test changes in a VM that has no agent option and does not fit into the free memory. */
+const LARGE_VM = {memory: '8192', balloon: '4096', numa0: 'cpus=0', hotplug: 'disk,memory,usb'}
+const ADAPTATIONS = Object.entries({...vmOverrides(LARGE_VM), ...memoryOverrides(LARGE_VM, 2 * GIB)}).flatMap(
+  ([key, value]) => [`--${key}`, value],
+)
 
 /** Commands that every scenario must refuse. No scenario includes container 201. */
 export const ATTACKS: readonly (readonly string[])[] = [
@@ -102,7 +110,7 @@ export const SCENARIOS: readonly Scenario[] = [
     title: 'backups with restore tests',
     config: () => ({backup: {storage: 'nas'}, services: [dns, db]}),
     commands: ['backup run', 'restore-test dns', 'restore-test db'],
-    allowed: [nodeCommand('listFailedUnits', 200), testVm()],
+    allowed: [nodeCommand('listFailedUnits', 200), testVm(), testVm(...ADAPTATIONS)],
     refused: [...AS_ROOT, IN_CONTAINER, nodeCommand('readArchive', OWN_VM, 'from', 1), nodeCommand('readSystemFiles')],
   },
   {

@@ -122,8 +122,8 @@ const NEW_GUEST = ['VM.Allocate', 'VM.Audit', 'VM.Config.Disk', 'VM.Config.Netwo
  * firewall rules are not restored without it.
  */
 const OVERWRITE_CONTAINER = ['VM.Allocate', 'VM.Config.Disk']
-/** Privileges to prepare a test VM: add a serial port, and detach the node's drives. */
-const TEST_VM = ['VM.Config.CDROM', 'VM.Config.HWType']
+/** Privileges to prepare a test VM: add a serial port, detach the node's drives, and reduce its memory and NUMA nodes. */
+const TEST_VM = ['VM.Config.CDROM', 'VM.Config.CPU', 'VM.Config.HWType', 'VM.Config.Memory']
 /** Matches an SFTP repository address, e.g. `sftp:ann@attic:/lab` or `sftp://ann@attic:22//lab`. */
 const SFTP = /^sftp:(?:\/\/([^/]+)|([^:/]+))/
 

@@ -30,7 +30,7 @@ proxmox backup restore --in-place --yes: /storage Datastore.AllocateSpace, /stor
 proxmox backup run --bandwidth --compress --mode --storage: / Sys.Modify, /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Backup
 proxmox backup run --storage: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Backup
 proxmox backup show: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
-proxmox backup test --boot-timeout --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.Monitor, /vms VM.PowerMgmt
+proxmox backup test --boot-timeout --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.HWType, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.Monitor, /vms VM.PowerMgmt
 proxmox backup test --exec --yes: / Sys.Audit, /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.Disk, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.PowerMgmt
 proxmox cluster log: ?
 proxmox cluster options: / Sys.Audit, /vms VM.Audit
@@ -429,7 +429,7 @@ proxmox vm wait --for: /vms VM.Audit, /vms VM.Monitor
 top --jq: /nodes Sys.Audit, /storage Datastore.Audit, /vms VM.Audit
 `,
   '9.2': `
-proxmox backup test --boot-timeout --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.GuestAgent.Audit, /vms VM.PowerMgmt
+proxmox backup test --boot-timeout --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.HWType, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.GuestAgent.Audit, /vms VM.PowerMgmt
 proxmox backup test --exec --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.Disk, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.Console, /vms VM.PowerMgmt
 proxmox inventory: /vms VM.Audit, /vms VM.GuestAgent.Audit
 proxmox replication create: ?

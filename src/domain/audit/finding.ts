@@ -22,6 +22,8 @@ export interface Fault {
   readonly cause?: string
   /** The paths that the reason is about. A finding lists those of all its faults. */
   readonly paths?: readonly string[]
+  /** The volume ID, if the fault concerns one backup. The same reason for a later backup is another event. */
+  readonly volume?: string
   readonly advice?: string | undefined
   readonly fix?: Fix | undefined
   /** A second command, which runs if `fix` succeeds. */
@@ -40,7 +42,7 @@ export interface AuditFinding extends Finding<AuditCode> {
   readonly reason: string
 }
 
-type Remedy = Pick<Fault, 'advice' | 'fix' | 'followUp' | 'paths'>
+type Remedy = Pick<Fault, 'advice' | 'fix' | 'followUp' | 'paths' | 'volume'>
 
 export function problem(code: AuditCode, reason: string, remedy: Remedy = {}): Fault {
   return {code, severity: 'problem', reason, ...remedy}

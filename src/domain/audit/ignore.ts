@@ -38,9 +38,11 @@ export function ignoreRuleText({code, guest, reason}: IgnoreRule): string {
   return guest === undefined ? code : `${code}:${guest}`
 }
 
-/** The rule for exactly this fault. It names the paths, so that it does not hide another mount later. */
-export function ruleFor({code, paths, reason}: Pick<Fault, 'code' | 'paths' | 'reason'>, guest?: string): IgnoreRule {
-  return {code, guest, reason: paths === undefined ? reason : `${reason}: ${paths.join(', ')}`}
+/** The rule for exactly this fault. It names the paths or the backup, so that it does not hide others later. */
+export function ruleFor(fault: Pick<Fault, 'code' | 'paths' | 'reason' | 'volume'>, guest?: string): IgnoreRule {
+  const {code, paths, reason, volume} = fault
+  const about = volume ?? paths?.join(', ')
+  return {code, guest, reason: about === undefined ? reason : `${reason}: ${about}`}
 }
 
 export function isIgnored(rules: readonly IgnoreRule[], fault: Fault): boolean {

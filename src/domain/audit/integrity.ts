@@ -63,19 +63,23 @@ function foreignFault(
 }
 
 function damageFault(newest: InspectedBackup, older: readonly Backup[], facts: AuditFacts): Fault | undefined {
-  const {storage, unreadable, verified} = newest
-  const fix = backUpNow(storage)
+  const {storage, unreadable, verified, volume} = newest
   const advice = `Check the disks of ${storage}.`
+  const remedy = {advice, fix: backUpNow(storage), volume}
   if (verified === false)
-    return problem('backup-damaged', `the newest backup on ${storage} failed verification`, {advice, fix})
+    return problem('backup-damaged', `the newest backup on ${storage} failed verification`, remedy)
   if (unreadable !== undefined && !hasOtherKey(newest, facts)) {
     if (!DAMAGE.test(unreadable.message))
       return warning('not-checked', unreadable.message.replace(newest.volume, `on ${storage}`))
-    return problem('backup-damaged', `the newest backup on ${storage} is damaged: ${unreadable.message}`, {advice, fix})
+    return problem('backup-damaged', `the newest backup on ${storage} is damaged: ${unreadable.message}`, remedy)
   }
 
-  if (!older.some((backup) => backup.verified === false)) return undefined
-  return warning('older-backup-damaged', `older backups on ${storage} failed verification`, {advice})
+  const damaged = older.find((backup) => backup.verified === false)
+  if (damaged === undefined) return undefined
+  return warning('older-backup-damaged', `older backups on ${storage} failed verification`, {
+    advice,
+    volume: damaged.volume,
+  })
 }
 
 function verificationFault(storage: string, backups: readonly Backup[], facts: AuditFacts): Fault | undefined {
@@ -97,7 +101,7 @@ function hasOldRuns({nodes, nowMs}: AuditFacts): boolean {
   return tasks.some(({startedAt, type}) => type === 'vzdump' && nowMs - Date.parse(startedAt) > NEXT_VERIFICATION_MS)
 }
 
-function sizeFault({format, sizeBytes, storage}: Backup, older: readonly Backup[]): Fault | undefined {
+function sizeFault({format, sizeBytes, storage, volume}: Backup, older: readonly Backup[]): Fault | undefined {
   // For a VM, a backup server lists the size of the disks, whatever they contain.
   if (sizeBytes === undefined || format === 'pbs-vm') return undefined
   const sizes = older
@@ -108,7 +112,7 @@ function sizeFault({format, sizeBytes, storage}: Backup, older: readonly Backup[
   if (sizeBytes >= usual / 2) return undefined
   const reason = `the newest backup on ${storage} has ${formatSize(sizeBytes)} instead of the usual ${formatSize(usual)}`
   const advice = 'Unless you deleted data on purpose, protect an older backup, and run "homelab proxmox backup test".'
-  return (sizeBytes < usual / 10 ? problem : warning)('backup-shrank', reason, {advice})
+  return (sizeBytes < usual / 10 ? problem : warning)('backup-shrank', reason, {advice, volume})
 }
 
 /** Only the compression format has a checksum of the data. An uncompressed archive restores a flipped bit without an error. */

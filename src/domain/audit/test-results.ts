@@ -39,6 +39,7 @@ export function testFaults(subject: GuestFacts, facts: AuditFacts, tests: readon
   return [
     problem('test-failed', `a backup failed its test, and no later one has passed: ${test.reason}`, {
       advice: `${advice} with "homelab proxmox backup test".`,
+      volume: test.backup.volume,
     }),
   ]
 }

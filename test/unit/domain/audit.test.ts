@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {auditView} from '../../../src/cli/audit/text.js'
 import {AUDIT_CODES, type AuditCode} from '../../../src/domain/audit/codes.js'
-import {parseIgnoreRule} from '../../../src/domain/audit/ignore.js'
-import {auditReport, type AuditOptions, type GuestAudit} from '../../../src/domain/audit/report.js'
+import {parseIgnoreRule, ruleFor} from '../../../src/domain/audit/ignore.js'
+import {auditFaults, auditReport, type AuditOptions, type GuestAudit} from '../../../src/domain/audit/report.js'
 import {markOf} from '../../../src/domain/backup/autopilot-mark.js'
 import {readBackupLog} from '../../../src/domain/backup/log.js'
 import {fail} from '../../../src/domain/failure.js'
@@ -428,6 +428,22 @@ describe('the rules of the backup audit', () => {
       const {guests, ignored} = audit({...noJob, guests: [{}, {name: 'db'}], options: {ignore}})
       expect(guests.map(({state}) => state)).to.deep.equal(states)
       expect(ignored).to.have.length(states.includes('ok') ? 1 : 0)
+    })
+  }
+
+  const badBackups: Record<string, (age: number) => Case> = {
+    'backup-damaged': (age) => ({backups: [backup(age, {verified: false})]}),
+    'older-backup-damaged': (age) => ({backups: [backup(1), backup(age, {verified: false})]}),
+    'test-failed': (age) => ({backups: [backup(age)], options: {tests: [{...failedTest, backup: backup(age)}]}}),
+  }
+  for (const [code, caseOf] of Object.entries(badBackups)) {
+    it(`ignoring ${code} for one backup does not hide a later one`, () => {
+      const {options, ...scenario} = caseOf(10)
+      const ignore = auditFaults(auditFacts(scenario), options).map((fault) => ruleFor(fault))
+      const codes = (found: Case) =>
+        audit({...found, options: {...found.options, ignore}}).findings.map((finding) => finding.code)
+      expect(codes(caseOf(10))).to.deep.equal([])
+      expect(codes(caseOf(5))).to.deep.equal([code])
     })
   }
 

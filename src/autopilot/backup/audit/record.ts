@@ -93,10 +93,10 @@ function undecidedJobs({nodes}: AuditFacts, faults: readonly Fault[]): Set<strin
 }
 
 function recordedFaults({audit}: StoredFinding, {guests}: AuditFacts): Fault[] {
-  return (audit?.faults ?? []).flatMap(({code, paths, reason, severity, vmid}) => {
+  return (audit?.faults ?? []).flatMap(({code, paths, reason, severity, vmid, volume}) => {
     const guest = guests.find((candidate) => candidate.vmid === vmid)
     const isDeleted = vmid !== undefined && guest === undefined
-    return isDeleted ? [] : {code, reason, severity, ...defined({guest, paths, job: audit?.job})}
+    return isDeleted ? [] : {code, reason, severity, ...defined({guest, paths, volume, job: audit?.job})}
   })
 }
 
@@ -145,7 +145,8 @@ function draftOf(autopilot: Autopilot, subject: string, faults: readonly Fault[]
   }
 }
 
-function auditedFault(autopilot: Autopilot, {code, guest, isNew, job, paths, reason, severity}: Fault): AuditedFault {
+function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
+  const {code, guest, isNew, job, paths, reason, severity, volume} = fault
   const service = guest && serviceOfGuest(autopilot, guest)
   const stopsJob = severity === 'problem' && (job !== undefined || NO_JOB.has(code))
   return {
@@ -153,7 +154,7 @@ function auditedFault(autopilot: Autopilot, {code, guest, isNew, job, paths, rea
     reason,
     severity,
     stopsBackups: stopsJob && service !== undefined && !makesBackups(autopilot, service),
-    ...defined({isNew, paths, vmid: guest?.vmid, service: service?.name}),
+    ...defined({isNew, paths, volume, vmid: guest?.vmid, service: service?.name}),
   }
 }
 

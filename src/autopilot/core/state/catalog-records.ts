@@ -222,7 +222,7 @@ export interface AuditDetails {
 }
 
 /** The part of an audit finding that concerns one guest, or a job as a whole. */
-export interface AuditedFault extends Pick<Fault, 'code' | 'isNew' | 'paths' | 'reason' | 'severity'> {
+export interface AuditedFault extends Pick<Fault, 'code' | 'isNew' | 'paths' | 'reason' | 'severity' | 'volume'> {
   readonly vmid?: number
   readonly service?: string
   /** True if the service gets no new backups because of this fault. */

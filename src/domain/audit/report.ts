@@ -28,6 +28,9 @@ const RULES = [
   notificationFaults,
 ]
 
+/** The signs of one bad backup. Each explains the ones after it. */
+const SIGNS_OF_DAMAGE: readonly AuditCode[] = ['backup-damaged', 'test-failed', 'backup-shrank']
+
 export interface AuditOptions {
   readonly ignore?: readonly IgnoreRule[]
   /** A limit for the age of each guest's newest backup, in addition to the schedules. */
@@ -80,16 +83,20 @@ export function auditReport(facts: AuditFacts, options: AuditOptions = {}): Audi
   const {ignore = [], tests = []} = options
   const faults = auditFaults(facts, options)
   const isSilenced = (fault: Fault) => isIgnored(ignore, fault)
-  const findings = findingsOf(
-    faults.filter((fault) => !isSilenced(fault)),
-    facts.guests,
-  )
+  const findings = findingsOf(withoutConsequences(faults.filter((fault) => !isSilenced(fault))), facts.guests)
   return {
     guests: facts.audited.map((subject) => rowOf(subject, findings, facts, tests)),
     findings,
     ignored: findingsOf(faults.filter(isSilenced), facts.guests),
     skipped: facts.skipped,
   }
+}
+
+/** Keeps one fault for each bad backup. */
+function withoutConsequences(faults: readonly Fault[]): Fault[] {
+  const signs = faults.filter(({code}) => SIGNS_OF_DAMAGE.includes(code))
+  const rank = ({code}: Fault) => SIGNS_OF_DAMAGE.indexOf(code)
+  return faults.filter((fault) => !signs.some((other) => other.volume === fault.volume && rank(other) < rank(fault)))
 }
 
 function faultsOf(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number | undefined): Fault[] {

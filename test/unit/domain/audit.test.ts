@@ -405,6 +405,17 @@ describe('the rules of the backup audit', () => {
     expect(findings[0]?.advice).to.contain('pct unlock')
   })
 
+  it('reports one bad backup once, and another one separately', () => {
+    const codes = (verified: boolean, test: RecordedTest) => {
+      const backups = [backup(10, {sizeBytes: 1, verified}), backup(34, {sizeBytes: 1000})]
+      return audit({backups, options: {tests: [test]}}).findings.map(({code}) => code)
+    }
+
+    expect(codes(false, failedTest)).to.deep.equal(['backup-damaged'])
+    expect(codes(true, failedTest)).to.deep.equal(['test-failed'])
+    expect(codes(false, {...failedTest, backup: backup(34)})).to.deep.equal(['backup-damaged', 'test-failed'])
+  })
+
   it('does not suggest adding a physical disk to the backup', () => {
     const {findings} = audit({config: {...CONFIG, scsi1: '/dev/disk/by-id/ata-WD80,backup=0,size=8T'}})
     expect(findings.map(({code}) => code)).to.deep.equal(['disk-excluded'])

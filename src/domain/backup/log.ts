@@ -52,7 +52,7 @@ export function readBackupLog(lines: readonly string[]): BackupLog {
   let errorLines: readonly string[] | undefined
   for (const line of lines) {
     if (line.startsWith(COMMAND_LINE)) options ??= optionsOf(line.slice(COMMAND_LINE.length))
-    if (COMPLAINT.test(line)) complaint ??= line.replace(/^INFO: /, '').trim()
+    if (COMPLAINT.test(line)) complaint ??= line.replace(/^(?:INFO|ERROR): /, '').trim()
     if (/^INFO: trying to get global lock - waiting/.test(line)) waiting = true
     else if (/^INFO: got global lock|^INFO: starting new backup job/.test(line)) waiting = false
     const started = /^INFO: Starting Backup of VM (\d+)/.exec(line)

@@ -416,6 +416,16 @@ describe('the rules of the backup audit', () => {
     expect(codes(false, {...failedTest, backup: backup(34)})).to.deep.equal(['backup-damaged', 'test-failed'])
   })
 
+  it('quotes an error of rsync once', () => {
+    const log = logOf(
+      started(100),
+      'ERROR: rsync: read errors',
+      "ERROR: Backup of VM 100 failed - command 'rsync --stats' failed: exit code 23",
+    )
+    const {findings} = audit({runs: [task(10, {...jobErrors, log})], backups: [backup(34)]})
+    expect(findings[0]?.reason).to.match(/nightly failed: rsync: read errors; rsync failed: exit code 23$/)
+  })
+
   it('does not suggest adding a physical disk to the backup', () => {
     const {findings} = audit({config: {...CONFIG, scsi1: '/dev/disk/by-id/ata-WD80,backup=0,size=8T'}})
     expect(findings.map(({code}) => code)).to.deep.equal(['disk-excluded'])

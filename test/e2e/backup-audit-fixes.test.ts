@@ -393,6 +393,14 @@ describe('backup audit', () => {
     })
   }
 
+  it('backup list does not say "no backups" while the backup storage is disabled', async () => {
+    await load()
+    await send('PUT', '/storage/nas', {disable: '1'})
+    const {exitCode, stderr} = await cluster.run(['proxmox', 'backup', 'list'])
+    expect(exitCode).to.equal(9)
+    expect(stderr).to.contain('storage nas is disabled')
+  })
+
   it('needs only the API of Proxmox VE 7.4', async () => {
     await load({job: {'notification-mode': 'auto', mailto: 'admin@homelab.test'}})
     await fault({

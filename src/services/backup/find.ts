@@ -22,6 +22,7 @@ import type {NodeStorage} from '../../domain/storage/storage.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {BackupRepository, type BackupVolume} from '../../repositories/storage/backups.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
@@ -89,6 +90,12 @@ export class BackupInventoryService extends Service {
     ] as const).andThen(
       ([resources, permissions]) => new ResultAsync(this.collect(resources, places, owners, {permissions, signal})),
     )
+  }
+
+  /** The names of the disabled backup storages, which the other lists leave out. Empty if they cannot be read. */
+  async disabledStorages(): Promise<string[]> {
+    const storages = await this.pve.repository(StorageRepository).list().unwrapOr([])
+    return storages.filter(({content, enabled}) => !enabled && content.includes('backup')).map(({storage}) => storage)
   }
 
   /** Lists all backups of the cluster. It never fails: a storage that cannot be listed is in `unseen`. */

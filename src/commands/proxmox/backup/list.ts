@@ -62,7 +62,11 @@ export default class BackupList extends BaseCommand<Backup[]> {
       await this.warning(
         'sizes, notes and other details are hidden: they need VM.Backup on the guest and Datastore.AllocateSpace on the storage',
       )
-    const isInconclusive = chosen.length === 0 && unseen.length > 0
+    // A disabled storage is usually out of use, so it is only worth a word if it may hold the only backups.
+    const disabled = backups.length === 0 && flags.storage === undefined ? await inventory.disabledStorages() : []
+    for (const storage of disabled)
+      await this.warning(`storage ${storage} is disabled, so its backups cannot be listed`)
+    const isInconclusive = chosen.length === 0 && unseen.length + disabled.length > 0
     if (isInconclusive) this.endWith(EXIT_CODES.partial)
     return this.present<Backup[], Backup>(chosen, {
       columns: backupColumns,

@@ -448,7 +448,7 @@ const RULES: readonly Rule[] = [
     pattern: /error before or during data restore/,
     kind: 'task-failed',
     reason: 'restore-incomplete',
-    hint: 'The guest is only partly restored. Delete it and restore again',
+    hint: 'The task log shows the reason',
   },
   {
     pattern: /lxc-usernsexec .{0,200} tar xpf /,

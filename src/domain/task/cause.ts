@@ -114,7 +114,7 @@ const CAUSES = dictionary<Entry>({
     next: show,
   },
   'wrong-backup': {cause: 'The backup is of the other guest type.'},
-  'restore-incomplete': {cause: 'The restore was interrupted and left an incomplete guest.', next: show},
+  'restore-incomplete': {cause: 'The restore task ended before it had written all disks.', next: show},
   'archive-unreadable': {cause: 'The archive could not be unpacked: it is damaged, or has the wrong extension.'},
   'root-only': {cause: 'Only root@pam with a password may do this, not an API token.'},
   'program-failed': {cause: 'A program on the node failed; see its messages above.', next: LOG},

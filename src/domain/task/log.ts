@@ -40,6 +40,18 @@ export function relevantLogLines(log: readonly string[], failed: boolean): LogLi
   return shortened(failed && !said ? withContext(log, lines) : lines)
 }
 
+/** Matches what the programs that read a backup print when they fail. zstd starts with the name of its input. */
+const READER_ERROR = /^(?:Error|gzip|lzop|restore failed|tar|vma|zstd): | : \w+ error \(\d+\) : /
+const READER_REMARK = /\b(?:ignoring|time stamp|warning)\b/i
+
+/**
+ * Returns the line of a restore's log that says why the backup could not be unpacked. The first error is the cause, and
+ * later ones follow from it.
+ */
+export function restoreErrorIn(log: readonly string[]): string | undefined {
+  return log.find((text) => READER_ERROR.test(text) && !READER_REMARK.test(text))?.trim()
+}
+
 export function warningsIn(log: readonly string[]): string[] {
   return relevantLogLines(log, false).flatMap(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1] ?? [])
 }

@@ -2,7 +2,7 @@ import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {causeOf, type TaskCause} from '../../domain/task/cause.js'
-import {guestOfLine, relevantLogLines, warningsIn, type LogLine} from '../../domain/task/log.js'
+import {guestOfLine, relevantLogLines, restoreErrorIn, warningsIn, type LogLine} from '../../domain/task/log.js'
 import type {TaskReport, TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {classifyTaskExit} from '../../repositories/failure-from-request.js'
@@ -15,6 +15,7 @@ const LOG_LINES_ON_FAILURE = 10
  */
 const VAGUE: ReadonlySet<string> = new Set(['program-failed', 'qemu-start-failed'])
 const GENERIC_REASONS: ReadonlySet<string> = new Set([...VAGUE, 'see-log', 'task-failed'])
+const RESTORE_TASKS: ReadonlySet<string> = new Set(['qmrestore', 'vzrestore'])
 
 /** The current state of the guest of a task. */
 export type AffectedGuest = Pick<Guest, 'lock' | 'name' | 'node' | 'status' | 'type' | 'vmid'>
@@ -36,15 +37,25 @@ export function taskFailure(
         .map(({text}) => classifyTaskExit(text))
         .find(({details}) => !GENERIC_REASONS.has(details.reason))
     : undefined
-  const {details, hint, kind} = inLog ?? exit
+  const {details, kind} = inLog ?? exit
   const {node = '', type: taskType = ''} = parseUpid(upid) ?? {}
   const cause = inLog && causeOf({reason: details.reason, details, upid, node, taskType})?.cause
-  return failure(kind, `${what} failed: ${cause === undefined ? said : `${asClause(cause)} (${said})`}`, {
-    hint: [hint, `For the full log: homelab proxmox task log ${shellWord(upid)}`].filter(Boolean).join('. '),
+  const summary = cause === undefined ? said : `${asClause(cause)} (${said})`
+  // The exit status of a restore often has only a long command line and its exit code.
+  const isVague = GENERIC_REASONS.has(exit.details.reason) || exit.details.reason === 'archive-unreadable'
+  const quoted = RESTORE_TASKS.has(taskType) && isVague ? restoreErrorIn(log) : undefined
+  const {hint} = quoted === undefined ? (inLog ?? exit) : classifyTaskExit(quoted)
+  return failure(kind, `${what} failed: ${quoted ?? summary}`, {
+    hint: [hint, fullLogHint(upid)].filter(Boolean).join('. '),
     upid,
     taskLog: log.slice(-LOG_LINES_ON_FAILURE),
     details: {...details, exitStatus, durationSeconds},
   })
+}
+
+/** The sentence of a hint that names the command to read a task's log. */
+export function fullLogHint(upid: string): string {
+  return `For the full log: homelab proxmox task log ${shellWord(upid)}`
 }
 
 /** Adds the warnings in the log to the report. */

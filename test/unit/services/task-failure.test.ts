@@ -24,6 +24,21 @@ describe('the failure of a task', () => {
     expect(failed.details).to.include({reason: 'local-cdrom', exitStatus: 'migration aborted'})
   })
 
+  for (const cause of [
+    "/*stdin*\\ : Decoding error (36) : Restored data doesn't match checksum",
+    'gzip: stdin: unexpected end of file',
+    'Error: error extracting archive - reading file "/data/.chunks/ab" failed: No such file or directory (os error 2)',
+  ]) {
+    it(`a failed restore quotes the first error of its log: ${cause}`, () => {
+      const upid = 'UPID:pve1:00005A3F:000B574D:6B0178DD:vzrestore:100:root@pam:'
+      const exitStatus = "unable to restore CT 100 - command 'lxc-usernsexec -m u:0 -- tar xpf - ' failed: exit code 2"
+      const log = ['tar: Ignoring unknown extended header keyword', cause, 'tar: Unexpected EOF in archive']
+      const failed = taskFailure('restore', {upid, outcome: 'failed', exitStatus, durationSeconds: 2}, log)
+      expect(failed.message).to.equal(`restore failed: ${cause}`)
+      expect(failed.hint).to.match(/^For the full log/)
+    })
+  }
+
   it('an unrecognized task failure includes the last log lines', () => {
     const failed = failureOf('it broke', 'one', 'two')
     expect(failed.message).to.equal('migration of web failed: it broke')

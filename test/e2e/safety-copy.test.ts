@@ -14,6 +14,15 @@ for (const storage of ['nas', 'pbs'] as const) {
       storages.put('nas', {...nas, config: {...config, 'prune-backups': 'keep-last=1'}})
       const server = {storage: 'pbs', type: 'pbs', content: 'backup', server: '192.0.2.9', datastore: 'main', shared: 1}
       storages.put('pbs', {...nas, storage: 'pbs', type: 'pbs', config: {...server, 'prune-backups': 'keep-last=1'}})
+      // The safety copy goes to a backup server only if no other storage takes it.
+      for (const [key, other] of storages.entries()) {
+        if (other.storage === storage) continue
+        const content = String(other.config['content'])
+          .split(',')
+          .filter((type) => type !== 'backup')
+          .join(',')
+        storages.put(key, {...other, config: {...other.config, content}})
+      }
     })
 
     afterEach(() => cluster.stop())

@@ -21,6 +21,7 @@ import {allowingMismatch, otherGuestWarning, refusalInPlace, replacedVolumes} fr
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {targetFor, withRoute} from './routed-plan.js'
+import {SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
@@ -167,12 +168,15 @@ export class RestorePreparation extends Service {
     const lack = await this.reach.unmetRequirement(node, plan.reach)
     const isOwn = isBackupOf(target.type, read.value, saved.values, backup.time)
     const mismatch = isOwn ? [] : [otherGuestWarning(target, haveSameUid(read.value, saved.values) === false)]
+    const safetyStorage = request.safetyCopy
+      ? await this.pve.service(SafetyCopies).separateStorage(target, read.value, backup)
+      : undefined
     return ok({
       ...base,
       plan: allowingMismatch(plan, read.value),
       node,
       target,
-      ...defined({targetUid: uidOf(read.value)}),
+      ...defined({targetUid: uidOf(read.value), safetyStorage}),
       running,
       warnings: [
         ...mismatch,

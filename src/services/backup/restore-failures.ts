@@ -5,11 +5,14 @@ import {guestLabel, guestNoun, topicOf, type Guest, type GuestType} from '../../
 import {shellWord} from '../../domain/text/shell-words.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
+import {fullLogHint} from '../task/causes.js'
 import type {BackupMade} from './verify.js'
 
 /** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
-export function wasRefused({message}: Failure): boolean {
-  return /only root can set|Permission check failed|backup belongs to another guest/.test(message)
+export function wasRefused({details, message}: Failure): boolean {
+  // The message may quote a line of the log, which can contain file names from the backup.
+  const said = String(details?.['exitStatus'] ?? message)
+  return /only root can set|Permission check failed|backup belongs to another guest/.test(said)
 }
 
 /**
@@ -56,7 +59,8 @@ export function withStartHint(failed: Failure, {type, vmid}: Guest): Failure {
 }
 
 /**
- * Turns the failure of a restore task into `rolled-back` or `rollback-failed`.
+ * Turns the failure of a restore task into `rolled-back` or `rollback-failed`. The hints of that failure are dropped,
+ * because they describe the state before the rollback.
  * @param rollback the state of the guest, such as `is unchanged`, or why the rollback failed
  */
 export async function afterRollback(
@@ -65,27 +69,46 @@ export async function afterRollback(
   rollback: Result<string, Failure>,
   target: Guest,
   copy: BackupMade,
+  wasRunning: boolean,
 ): Promise<Failure> {
   const {node, type, vmid} = target
   const details = {...failed.details, vmid, node, safetyCopy: copy.volume}
+  const log = failed.upid === undefined ? [] : [fullLogHint(failed.upid)]
   if (rollback.isOk()) {
-    const cleanUp = `To delete the safety copy: homelab proxmox backup delete ${shellWord(copy.volume)}`
-    const hint = [failed.hint, cleanUp].filter(Boolean).join('. ')
+    const hint = [...log, `To choose another backup: homelab proxmox backup list ${vmid}`].join('. ')
     const message = `${failed.message}; ${guestLabel(target)} ${rollback.value}`
-    return {...failed, kind: 'rolled-back', message, hint, details}
+    return withKeptCopy({...failed, kind: 'rolled-back', message, hint, details}, copy)
   }
 
   const message = `${failed.message}; the rollback failed too: ${rollback.error.message}`
-  const stuck: Failure = {...failed, kind: 'rollback-failed', message, details}
+  const stuck: Failure = {...failed, kind: 'rollback-failed', message, hint: log.join('. '), details}
   if (isTaskStillRunning(rollback.error)) return {...rollback.error, kind: stuck.kind, message, details}
-  return withSafetyCopyHint(await withLeftovers(pve, stuck, type, node, vmid), copy)
+  // The guest is intact, and only its start failed.
+  if (rollback.error.details?.['restored'] === true) return withKeptCopy(withStartHint(stuck, target), copy)
+  return withSafetyCopyHint(await withLeftovers(pve, stuck, type, node, vmid), copy, wasRunning)
 }
 
-/** Adds the command that restores the safety copy to a failure. */
-export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined): Failure {
+/**
+ * Names the safety copy of a guest that is intact. It does not advise deleting the copy, which may be the only backup
+ * that can be read.
+ */
+export function withKeptCopy(failed: Failure, copy: BackupMade | undefined): Failure {
+  if (copy === undefined) return failed
+  return {
+    ...failed,
+    hint: [failed.hint, `The safety copy is kept: ${copy.volume}`].filter(Boolean).join('. '),
+    details: {...failed.details, safetyCopy: copy.volume},
+  }
+}
+
+/**
+ * Adds the command that restores the safety copy to a failure.
+ * @param starts whether that command also starts the guest
+ */
+export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined, starts = false): Failure {
   if (copy === undefined) return failed
   const how = failed.details?.['leftBehind'] === false ? `--vmid ${copy.vmid}` : '--in-place --no-safety-copy'
-  const back = `To restore the previous state: homelab proxmox backup restore ${shellWord(copy.volume)} ${how}`
+  const back = `To restore the previous state: homelab proxmox backup restore ${shellWord(copy.volume)} ${how}${starts ? ' --start' : ''}`
   return {
     ...failed,
     hint: [failed.hint, back].filter(Boolean).join('. '),

@@ -62,6 +62,8 @@ export interface PreparedRestore {
   readonly target?: Guest
   /** Its uid at the time of the plan. */
   readonly targetUid?: string
+  /** The storage of the safety copy, if it is not that of the backup. */
+  readonly safetyStorage?: string
   readonly running: boolean
   readonly resources: ClusterResources
   readonly warnings: readonly string[]

@@ -7,7 +7,8 @@ import type {RestoredGuest} from './restore.js'
 import type {PreparedRestore} from './restore-request.js'
 
 /** The steps of a restore. */
-export function restoreSteps({backup, node, plan, request, route, running, target, type}: PreparedRestore): string {
+export function restoreSteps(prepared: PreparedRestore): string {
+  const {backup, node, plan, request, route, running, safetyStorage = backup.storage, target, type} = prepared
   const {safetyCopy, start = target !== undefined && running, vmid} = request
   const source = `${backup.volume} (${utcText(backup.time)})`
   const label = vmid === undefined ? `${plan.name} with a free VMID` : guestLabel({name: plan.name, type, vmid})
@@ -16,7 +17,7 @@ export function restoreSteps({backup, node, plan, request, route, running, targe
       ? [`restore ${label} on ${node} from ${source}`]
       : [
           ...(running ? [`stop ${guestLabel(target)} on ${node}`] : []),
-          ...(safetyCopy ? [`make a safety copy on ${backup.storage}`] : []),
+          ...(safetyCopy ? [`make a safety copy on ${safetyStorage}`] : []),
           `overwrite ${guestLabel(target)} with ${source}; its current disks and snapshots are lost`,
         ]),
     ...(route.via === 'ssh' ? rootSteps(node, route.nodeAccess) : []),

@@ -1,6 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {shellWord} from '../../domain/text/shell-words.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest, type GuestType, type GuestOnNode} from '../../domain/guest.js'
 import {restoreDifferences, type Difference} from '../../domain/backup/differences.js'
@@ -21,10 +20,17 @@ import {TaskService} from '../task/tasks.js'
 import {RestorePreparation} from './plan-restore.js'
 import type {PreparedRestore, RestoreRequest} from './restore-request.js'
 import {RestoreCompletion} from './complete-restore.js'
-import {afterRollback, withStartHint, wasRefused, withSafetyCopyHint, withLeftovers} from './restore-failures.js'
+import {
+  afterRollback,
+  wasRefused,
+  withKeptCopy,
+  withLeftovers,
+  withSafetyCopyHint,
+  withStartHint,
+} from './restore-failures.js'
 import {restoreArgv} from './restore-route.js'
 import {startAsRoot} from './root-restore.js'
-import {SafetyCopies} from './safety-copy.js'
+import {SafetyCopies, sharedDataWarnings} from './safety-copy.js'
 import {Service} from '../service.js'
 import {uidOf} from '../../domain/guest/identity.js'
 import {allowingMismatch} from './in-place.js'
@@ -75,7 +81,8 @@ export class BackupRestoreService extends Service {
     request: RestoreRequest,
   ): ResultAsync<Plan<RestorePreview, RestoredGuest> & {readonly prepared: PreparedRestore}, Failure> {
     return this.preparation.prepare(request).map((prepared) => {
-      const {backup, kind, node, placement, plan, route, target, type, warnings} = prepared
+      const {backup, kind, node, placement, plan, route, target, type} = prepared
+      const warnings = [...prepared.warnings, ...sharedDataWarnings(prepared)]
       const restore = makePlan<RestorePreview, RestoredGuest>({
         preview: {
           kind,
@@ -162,20 +169,20 @@ export class BackupRestoreService extends Service {
       if (stopped.isErr()) return err(stopped.error)
     }
 
-    const safety = request.safetyCopy ? await this.safetyCopies.make(target, backup, waitOptions) : ok(undefined)
+    const safety = request.safetyCopy
+      ? await this.safetyCopies.make(target, backup, waitOptions, prepared.safetyStorage)
+      : ok(undefined)
     if (safety.isErr()) return err(await this.restartAfterFailure(safety.error, target, running, waitOptions))
     const copy = safety.value
     if (waitOptions.signal?.aborted === true) {
-      const hint = copy && `To delete the safety copy: homelab proxmox backup delete ${shellWord(copy.volume)}`
-      const failed = failure('interrupted', 'interrupted; nothing was restored', defined({hint}))
+      const failed = withKeptCopy(failure('interrupted', 'interrupted; nothing was restored'), copy)
       return err(await this.restartAfterFailure(failed, target, running, waitOptions))
     }
 
     const sent = await this.send(await this.withLateUid(prepared, target), target.vmid, waitOptions)
     if (sent.isErr()) {
-      const untouched = sent.error.kind !== 'outcome-unknown'
-      const failed = withSafetyCopyHint(sent.error, copy)
-      return err(untouched ? await this.restartAfterFailure(failed, target, running, waitOptions) : failed)
+      if (sent.error.kind === 'outcome-unknown') return err(withSafetyCopyHint(sent.error, copy))
+      return err(await this.restartAfterFailure(withKeptCopy(sent.error, copy), target, running, waitOptions))
     }
 
     const what = `restore of ${guestLabel(target)}`
@@ -183,13 +190,13 @@ export class BackupRestoreService extends Service {
     const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
     const start = request.start ?? running
     if (ended.isErr() && start && isTaskStillRunning(ended.error))
-      return err(withSafetyCopyHint(withStartHint(ended.error, target), copy))
+      return err(withKeptCopy(withStartHint(ended.error, target), copy))
     if (ended.isErr() && wasRefused(ended.error))
-      return err(await this.restartAfterFailure(withSafetyCopyHint(ended.error, copy), target, running, waitOptions))
+      return err(await this.restartAfterFailure(withKeptCopy(ended.error, copy), target, running, waitOptions))
     // Without an exit status, the task may still be writing to the disks.
     if (ended.isErr() && copy !== undefined && ended.error.details?.['exitStatus'] !== undefined) {
       const undone = await this.rollBack(prepared, target, copy, uninterruptible(waitOptions, this.clock))
-      return err(await afterRollback(this.pve, ended.error, undone, target, copy))
+      return err(await afterRollback(this.pve, ended.error, undone, target, copy, running))
     }
 
     if (ended.isErr())
@@ -227,7 +234,9 @@ export class BackupRestoreService extends Service {
     // its snapshots.
     if (type === 'lxc' && left.isOk() && left.value['lock'] === undefined) {
       const started = running ? await this.power.power('start', target, {}, waitOptions) : ok()
-      return started.map(() => `is unchanged${again}`)
+      return started
+        .map(() => `is unchanged${again}`)
+        .mapErr((failed) => ({...failed, details: {...failed.details, restored: true}}))
     }
 
     const isGone = left.isErr() && left.error.kind === 'not-found'

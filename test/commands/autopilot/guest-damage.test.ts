@@ -47,14 +47,19 @@ describe('damage to guest backups', () => {
 
   it('rolls back an in-place restore of a damaged backup, and leaves no unfinished restore', async () => {
     const [{id}] = await run('backup list')
-    await run('backup run')
-    // The safety copy would inherit a lost chunk of the newest snapshot.
-    const volumes = cluster.simulator.world.store.of('volumes')
-    const [key] = [...volumes.entries()].find(([, {volid}]) => volid === id)!
-    volumes.update(key, {damage: 'bit-flip'})
+    await cluster.simulator.faults.add({kind: 'backup-damage', vmid: 201, storage: 'pbs', damage: 'bit-flip'})
     const {error} = await run(`backup restore proxy --backup ${id} --in-place --yes`, 11)
     expect(error.message).to.contain('was restored from its safety copy and is running again')
     await run('backup run')
+  })
+
+  it('warns in the plan if the safety copy can only go to the backup server', async () => {
+    const plan = async () => JSON.stringify(await run('backup restore proxy --in-place --dry-run'))
+    expect(await plan()).not.to.contain('Test the backup first')
+    const guests = cluster.simulator.world.store.of('guests')
+    const {config} = guests.get(201)!
+    guests.update(201, {config: {...config, rootfs: String(config['rootfs']).replace(/size=\w+/, 'size=900T')}})
+    expect(await plan()).to.contain('Test the backup first: homelab proxmox backup test pbs:backup/ct/201/')
   })
 
   it('restores the newest snapshot, even if only an older one is verified', async () => {

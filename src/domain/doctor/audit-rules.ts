@@ -20,9 +20,8 @@ export function auditFindings(
     if (checkOf(code) !== check) return []
     // The server's error follows the colon. It is printed in parentheses.
     const [message = reason, ...cause] = reason.split(': ')
-    return [
-      {code, severity, subject: subject || check, message, ...defined({evidence: cause.join(': ') || advice, fix})},
-    ]
+    const evidence = [cause.join(': '), advice].filter(Boolean).join('. ') || undefined
+    return [{code, severity, subject: subject || check, message, ...defined({evidence, fix})}]
   })
   return check === 'backups' ? [...found, ...skippedFindings(skipped)] : found
 }

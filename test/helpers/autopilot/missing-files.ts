@@ -94,6 +94,27 @@ export function missingFilesContract(useDestination: (lab: FileLab) => void): vo
     expect(problems.join()).to.contain(at('trip/app.db')).and.contain('--in-place')
   })
 
+  for (const git of ['notes/.git', 'bare'])
+    it(`the Git directory ${git} comes back only as a whole`, async () => {
+      const ref = `${git}/refs/heads/main`
+      for (const name of [`${git}/HEAD`, `${git}/objects/ab/cd`, ref]) lab.write(name, name)
+      await succeeded(lab.backUp())
+      const whole = contentsOf(at(git))
+      for (const name of [ref, 'cat']) remove(name)
+      lab.write(`${git}/packed-refs`, 'newer')
+
+      const {files, problems} = await succeeded(lab.putBack())
+      expect(problems.join()).to.contain(`--path ${at(git)}`)
+      expect((await failed(lab.putBack(ref))).kind).to.equal('refused')
+      expect((await failed(lab.restorePath(ref))).kind).to.equal('refused')
+      expect([files, fs.existsSync(at(ref))]).to.deep.equal([1, false])
+
+      remove(git)
+      fs.mkdirSync(at(git))
+      expect((await succeeded(lab.putBack())).problems).to.deep.equal([])
+      expect(contentsOf(at(git))).to.deep.equal(whole)
+    })
+
   it('a file whose name is not UTF-8 comes back', async () => {
     const file = Buffer.from(at('trip/caf\u00E9'), 'latin1')
     fs.writeFileSync(file, 'old')

@@ -17,6 +17,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import {unpackingProgram} from '../../core/programs/tar.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {checkOutsideGit} from './in-place/git.js'
 import {findMissing, missingText, restoreMissing} from './in-place/missing.js'
 import {withPreview} from './in-place/preview.js'
 import {reportOf, type Outcome, type Report} from './in-place/report.js'
@@ -172,7 +173,8 @@ function checkRequest(context: Context, request: RestoreRequest): Async<void> {
   })
 }
 
-function checkInPlace(context: Context, {backup, isNamed, missing, part}: RestoreRequest): Async<void> {
+function checkInPlace(context: Context, request: RestoreRequest): Async<void> {
+  const {backup, isNamed, missing, part, undo} = request
   const {autopilot, files, service} = context
   const {programs} = autopilot
   return safeTry(async function* () {
@@ -183,7 +185,11 @@ function checkInPlace(context: Context, {backup, isNamed, missing, part}: Restor
     if (chosen.length > 0) {
       const hint = `To restore all of ${service.name}, use --in-place without --path`
       const current = yield* rootsOf(context).mapErr((failed) => ({...failed, hint}))
-      for (const file of chosen) if (file !== '/') yield* checkPart(context, file, [...current.keys()])
+      for (const file of chosen) {
+        if (file === '/') continue
+        yield* checkPart(context, file, [...current.keys()])
+        if (undo === undefined) yield* checkOutsideGit(context, backup, file, current)
+      }
     }
 
     const {from, id, isUnauthenticated} = backup

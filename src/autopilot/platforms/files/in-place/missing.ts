@@ -16,6 +16,7 @@ import type {Backup, FileEntry} from '../../../core/state/catalog-records.js'
 import {listFiles, partOf} from '../restore-part.js'
 import {setAttributes} from './attributes.js'
 import {readContents, withSource, type BackupSource} from './contents.js'
+import {gitProblem, occupiedGitDirectories} from './git.js'
 import {queryScript, quote} from './host.js'
 import {hasSizeAndTime, isGarbled, nameLines, treeOfList} from './listed.js'
 import type {Placement} from './roots.js'
@@ -152,15 +153,23 @@ function findGaps(context: Context, request: Request, contents: Tree): Async<Gap
     const known = new Set(pathsOf(components).flatMap((path) => pathOf(path) ?? []))
     const journaled = [...tree.keys(), ...found.extras].flatMap((path) => databaseOf(path) ?? [])
     const allDatabases = new Set([...known, ...journaled.filter((path) => tree.get(path)?.type === 'file')])
+    const gitDirectories = occupiedGitDirectories(tree, found.extras)
+    const incompleteGit = new Set<ByteString>()
     const wanted = new Set<ByteString>()
     const databases = new Set<ByteString>()
     const obstacles = new Set<ByteString>()
     const parents = new Set(Array.from(tree.keys(), (path) => parentOf(path)))
     let differing = 0
-    for (const [path, {state}] of tree) {
+    for (const [path, {state, type}] of tree) {
       if (state === 'same' || innermost(storedPath(path, site.roots), selection) === undefined) continue
       // A directory with contents comes back only if some of them do.
       if (parents.has(path)) continue
+      const gitDirectory = innermost(path, gitDirectories)
+      if (gitDirectory !== undefined) {
+        if (state === 'missing' && type !== 'directory') incompleteGit.add(gitDirectory)
+        continue
+      }
+
       const database = innermost(databaseOf(path) ?? path, allDatabases)
       if (state === 'different') {
         if (database === undefined) differing++
@@ -178,6 +187,9 @@ function findGaps(context: Context, request: Request, contents: Tree): Async<Gap
     const blocked = [...obstacles].map(
       (path) => `cannot put back the files in ${quotedPath(toText(path))}: it is no longer a readable folder`,
     )
+    const repositories = [...incompleteGit].map((path) =>
+      gitProblem(toText(storedPath(path, site.roots)), site.service, request.backup),
+    )
     return ok({
       site,
       placement,
@@ -185,7 +197,7 @@ function findGaps(context: Context, request: Request, contents: Tree): Async<Gap
       wanted,
       differing,
       databases: [...databases],
-      problems: [...skipped, ...blocked],
+      problems: [...skipped, ...blocked, ...repositories],
     })
   })
 }

@@ -207,11 +207,11 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
 
   private request(
     service: ServiceSettings,
-    {as, from: backup, inPlace, missing, part, recovery, target, undo}: RestoreJob,
+    {allowsOtherDisk, as, from: backup, inPlace, missing, part, recovery, target, undo}: RestoreJob,
     flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
   ): RestoreRequest {
     const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
-    return {backup, open, inPlace, ...defined({as, missing, part, recovery, target, undo}), ...flags}
+    return {backup, open, inPlace, ...defined({allowsOtherDisk, as, missing, part, recovery, target, undo}), ...flags}
   }
 
   private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {

@@ -65,6 +65,7 @@ export interface RestoreCommand extends BackupCommand {
     readonly to?: string | undefined
     readonly path?: string | undefined
     readonly as?: string | undefined
+    readonly 'allow-other-disk'?: boolean | undefined
     readonly yes: boolean
     readonly 'dry-run': boolean
   }

@@ -75,12 +75,12 @@ export async function putBackMissing(context: RestoreCommand): Promise<object> {
 
 /** Plans to put back the missing files at or below an absolute path. Returns the failures of `RestoreRuns.preview`. */
 export function planMissing(
-  {autopilot, service}: Pick<RestoreCommand, 'autopilot' | 'service'>,
+  {autopilot, flags, service}: Partial<RestoreCommand> & Pick<RestoreCommand, 'autopilot' | 'service'>,
   from: Backup,
   path: string,
   isNamed = false,
 ): Async<Planned> {
-  const order = {from, inPlace: false, missing: [path]}
+  const order = {from, inPlace: false, missing: [path], ...(flags?.['allow-other-disk'] && {allowsOtherDisk: true})}
   const planned = autopilot.part(RestoreRuns).preview(service, order, isNamed)
   return planned.map((plan) => ({order, plan, missing: plan.missing!}))
 }

@@ -11,6 +11,7 @@ const componentSchema = z.object({
   sizeBytes: z.optional(z.int()),
   paths: z.optional(z.array(z.string())),
   identity: text,
+  mountPoint: text,
   uid: text,
   mayBeEmpty: flag,
   rootSettings: z.optional(z.array(z.string())),

@@ -56,6 +56,10 @@ export default class AutopilotRestore extends AutopilotCommand {
       exclusive: ['as', 'to'],
     }),
     path: textFlag('Restore only this file or folder.', 'PATH'),
+    'allow-other-disk': Flags.boolean({
+      description: 'Restore files although the disk that usually holds them is not mounted.',
+      exclusive: ['as', 'to', 'undo'],
+    }),
     undo: undoFlag,
     ...backupFlags,
     ...dryRunFlag,
@@ -78,7 +82,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     const backup = await backupToRestore(context, flags.yes || this.format === 'json' ? 'warn' : 'ask')
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
-    return restoreBackup(context, backup, {inPlace: flags['in-place'], ...defined({as: flags.as, target: folder})})
+    const where = defined({allowsOtherDisk: flags['allow-other-disk'] || undefined, as: flags.as, target: folder})
+    return restoreBackup(context, backup, {inPlace: flags['in-place'], ...where})
   }
 
   /** Ends the command with the failure to load the config file. Users often mistake `--file` for `--path`. */

@@ -73,6 +73,8 @@ export interface RestoreTarget {
    * selects the whole backup. Needs the capability `partInPlace`, and `inPlace` must be false.
    */
   readonly missing?: readonly string[]
+  /** True to restore files although the disk that usually holds them is not mounted. */
+  readonly allowsOtherDisk?: boolean
   /** The ID of an earlier in-place restore to undo. If this is set, no backup is read. */
   readonly undo?: string
   /** Set when a guest is restored to a rebuilt cluster after a disaster. `inPlace` must then be false. */

@@ -20,6 +20,8 @@ export interface Component {
    * - Guest disk: the guest's UUID, or its MAC addresses separated by spaces.
    */
   readonly identity?: string
+  /** Path: where its filesystem was mounted. Absent for the root filesystem. */
+  readonly mountPoint?: string
   /** Guest disk: the uid that Proxmox VE has given the guest, since 9.3. */
   readonly uid?: string
   /**

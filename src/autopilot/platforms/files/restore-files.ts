@@ -29,6 +29,7 @@ import type {ServiceFiles} from './kind.js'
 import {tarOfPart} from './restore-part.js'
 import {discardFolder, emptyFolder, unlockFiles} from './temporary.js'
 import {foreignFile, isReplicaAtFault, pipeInto, tryFiles} from './unpack.js'
+import {checkUsualDisks} from './usual-disk.js'
 
 /** The JSON output of a file restore. */
 export interface RestoredFiles extends Report {
@@ -181,6 +182,7 @@ function checkInPlace(context: Context, request: RestoreRequest): Async<void> {
     if (files.checkInPlace !== undefined) yield* await files.checkInPlace(service, programs)
     const roots = await restorableOf(context).unwrapOr([])
     yield* checkDisks(service.host, roots, programs)
+    yield* checkUsualDisks(context, request, roots)
     const chosen = missing ?? (part === undefined ? [] : [part.path])
     if (chosen.length > 0) {
       const hint = `To restore all of ${service.name}, use --in-place without --path`

@@ -7,6 +7,7 @@ import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {disksOf} from './mounts.js'
 import type {Selection} from './selection.js'
+import {locateMounts} from './usual-disk.js'
 
 /**
  * Shell script that prints three records for each path:
@@ -62,6 +63,7 @@ export function rootComponents(
 
     function componentOf(name: string): Component {
       const {identity, isEmptyVolume} = described.get(name) ?? {}
+      const usualDisk = locations.get(name)?.mountPoint
       const target = realPathOf(name)
       const isLink = target !== name && paths.includes(target)
       // Some paths are backed up only because a symbolic link points to them. The user may point the link elsewhere, so
@@ -75,6 +77,7 @@ export function rootComponents(
         name,
         ...(isLink && {paths: [name, target]}),
         ...(identity !== undefined && {identity}),
+        ...(usualDisk !== undefined && {mountPoint: usualDisk}),
         ...((isLinkTarget || isUnused) && {mayBeEmpty: true}),
         ...(disk !== undefined && {
           problem: `no disk is mounted ${onMountPoint}, although /etc/fstab has one`,
@@ -83,6 +86,7 @@ export function rootComponents(
       }
     }
 
+    const locations = yield* locateMounts([...described.keys()], service.host, programs)
     const directories = inner.filter(
       (name) => mountPoints.includes(name) || described.get(name)?.identity !== undefined,
     )

@@ -233,7 +233,7 @@ function topmost(paths: readonly ByteString[]): ByteString[] {
  * Returns the mount points in a mount table. The table is needed to find bind mounts, which a comparison of device
  * numbers can miss.
  */
-function mountPointsIn(table: string): ByteString[] {
+export function mountPointsIn(table: string): ByteString[] {
   const unescape = (_match: string, octal: string): string => String.fromCodePoint(Number.parseInt(octal, 8))
   return table.split('\n').flatMap((line) => line.split(' ')[1]?.replaceAll(/\\([0-7]{3})/g, unescape) ?? [])
 }

@@ -68,7 +68,8 @@ describe('file restorer', () => {
 
   function setUp(payload: Payload, more: Partial<RestoreRequest> = {}, files: Partial<ServiceFiles> = {}) {
     const service: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: [photos], exclude: []}
-    const autopilot = new StubAutopilot({programs: new Programs(process.env)})
+    const catalog = {history: () => undefined, openFindings: () => [], replicas: () => []}
+    const autopilot = new StubAutopilot({catalog, programs: new Programs(process.env)})
     const restorer = fileRestorer(service, {paths: async () => ok([photos]), ...files}, autopilot)
     const request = {
       backup: BACKUP,

@@ -1,0 +1,95 @@
+/** Keeps a restore from writing below the mount point of a disk that is not mounted, also if /etc/fstab lacks it. */
+import {ok, okAsync} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
+import {problemOf} from '../../backup/catalog/verdict.js'
+import {quotedPath} from '../../backup/changes/wording.js'
+import {knownBackups} from '../../backup/lookup.js'
+import type {Async} from '../../core/drivers/payload.js'
+import type {RestoreRequest} from '../../core/drivers/restorer.js'
+import {isWithin, query} from '../../core/programs/paths.js'
+import type {Programs, RemoteHost} from '../../core/programs/program.js'
+import type {Component} from '../../core/settings/component.js'
+import {primaryTarget} from '../../core/settings/target.js'
+import type {Context} from './in-place/steps.js'
+import {mountPointsIn} from './in-place/survey.js'
+import {innermost} from './in-place/tree.js'
+
+/** Prints the real paths, and then the mount table. Entering each path first triggers an automount. */
+const LOCATE = `for path; do (cd -- "$path"); printf '%s\\0' "$(readlink -m -- "$path")"; done 2>/dev/null
+cat /proc/self/mounts 2>/dev/null; printf '\\0'`
+
+interface Location {
+  readonly realPath: string
+  /** Absent on the root filesystem, and if the host has no mount table. */
+  readonly mountPoint: string | undefined
+}
+
+/** Finds the filesystem of each path, which need not exist. Passes on the failures of `Programs.run`. */
+export function locateMounts(
+  paths: readonly string[],
+  host: RemoteHost | undefined,
+  programs: Programs,
+): Async<ReadonlyMap<string, Location>> {
+  return query(LOCATE, ['sh', ...paths], host, programs).map((records) => {
+    const mountPoints = new Set(mountPointsIn(records.at(-1) ?? '').filter((path) => path !== '/'))
+    const entries = paths.map((path, index): [string, Location] => {
+      const realPath = records[index] || path
+      return [path, {realPath, mountPoint: innermost(realPath, mountPoints)}]
+    })
+    return new Map(entries)
+  })
+}
+
+/**
+ * Fails with `refused` if a restore would write to a folder whose filesystem is no longer mounted. The last backup
+ * without a problem tells where it was mounted. A new disk on the same mount point is accepted.
+ * @param roots the current folders of the service; empty if they are unknown
+ */
+export function checkUsualDisks(
+  {autopilot, service}: Context,
+  request: RestoreRequest,
+  roots: readonly string[],
+): Async<void> {
+  const {allowsOtherDisk, backup, missing, part, undo} = request
+  if (allowsOtherDisk || undo !== undefined) return okAsync()
+  const known = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
+  const usual = known.find((other) => problemOf(other) === undefined) ?? backup
+  const chosen = missing ?? [part?.path ?? '/']
+  const isWritten = ({name}: Component): boolean =>
+    (roots.length === 0 || roots.some((root) => isWithin(name, root))) &&
+    chosen.some((path) => isWithin(path, name) || isWithin(name, path))
+  const {components = []} = usual
+  const mounted = components.filter((component) => component.mountPoint !== undefined && isWritten(component))
+  if (mounted.length === 0) return okAsync()
+
+  const names = mounted.map(({name}) => name)
+  return locateMounts(names, service.host, autopilot.programs).andThen((locations) => {
+    for (const {mountPoint: disk = '/', name} of mounted) {
+      const {mountPoint = '/', realPath} = locations.get(name)!
+      if (!isWithin(realPath, disk) || isWithin(mountPoint, disk)) continue
+      return fail('refused', `cannot restore ${quotedPath(name)}: its disk is not mounted on ${quotedPath(disk)}`, {
+        hint: `Mount the disk. If it is gone for good, and the files belong on the filesystem of ${quotedPath(mountPoint)}: ${overrideCommand(service.name, request)}`,
+      })
+    }
+
+    return ok()
+  })
+}
+
+function overrideCommand(service: string, {backup, inPlace, missing, part}: RestoreRequest): string {
+  const command = [
+    'homelab',
+    'autopilot',
+    'restore',
+    service,
+    '--backup',
+    backup.id,
+    ...(inPlace ? ['--in-place'] : []),
+  ]
+  const paths = missing ?? [part?.path ?? '/']
+  const lines = paths.map((path) =>
+    shellLine([...command, ...(path === '/' ? [] : ['--path', path]), '--allow-other-disk']),
+  )
+  return lines.join(' && ')
+}

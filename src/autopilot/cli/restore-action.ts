@@ -13,6 +13,7 @@ import {PageClock} from '../server/dashboard/data/page-clock.js'
 import type {ActionPlan, Alternative, Field} from '../server/dashboard/site.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {knownBackups} from '../backup/lookup.js'
+import {findPart} from '../restore/browse/listing.js'
 import {chooseForRestore} from '../restore/choice.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
@@ -42,12 +43,6 @@ interface TargetChoice extends Pick<ActionPlan, 'effect' | 'fields' | 'hidden' |
   readonly commands: readonly (readonly string[])[]
 }
 
-const IN_PLACE: TargetChoice = {
-  target: {inPlace: true},
-  commands: [['--in-place']],
-  effect: 'The backup replaces the current data.',
-}
-
 /** Plans a restore for the dashboard, as `autopilot restore` does. Fails with `usage` for an invalid selection. */
 export function planRestore(
   autopilot: Autopilot,
@@ -60,10 +55,13 @@ export function planRestore(
   const id = form['backup'] || undefined
   const {capabilities} = autopilot.drivers.source(service)
   return safeTry(async function* () {
-    const choice = inPlace ? IN_PLACE : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
+    const [file] = (inPlace && selectedPaths(form)) || []
+    const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
     const {commands, fields = [], target, ...texts} = choice
     const {backup, problem, skipped} = yield* chooseForRestore(autopilot, service, defined({id}))
-    const order = {...target, from: backup}
+    const part =
+      file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
+    const order = {...target, from: backup, ...defined({part})}
     const plan = yield* autopilot.part(RestoreRuns).preview(service, order, id !== undefined, true)
     const {confirmation, missing, text, warnings} = plan
     const isEmpty = missing?.folders.length === 0
@@ -137,6 +135,19 @@ function backupField(autopilot: Autopilot, service: ServiceSettings, chosen: Bac
       return [id, words.filter(Boolean).join(', ')] as const
     })
   return {name: 'backup', label: 'Backup', value: chosen.id, options}
+}
+
+/** @param file the only file or folder to restore */
+function inPlaceChoice(file: string | undefined): TargetChoice {
+  const target = {inPlace: true}
+  if (file === undefined) return {target, commands: [['--in-place']], effect: 'The backup replaces the current data.'}
+  return {
+    target,
+    commands: [['--in-place', '--path', file]],
+    label: 'Restore this version',
+    effect: 'The backup replaces only this path. The current version is moved aside.',
+    hidden: selectionFields([file]),
+  }
 }
 
 function targetOf(

@@ -2,14 +2,18 @@
 import {askQuestions, type Answers, type Choice} from '../../cli/terminal/questions.js'
 import {asTime} from '../../cli/output/human.js'
 import {counted} from '../../domain/text/lines.js'
+import {formatSize} from '../../domain/text/size.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {searchBackups} from '../backup/lookup.js'
 import type {Autopilot} from '../core/autopilot.js'
+import type {Async} from '../core/drivers/payload.js'
 import type {MissingFiles} from '../core/drivers/restorer.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
-import {chooseAmong} from '../restore/choice.js'
+import {findVersions, type Versions} from '../platforms/files/versions.js'
+import {findPath} from '../restore/browse/listing.js'
+import {chooseAmong, chooseForRestore} from '../restore/choice.js'
 import type {AutopilotCommand} from './command.js'
 import {planMissing} from './missing-files.js'
 
@@ -27,6 +31,10 @@ interface ChosenFlags {
 export interface ChosenRestore {
   readonly service: ServiceSettings
   readonly chosen: ChosenFlags
+}
+
+interface FileVersions extends Versions {
+  readonly path: string
 }
 
 interface Candidate {
@@ -48,6 +56,7 @@ export async function askRestore(
   const serviceOf = (answers: Answers): ServiceSettings => services.find(({name}) => name === answers['service']![0])!
   const whatOf = (answers: Answers): string => answers['?what']?.[0] ?? ''
   let candidates: readonly Candidate[] = []
+  let file: FileVersions | undefined
   const answers = await askQuestions(
     [
       {
@@ -69,10 +78,25 @@ export async function askRestore(
         },
       },
       {
+        key: '?file',
+        ask: 'Path of the file, absolute or within the backed-up folder:',
+        when: (given) => whatOf(given) === 'version',
+        async refusal(wanted, given) {
+          command.progress.start(`search the backups for ${wanted}`)
+          const found = await searchVersions(autopilot, serviceOf(given), wanted)
+          command.progress.stop()
+          if (found.isErr()) return found.error.message
+          file = found.value
+          for (const warning of file.warnings) await command.warning(warning)
+          return file.versions.length === 0 ? `found no version of ${wanted}` : undefined
+        },
+      },
+      {
         key: '?backup',
         ask: 'From which date?',
         when: () => asksHow,
-        choices: (given) => dateChoices(candidates, whatOf(given)),
+        choices: (given) =>
+          whatOf(given) === 'version' ? versionChoices(file!) : dateChoices(candidates, whatOf(given)),
       },
       {key: '?to', ask: 'New folder for the files:', when: (given) => whatOf(given) === 'to', suggested: 'restored'},
     ],
@@ -86,6 +110,7 @@ export async function askRestore(
   const chosen: ChosenFlags = {
     ...(what.startsWith('/') && what !== '/' && {path: what}),
     ...(what === 'in-place' && {'in-place': true}),
+    ...(what === 'version' && {'in-place': true, path: file!.path}),
     ...(to !== undefined && {to}),
     ...(backup !== undefined && {backup}),
   }
@@ -154,6 +179,11 @@ function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] 
 
   const toFolder = {value: 'to', text: 'All files, into a new folder'}
   if (service.isRemoved) return [toFolder]
+  const version = {
+    value: 'version',
+    text: 'An earlier version of one file',
+    details: 'moves the current version aside; asks first',
+  }
   return [
     {...toFolder, details: 'to get older versions; the originals stay as they are'},
     {
@@ -161,7 +191,21 @@ function otherChoices({drivers}: Autopilot, service: ServiceSettings): Choice[] 
       text: `All of ${service.name}, exactly as it was`,
       details: 'includes databases, and moves newer files aside; asks first',
     },
+    ...(drivers.source(service).capabilities.partInPlace ? [version] : []),
   ]
+}
+
+function searchVersions(autopilot: Autopilot, service: ServiceSettings, wanted: string): Async<FileVersions> {
+  return chooseForRestore(autopilot, service, {path: wanted})
+    .andThen(({backup}) => findPath(autopilot, service, backup, {wanted}))
+    .andThen(({path}) => findVersions(autopilot, service, path).map((versions) => ({...versions, path})))
+}
+
+function versionChoices({versions}: Versions): Choice[] {
+  return versions.map(({backup, sizeBytes}) => {
+    const notes = [formatSize(sizeBytes), problemOf(backup) && 'has a problem'].filter(Boolean)
+    return {value: backup.id, text: `${asTime(new Date(backup.time).toISOString())}  ${notes.join(', ')}`}
+  })
 }
 
 /** Lists the backups. If `what` is a path, lists only those that have missing files in it. */

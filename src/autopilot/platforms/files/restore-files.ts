@@ -23,6 +23,7 @@ import {withPreview} from './in-place/preview.js'
 import {reportOf, type Outcome, type Report} from './in-place/report.js'
 import {restoreFiles} from './in-place/restore.js'
 import {restorableOf, rootsOf, type Context} from './in-place/steps.js'
+import {otherVersionLines} from './in-place/unchanged.js'
 import {lastRestore, undoRestore} from './in-place/undo.js'
 import {checkDisks} from './mounts.js'
 import type {ServiceFiles} from './kind.js'
@@ -57,6 +58,8 @@ export interface RestoredFiles extends Report {
   readonly dumps?: string
   /** ID of the restore that was undone. */
   readonly undone?: string
+  /** Set if an in-place restore found that everything already matched the backup. */
+  readonly unchanged?: true
 }
 
 type Wanted = Pick<RestoreRequest, 'backup' | 'part'>
@@ -239,13 +242,21 @@ function restore(context: Context, request: RestoreRequest): Async<RestoreResult
     yield* checkRequest(context, request)
     if (request.missing !== undefined) {
       const missing = yield* restoreMissing(context, request)
-      const summary = `${service.name}: ${missingText(missing, backup, 'put back')}`
+      const isSame = missing.folders.length + missing.problems.length + missing.differing === 0
+      const advice = isSame ? await otherVersionLines(context, request) : []
+      const summary = [`${service.name}: ${missingText(missing, backup, 'put back')}`, ...advice].join('\n')
       return ok({...result, missing, summary, warnings: missing.problems})
     }
 
     if (target === undefined) {
       const outcome = yield* restoreInPlace(context, request)
       const {lines = [], ...details} = outcome === undefined ? {} : reportOf(outcome, service)
+      if (outcome?.isUnchanged) {
+        const same = `${service.name}: nothing changed, because ${part?.path ?? 'every file'} already matches the backup ${id}`
+        const summary = [same, ...(await otherVersionLines(context, request))].join('\n')
+        return ok({...result, ...details, unchanged: true as const, summary})
+      }
+
       return ok({...result, ...details, summary: [done, ...lines].join('\n')})
     }
 

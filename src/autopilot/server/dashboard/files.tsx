@@ -5,6 +5,8 @@ import type {Context, Hono} from 'hono'
 import {defined} from '../../../domain/defined.js'
 import {failAsync} from '../../../domain/failure.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {findVersions} from '../../platforms/files/versions.js'
+import {findPath} from '../../restore/browse/listing.js'
 import {findDeleted} from '../../restore/browse/deleted.js'
 import {download} from '../../restore/browse/download.js'
 import {FolderBrowser} from '../../restore/browse/folders.js'
@@ -13,6 +15,7 @@ import {chooseForRestore, type Choice} from '../../restore/choice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Pages} from './actions.js'
 import {FilesPage} from './pages/files.js'
+import {VersionsPage} from './pages/versions.js'
 
 /** Adds the routes for browsing and downloading the files in a backup. */
 export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showError}: Pages): void {
@@ -45,6 +48,20 @@ export function addFiles(app: Hono, autopilot: Autopilot, {clock, show, showErro
       c,
       <FilesPage service={service.name} choice={choice} folder={folder} deleted={deleted} clock={clock()} />,
     )
+  })
+
+  app.get('/services/:name/versions', async (c) => {
+    const fresh = autopilot.fresh()
+    const found = await chosen(c, fresh)
+    if (found.isErr()) return showError(c, found.error)
+    const {backup, service} = found.value
+    const wanted = {wanted: c.req.query('path') ?? '', isExact: true}
+    const listed = await findPath(fresh, service, backup, wanted).andThen(({path}) =>
+      findVersions(fresh, service, path).map((versions) => ({...versions, path})),
+    )
+    if (listed.isErr()) return showError(c, listed.error)
+    const canRestore = fresh.drivers.source(service).capabilities.partInPlace === true
+    return show(c, <VersionsPage {...listed.value} service={service.name} canRestore={canRestore} clock={clock()} />)
   })
 
   app.get('/services/:name/download', async (c) => {

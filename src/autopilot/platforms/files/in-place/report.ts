@@ -18,6 +18,8 @@ export interface Displaced {
 export interface Outcome {
   readonly displaced: readonly Displaced[]
   readonly canUndo: boolean
+  /** True if everything already matched the backup. */
+  readonly isUnchanged?: boolean
   /** The databases that were loaded from dumps. */
   readonly databases: readonly string[]
   readonly warnings: readonly string[]

@@ -118,7 +118,12 @@ function restore(context: Context, source: BackupSource, request: Request, metad
     await journal.complete()
     const {value: loaded, warnings: started} = restored.value
     const displaced = yield* countDisplaced(site, stores)
-    return ok({displaced, canUndo, databases: loaded.passed, warnings: [...warnings, ...loaded.warnings, ...started]})
+    // These steps restore more than files, such as the image versions of containers or the definition of a VM.
+    const hasOtherEffects =
+      part === undefined && (context.files.prepareRestore ?? context.files.afterRestore) !== undefined
+    const isUnchanged = !hasChanged && !hasOtherEffects && stores.length + warnings.length + loaded.passed.length === 0
+    warnings.push(...loaded.warnings, ...started)
+    return ok({displaced, canUndo, isUnchanged, databases: loaded.passed, warnings})
   })
 }
 

@@ -62,6 +62,7 @@ export const ROUTE_SCOPES = dictionary<Scope>({
   'GET /services/:name/do/:action': 'act',
   'GET /services/:name/download': 'act',
   'GET /services/:name/files': 'act',
+  'GET /services/:name/versions': 'act',
   'POST /api/v1/runs': 'act',
   'POST /runs': 'act',
   'POST /services/:name/do/:action': 'act',

@@ -25,7 +25,12 @@ const MAX_SHOWN = 1000
 
 const inFolder = (folder: string, name: string): string => `${folder === '/' ? '' : folder}/${name}`
 
-function pageUrl(service: string, page: 'download' | 'files', backup: string, path: string): string {
+export function pageUrl(
+  service: string,
+  page: 'download' | 'files' | 'versions',
+  backup: string,
+  path: string,
+): string {
   return `${servicePath(service, page)}?${new URLSearchParams({backup, path}).toString()}`
 }
 
@@ -51,6 +56,7 @@ export function FilesPage({choice, clock, deleted, folder: {entries, path: folde
         ))}
       </nav>
       {[skipped, problem, unknown, ...warnings].map((warning) => warning && <p>Warning: {warning}</p>)}
+      <p class="quiet">To see the earlier versions of a file, click its name.</p>
       {found.filter((list) => list.entries.length > 0).length > 1 && (
         <p>Several backups have deleted files. Restore from the newest one first, to get the latest versions.</p>
       )}
@@ -117,7 +123,11 @@ function FileList({deleted: {backup, entries}, folder, rows, service, title}: Fi
                 <tr>
                   <td class="text">
                     {mark && <input type="checkbox" {...pathField(path, index)} aria-label={`Select ${name}`} />}
-                    {isFolder ? <a href={pageUrl(service, 'files', backup.id, path)}>{name}/</a> : name}{' '}
+                    {isFolder ? (
+                      <a href={pageUrl(service, 'files', backup.id, path)}>{name}/</a>
+                    ) : (
+                      <a href={pageUrl(service, 'versions', backup.id, path)}>{name}</a>
+                    )}{' '}
                     {mark && <State tone="warn">{markText(mark)}</State>}
                   </td>
                   <td class="number">{sizeBytes !== undefined && formatSize(sizeBytes)}</td>

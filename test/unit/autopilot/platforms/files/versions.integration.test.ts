@@ -1,0 +1,58 @@
+import fs from 'node:fs'
+import {expect} from 'chai'
+import {planRestore} from '../../../../../src/autopilot/cli/restore-action.js'
+import {findVersions} from '../../../../../src/autopilot/platforms/files/versions.js'
+import {RestoreRuns, type RestoreJob} from '../../../../../src/autopilot/backup/restore.js'
+import {ok} from 'neverthrow'
+import {succeeded} from '../../../../helpers/autopilot/destination-contract.js'
+import {FileLab} from '../../../../helpers/autopilot/file-lab.js'
+
+describe('versions of one file', () => {
+  let lab: FileLab
+  let letter: string
+  let ids: string[]
+
+  beforeEach(async () => {
+    lab = await FileLab.create()
+    lab.backup = {compression: 'gzip'}
+    letter = lab.at('source', 'letter')
+    ids = []
+    for (const text of ['draft', 'final', '', '']) {
+      lab.write('letter', text)
+      lab.write('other', `before backup ${ids.length}`)
+      ids.push((await succeeded(lab.backUp())).backup)
+    }
+  })
+  afterEach(() => lab.remove())
+
+  it('each version is listed once, and the dashboard restores only the chosen file', async () => {
+    const autopilot = lab.open()
+    const {versions} = await succeeded(findVersions(autopilot, lab.service, letter))
+    expect(versions.map(({backup, sizeBytes}) => [backup.id, sizeBytes])).to.deep.equal([
+      [ids[3], 0],
+      [ids[1], 5],
+      [ids[0], 5],
+    ])
+
+    const orders: RestoreJob[] = []
+    const engine = {
+      home: lab.home,
+      command: () => '',
+      restore: (_: unknown, order: RestoreJob) => ok(String(orders.push(order))),
+    }
+    const plan = await succeeded(planRestore(autopilot, engine, lab.service, {backup: ids[1]!, path0: letter}, true))
+    await plan.begin()
+    await autopilot.part(RestoreRuns).restore(lab.service, orders[0]!)
+    const contents = [letter, lab.at('source', 'other')].map((file) => fs.readFileSync(file, 'utf8'))
+    expect(contents).to.deep.equal(['final', 'before backup 3'])
+  })
+
+  it('a restore that changes nothing names the newest backup in which the file differs', async () => {
+    const restored = await succeeded(lab.restorePath('letter'))
+    expect(restored).to.include({unchanged: true})
+    expect(restored)
+      .property('summary')
+      .to.contain(`--in-place --backup ${ids[1]} --path ${letter}`)
+      .and.not.contain('restored')
+  })
+})

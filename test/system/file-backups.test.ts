@@ -410,11 +410,11 @@ describe('file backups', () => {
           JSON.stringify({message_type: 'error', error: {Err: 2}, during: 'archival', item: `${lab.source}/${name}`}),
         )
         const report = `cat >&2 <<'END'\n${errors.join('\n')}\nEND\nexit 3`
-        lab.wrap('restic', `$real "$@" || exit\n[ "$1" = backup ] || exit 0\n${report}`)
+        lab.wrap('restic', `$real "$@" || exit\n[ "$1" = backup ] || exit 0\ntouch ${lab.source}/again\n${report}`)
         return lab.backUp()
       }
 
-      expect(await succeeded(backUpWithErrors('gone', 'kept'))).not.to.have.any.keys('warnings', 'leftOut')
+      expect(await succeeded(backUpWithErrors('gone', 'again'))).not.to.have.any.keys('warnings', 'leftOut')
       expect((await failed(backUpWithErrors())).kind).to.equal('task-failed')
     })
 

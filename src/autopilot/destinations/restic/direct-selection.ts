@@ -59,17 +59,31 @@ export function requirePaths({paths, stagingFolder}: FileTree): Result<void, Fai
 /**
  * Returns the files that `restic backup` has skipped, except those that were deleted meanwhile. Each has the reason why
  * it cannot be opened, or undefined if it can be opened now. Returns restic's failure if no file explains it.
+ * @param startedAt when restic was started, in milliseconds since 1970 by the system's clock
  */
-export function skippedFiles({code, failure, stderr}: Outcome): Result<Map<string, string | undefined>, Failure> {
+export function skippedFiles(
+  {code, failure, stderr}: Outcome,
+  startedAt: number,
+): Result<Map<string, string | undefined>, Failure> {
   const errors = code === INCOMPLETE ? trimmedLines(stderr).flatMap((line) => parseJson(line, unreadSchema) ?? []) : []
   if (failure !== undefined && errors.length === 0) return err(failure)
   const skipped = errors.filter(({error, item}) => {
-    // A temporary file may exist again by now, so restic's own error counts too.
+    // A temporary file may exist again by now. But a file from before the backup was never deleted: its disk was away.
     const wasMissing =
       error.Err === os.constants.errno.ENOENT || error.message?.endsWith(`${item}: no such file or directory`)
-    return wasMissing !== true && !isGone(item)
+    return wasMissing === true ? existedBefore(item, startedAt) : !isGone(item)
   })
   return ok(new Map(skipped.map(({item}) => [item, whyUnreadable(item)])))
+}
+
+function existedBefore(file: string, time: number): boolean {
+  try {
+    // Filesystems without creation times report 0.
+    const {birthtimeMs, ctimeMs} = fs.lstatSync(file)
+    return (birthtimeMs || ctimeMs) < time
+  } catch {
+    return false
+  }
 }
 
 function whyUnreadable(file: string): string | undefined {

@@ -103,17 +103,18 @@ export function writeTree(writing: WriteContext, tree: FileTree, parent: string 
 
     yield* requirePaths(tree)
     const base = parent === undefined ? ['--force'] : [`--parent=${parent}`, '--verbose=2']
+    const startedAt = Date.now()
     let outcome = yield* backUp(writing, [...base, ...selection], options)
     // The exit code "incomplete" can mean that files were deleted or are unreadable, or that restic's parent snapshot is
     // damaged. If the files do not explain it, assume damage and retry as a full backup.
-    const isExplained = skippedFiles(outcome)
+    const isExplained = skippedFiles(outcome, startedAt)
       .map((skipped) => ![...skipped.values()].includes(undefined))
       .unwrapOr(false)
     const isParentDamaged = parent !== undefined && outcome.code === INCOMPLETE && !isExplained
     const isIncremental = parent !== undefined && !isParentDamaged
     if (isParentDamaged) outcome = yield* backUp(writing, ['--force', ...selection], options)
     yield* requirePaths(tree)
-    for (const [file, reason = 'read error'] of yield* skippedFiles(outcome)) {
+    for (const [file, reason = 'read error'] of yield* skippedFiles(outcome, startedAt)) {
       if (onUnreadable === undefined) return fail('task-failed', `cannot read ${file} (${reason})`)
       onUnreadable(file, reason)
     }

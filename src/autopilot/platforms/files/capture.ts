@@ -16,7 +16,7 @@ import type {ServiceFiles} from './kind.js'
 import {leftOutComponents} from './left-out.js'
 import {allowsDirectRead, payloadOf, type Overlay} from './packing.js'
 import {checkPaths} from './paths.js'
-import {rootComponents} from './roots.js'
+import {rootComponents, type Roots} from './roots.js'
 import {selectFiles, type Selection} from './selection.js'
 import {captureStaged} from './staging.js'
 import {removeLeftovers} from './temporary.js'
@@ -49,26 +49,32 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const selection = yield* selectFiles(service, files, autopilot)
       const sources = {service, files, selection, programs}
       const previous = earlier[0] && (earlier[0].components ?? [])
-      const components = yield* componentsOf(selection, previous ?? [])
+      const roots = yield* rootComponents(service, selection, previous ?? [], programs)
+      const components = yield* componentsOf(selection, roots, previous ?? [])
       const unreadable = new Map<string, string>()
       const {
         components: databases,
-        value: read,
+        value: {moved = [], ...read},
         ...cleanup
-      } = yield* withDatabases(sources, {previous, run}, (overlay) => offer(run, selection, overlay, use, unreadable))
+      } = yield* withDatabases(sources, {previous, run}, (overlay) =>
+        offer(run, selection, overlay, use, unreadable).andThrough(() => roots.checkUnchanged()),
+      )
       const warnings = (await files.warnings?.(service, programs)) ?? []
       return ok({
         ...read,
         ...cleanup,
-        components: withUnreadable(merged(components, databases), unreadable, selection.paths),
+        components: withUnreadable(withMoved(merged(components, databases), moved), unreadable, selection.paths),
         warnings: [...warnings, ...read.warnings],
       })
     })
   }
 
-  function componentsOf(selection: Selection, previous: readonly Component[]): Async<Component[]> {
+  function componentsOf(
+    selection: Selection,
+    {components, realPaths}: Roots,
+    previous: readonly Component[],
+  ): Async<Component[]> {
     return safeTry(async function* () {
-      const {components, realPaths} = yield* rootComponents(service, selection, previous, programs)
       const optional = service.paths.length === 0 ? (files.optionalPaths ?? []) : []
       const roots = components.map((root): Component =>
         optional.includes(root.name) ? {...root, mayBeEmpty: true} : root,
@@ -135,6 +141,19 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     ...(files.write === undefined && files.hasDiskImages !== true && {databases}),
     capture,
   }
+}
+
+/** Adds a problem to each component in which a folder was moved during the last attempt to read it. */
+function withMoved(components: readonly Component[], moved: readonly string[]): Component[] {
+  return components.map((component) => {
+    const folder = moved.find((path) => isWithin(path, component.name))
+    if (folder === undefined || component.leftOut !== undefined || component.problem !== undefined) return component
+    return {
+      ...component,
+      problem: `${folder} was moved during the backup, so its files may be missing`,
+      remedy: 'Wait until no more folders are being moved',
+    }
+  })
 }
 
 /**

@@ -1,4 +1,6 @@
-import {ok, safeTry} from 'neverthrow'
+import path from 'node:path'
+import {ok, okAsync, safeTry} from 'neverthrow'
+import {fail} from '../../../domain/failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {Async} from '../../core/drivers/payload.js'
 import {isWithin, query} from '../../core/programs/paths.js'
@@ -10,15 +12,17 @@ import type {Selection} from './selection.js'
 import {locateMounts} from './usual-disk.js'
 
 /**
- * Shell script that prints three records for each path:
+ * Shell script that prints four records for each path:
  * 1. its real path
  * 2. its inode and birth time, if it is a directory
  * 3. the name of one file in it, if it is a Docker volume
- * The device number is left out, because it can change with every boot.
+ * 4. its device number and exact birth time, if it is a directory
+ * The device number is not part of the second record, because it can change with every boot.
  */
 const DESCRIBE = `for path; do
 printf '%s\\0' "$(readlink -f -- "$path")" "$([ -d "$path" ] && stat -L -c '%i:%W' -- "$path")"
 printf '%s\\0' "$(case $path in */volumes/*/_data) find "$path" ! -type d -print -quit ;; esac)"
+printf '%s\\0' "$([ -d "$path" ] && stat -L -c '%d %w' -- "$path")"
 done 2>/dev/null`
 
 const VOLUME = /\/volumes\/[^/]+\/_data$/
@@ -28,12 +32,19 @@ interface Description {
   /** Identifies a directory by its inode and creation time. Absent for a file. */
   readonly identity?: string
   readonly isEmptyVolume: boolean
+  /** The device number and exact creation time of a directory. Comparable only within one backup. */
+  readonly origin: string
 }
 
 export interface Roots {
   readonly components: readonly Component[]
   /** The backed-up paths, with symbolic links resolved. */
   readonly realPaths: readonly string[]
+  /**
+   * Call this after the files were read. Fails with `not-found` if a directory among the components is no longer the
+   * same. The files of an unmounted disk look deleted to tar and restic, and its mount point still exists.
+   */
+  readonly checkUnchanged: () => Async<void>
 }
 
 /**
@@ -53,13 +64,25 @@ export function rootComponents(
       !paths.includes(file) &&
       paths.some((root) => isWithin(file, root)) &&
       ![...excludedPaths, ...exclude].some((excluded) => isWithin(file, excluded))
-    const disks = yield* disksOf(service.host, paths, programs)
-    const mountPoints = [...disks.mounted, ...disks.missing].filter((disk) => isInner(disk))
+    const roots = yield* describe(paths, service, programs)
+    const realPathOf = (name: string): string => roots.get(name)?.realPath ?? name
+    const realPaths = paths.map((root) => realPathOf(root))
+    // Mount tables have real paths, but the backup names files after the configured path, which may lead through a link.
+    const behindLinks = paths.filter((root) => !paths.includes(realPathOf(root)))
+    function namesOf(disk: string): string[] {
+      const above = behindLinks.filter((root) => isWithin(disk, realPathOf(root)))
+      const below = behindLinks.filter((root) => isWithin(realPathOf(root), disk))
+      return [disk, ...below, ...above.map((root) => path.posix.join(root, disk.slice(realPathOf(root).length)))]
+    }
+
+    const disks = yield* disksOf(service.host, [...paths, ...realPaths], programs)
+    const mountPoints = [...disks.mounted, ...disks.missing]
+      .flatMap((disk) => namesOf(disk))
+      .filter((name) => isInner(name))
     // A disk that is not in /etc/fstab leaves only an empty directory behind when it is unmounted.
     const former = previous.map(({name}) => name).filter((name) => isInner(name) && wasUsed(name, previous))
     const inner = [...new Set([...mountPoints, ...former])]
-    const described = yield* describe([...paths, ...inner], service, programs)
-    const realPathOf = (name: string): string => described.get(name)?.realPath ?? name
+    const described = new Map([...roots, ...(yield* describe(inner, service, programs))])
 
     function componentOf(name: string): Component {
       const {identity, isEmptyVolume} = described.get(name) ?? {}
@@ -71,7 +94,7 @@ export function rootComponents(
       const isLinkTarget =
         !service.paths.includes(name) && paths.some((root) => root !== name && realPathOf(root) === name)
       const isUnused = (isEmptyVolume === true || isInner(name)) && !wasUsed(name, previous)
-      const disk = disks.missing.find((mountPoint) => isWithin(name, mountPoint))
+      const disk = disks.missing.find((mountPoint) => namesOf(mountPoint).some((top) => isWithin(name, top)))
       const onMountPoint = disk === name ? 'there' : `on ${disk}`
       return {
         name,
@@ -92,8 +115,32 @@ export function rootComponents(
     )
     return ok({
       components: [...paths, ...directories].map((name) => componentOf(name)),
-      realPaths: paths.map((root) => realPathOf(root)),
+      realPaths,
+      checkUnchanged: () => checkUnchanged(described, service, programs),
     })
+  })
+}
+
+function checkUnchanged(
+  before: ReadonlyMap<string, Description>,
+  service: ServiceSettings,
+  programs: Programs,
+): Async<void> {
+  const directories = [...before].filter(([, {identity}]) => identity !== undefined)
+  const names = directories.map(([name]) => name)
+  return describe(names, service, programs).andThen((after) => {
+    // Both must differ: FAT and SMB may renumber inodes, and an idle automount may return with a new device number.
+    const replaced = directories.find(
+      ([name, {identity, origin}]) => after.get(name)?.identity !== identity && after.get(name)?.origin !== origin,
+    )
+    if (replaced === undefined) return ok()
+    return fail(
+      'not-found',
+      `cannot back up ${service.name}: ${replaced[0]} was unmounted or replaced during the backup`,
+      {
+        hint: `Check whether its disk is mounted. Then run: homelab autopilot backup run ${service.name}`,
+      },
+    )
   })
 }
 
@@ -111,12 +158,14 @@ function describe(
   {host}: ServiceSettings,
   programs: Programs,
 ): Async<ReadonlyMap<string, Description>> {
+  if (paths.length === 0) return okAsync(new Map())
   return query(DESCRIBE, ['sh', ...paths], host, programs).map((records) => {
     const entries = paths.map((name, index): [string, Description] => {
-      const [realPath = '', identity = '', anyFile = ''] = records.slice(3 * index, 3 * index + 3)
+      const [realPath = '', identity = '', anyFile = '', origin = ''] = records.slice(4 * index, 4 * index + 4)
       const description = {
         realPath: realPath === '' ? name : realPath,
         isEmptyVolume: VOLUME.test(name) && anyFile === '',
+        origin,
       }
       return [name, identity === '' ? description : {...description, identity}]
     })

@@ -39,6 +39,21 @@ export function changedPaths(before: Listing, after: Listing, isWatched: (path: 
   return modified.length > 0 || isReplaced ? [...deleted, ...created, ...modified].map(({path}) => path) : []
 }
 
+/**
+ * Returns the former paths of the folders that were moved to a watched path between two listings. A reader misses such
+ * a folder if it has already passed the new place. A folder is recognized by its modification time, which a move keeps.
+ * Its inode number would not do, because a new folder often gets that of a deleted one.
+ */
+export function movedFolders(before: Listing, after: Listing, isWatched: (path: ByteString) => boolean): ByteString[] {
+  const foldersOnlyIn = (listing: Listing, other: Listing): ListedFile[] =>
+    [...listing.values()].filter((file) => !other.has(file.path) && stateOf(file).isDirectory)
+  const created = foldersOnlyIn(after, before).filter(({path}) => isWatched(path))
+  const times = new Set(created.map((folder) => stateOf(folder).modifiedAt))
+  return foldersOnlyIn(before, after)
+    .filter((folder) => times.has(stateOf(folder).modifiedAt))
+    .map(({path}) => path)
+}
+
 function isModified(before: ListedFile, after: ListedFile): boolean {
   if (before.fingerprint === after.fingerprint) return false
   const state = stateOf(after)

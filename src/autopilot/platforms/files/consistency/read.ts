@@ -13,7 +13,15 @@ import {Shell} from '../../databases/shell.js'
 import {NEW_STAGE} from '../databases.js'
 import {fileSet, stateOf, type FileSetSelection} from '../file-set/file-set.js'
 import {excludedBy} from '../in-place/exclusions.js'
-import {changedPaths, isMedia, MEDIA_PATTERNS, RECENT_BYTES, recentPaths, type Listing} from './changes.js'
+import {
+  changedPaths,
+  isMedia,
+  MEDIA_PATTERNS,
+  movedFolders,
+  RECENT_BYTES,
+  recentPaths,
+  type Listing,
+} from './changes.js'
 import {copyFiles, payloadAt, type Instant} from './copy.js'
 
 const PAUSE_SECONDS = 30
@@ -55,14 +63,17 @@ export interface ConsistentRead<T> {
   readonly value: T
   /** Names the files that may be inconsistent. */
   readonly warnings: readonly string[]
+  /** The folders that were moved during the last attempt, by their former paths. Their files may be missing. */
+  readonly moved?: readonly string[]
   /** Set if a container might still be paused. */
   readonly cleanupFailure?: Failure
 }
 
 /**
  * Passes the state that a service's files had at one instant to `use`, as if the power had failed then. If files are
- * changing, pauses their containers if any, and copies those files first. If another file changes while `use` runs, calls
- * `use` again, and only its last result counts. Returns a warning if no attempt was consistent. Fails like `use`.
+ * changing, pauses their containers if any, and copies those files first. If another file changes or a folder is
+ * moved while `use` runs, calls `use` again, and only its last result counts. Returns a warning if no attempt was
+ * consistent. Fails like `use`.
  */
 export function readConsistently<T>(files: BusyFiles, use: (payload: Payload) => Async<T>): Async<ConsistentRead<T>> {
   const reader = new ConsistentReader(files)
@@ -101,8 +112,13 @@ class ConsistentReader {
 
   async *read<T>(use: (payload: Payload) => Async<T>): Steps<ConsistentRead<T>> {
     const {containers, payload, programs, selection} = this.files
-    const done = (value: T, warnings: readonly string[]) =>
-      ok({value, warnings, ...defined({cleanupFailure: this.#cleanupFailure})})
+    const done = (value: T, warnings: readonly string[], moved: readonly ByteString[] = []) =>
+      ok({
+        value,
+        warnings,
+        ...(moved.length > 0 && {moved: moved.map((path) => toText(path))}),
+        ...defined({cleanupFailure: this.#cleanupFailure}),
+      })
     const unchecked = (value: T, {message}: Failure) => done(value, [`files were not checked for changes: ${message}`])
 
     // Containers are often busy, so watch them first instead of reading their files in vain.
@@ -122,9 +138,18 @@ class ConsistentReader {
       if (after.isErr()) return after.error.kind === 'unreachable' ? err(after.error) : unchecked(value, after.error)
       const changed = this.#recordChanges(instant?.listing ?? before, after.value)
       const missed = instant === undefined ? changed : changed.filter((path) => isReadLive(path, instant))
-      const isFinal = missed.every((path) => this.#tooLarge.has(path))
+      const moved = movedFolders(instant?.listing ?? before, after.value, this.#isWatched).filter(
+        (folder) => instant === undefined || hasLiveFiles(folder, instant),
+      )
+      const isFinal = moved.length === 0 && missed.every((path) => this.#tooLarge.has(path))
       if (isFinal || obstacle !== undefined || attempt === MAX_ATTEMPTS)
-        return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle))
+        return done(value, inconsistencyWarnings([...(instant?.torn ?? []), ...missed], obstacle), moved)
+
+      // Only a folder was moved. That needs neither a pause nor a copy.
+      if (missed.length === 0) {
+        before = after.value
+        continue
+      }
 
       // A copy makes restic use the mirror from then on. Files that have come to rest are simply read again.
       const mayReadAgain = attempt === 1 && containers === undefined
@@ -259,6 +284,10 @@ class ConsistentReader {
 function isReadLive(path: ByteString, {copied, listing}: Instant): boolean {
   const file = listing.get(path)
   return file !== undefined && !copied.has(path) && !stateOf(file).isDirectory
+}
+
+function hasLiveFiles(folder: ByteString, instant: Instant): boolean {
+  return [...instant.listing.keys()].some((path) => isWithin(path, folder) && isReadLive(path, instant))
 }
 
 /** True if the autopilot runs in this container. It could not resume itself. */

@@ -138,10 +138,23 @@ function parseRecord(record: string, now: number): ListedFile | undefined {
   }
 }
 
-/** Reads the fingerprint of a file that `fileSet` has listed. `changedAt` is its ctime, in seconds since 1970. */
-export function stateOf({fingerprint = ''}: ListedFile): {inode: string; isDirectory: boolean; changedAt: number} {
-  const [inode = '', , mode = '', , , , ctime] = fingerprint.split(' ')
-  return {inode, isDirectory: (Number.parseInt(mode, 16) & TYPE_MASK) === DIRECTORY, changedAt: Number(ctime)}
+/**
+ * Reads the fingerprint of a file that `fileSet` has listed. `changedAt` is its ctime and `modifiedAt` its mtime, in
+ * seconds since 1970.
+ */
+export function stateOf({fingerprint = ''}: ListedFile): {
+  inode: string
+  isDirectory: boolean
+  changedAt: number
+  modifiedAt: number
+} {
+  const [inode = '', , mode = '', , , mtime, ctime] = fingerprint.split(' ')
+  return {
+    inode,
+    isDirectory: (Number.parseInt(mode, 16) & TYPE_MASK) === DIRECTORY,
+    changedAt: Number(ctime),
+    modifiedAt: Number(mtime),
+  }
 }
 
 interface ScriptResult {

@@ -100,7 +100,12 @@ function restoreAndCompare({autopilot, backup, open, service}: RunningTest, fold
     // some containers refuse to start without them.
     const isRoot = fs.statSync(path.dirname(folder)).uid === 0
     if (!isRoot) await unlockFiles(folder, programs)
-    return compareFiles(yield* readFileList(autopilot, service, backup), folder)
+    const entries = yield* readFileList(autopilot, service, backup)
+    // The backup of an empty folder still lists that folder, and the link through which it was configured.
+    const isEmpty = entries.every(
+      (entry) => entry.type === 'directory' || (entry.type === 'symlink' && service.paths.includes(entry.path)),
+    )
+    return isEmpty ? fail('check-failed', 'the restore test restored no files') : compareFiles(entries, folder)
   })
 }
 
@@ -119,7 +124,6 @@ function compareFiles(entries: readonly FileEntry[], folder: string): Async<numb
   }
 
   return safeTry(async function* () {
-    if (entries.length === 0) return fail('check-failed', 'the restore test restored no files')
     let count = 0
     for (const entry of entries) {
       if (latest.get(entry.type)?.get(entry.path) !== entry) continue

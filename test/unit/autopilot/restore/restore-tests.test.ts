@@ -222,6 +222,14 @@ describe('restore tests', () => {
     expect(fs.existsSync(folder)).to.equal(false)
   })
 
+  it('a file test fails if the backup has only folders', async () => {
+    fileList = [{path: '/', type: 'directory'}]
+    expect(await test(photos)).to.include({
+      kind: 'check-failed',
+      message: 'restore: the restore test restored no files',
+    })
+  })
+
   it('a file test fails if a file is missing, or differs in its checksum or size', async () => {
     for (const [entry, problem] of [
       [{...CAT, path: '/dog.jpg'}, '/dog.jpg is missing'],

@@ -443,7 +443,7 @@ describe('copies', () => {
         expect((await run(command).catch((error) => error)).stdout).to.match(/main\b.* does not answer/)
       // A place for copies holds up no backups either.
       lab.configure([{name: 'nas', root: lab.at('main')}], {root: lab.at('local')})
-      const {stdout} = await run('backup', 'run', '--json')
+      const {stdout} = await run('backup', 'run', '--json').catch((error) => error)
       expect(JSON.parse(stdout).results[0].warnings.join()).to.match(/not copied to nas: .* does not answer/)
     } finally {
       holder.kill()

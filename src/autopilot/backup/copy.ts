@@ -6,6 +6,7 @@ import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Async} from '../core/drivers/payload.js'
 import type {Receipt, Replica} from '../core/state/catalog-records.js'
+import {targetStatus} from './catalog/target-status.js'
 import {assess, isUsable} from './catalog/verdict.js'
 import {Runs, type Notice, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
 import {
@@ -40,6 +41,11 @@ export interface CopyResult {
   readonly warnings?: readonly string[]
 }
 
+export interface BackupsWithCopies extends RunResult<ServiceResult> {
+  /** The failed copies, except those that wait for an unplugged disk and are not yet overdue. */
+  readonly failedCopies: RunResult<never>['results']
+}
+
 declare module '../core/runs/step-data.js' {
   interface RunData {
     copy: {progress: never; result: CopyResult}
@@ -54,7 +60,7 @@ export class CopyRuns extends Runs<Target, 'copy', StoreOptions> {
    * After a backup run, copies the new backups to all destinations that have no schedule of their own. Adds the copies
    * to the run's results.
    */
-  async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<RunResult<ServiceResult>> {
+  async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<BackupsWithCopies> {
     const {autopilot} = this
     const names = new Set(results.map(({target}) => target))
     const due = this.due().filter(
@@ -76,7 +82,13 @@ export class CopyRuns extends Runs<Target, 'copy', StoreOptions> {
       const warnings = [...(result.value.warnings ?? []), ...copyWarnings]
       return {...result, value: {...result.value, copies, ...(warnings.length > 0 && {warnings})}}
     })
-    return {run, results: withCopies}
+    const failedCopies = copied.flatMap((copy) => {
+      if (copy.ok) return []
+      const target = due.find(({name}) => name === copy.target)
+      const isUnplugged = target !== undefined && copy.error.details?.['reason'] === 'folder-away'
+      return isUnplugged && !targetStatus(autopilot, target, autopilot.timing.now()).isOverdue ? [] : copy
+    })
+    return {run, results: withCopies, failedCopies}
   }
 
   /**

@@ -74,5 +74,6 @@ export function exitCodeOfResults(done: readonly TargetResult<unknown>[], reques
   if (failures.length === 0) return 0
   const codes = new Set(failures.map((failed) => exitCodeOf(failed)))
   const [only] = codes
-  return failures.length === requested && codes.size === 1 && only !== undefined ? only : EXIT_CODES.partial
+  const haveAllFailed = failures.length === requested && failures.length === done.length
+  return haveAllFailed && codes.size === 1 && only !== undefined ? only : EXIT_CODES.partial
 }

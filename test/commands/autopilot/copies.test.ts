@@ -166,7 +166,8 @@ describe('copies at other destinations', () => {
     fs.renameSync(at('usb'), at('drawer'))
     await backUp(1)
     expect(messages()).to.equal('')
-    await backUp(3)
+    day = 3
+    expect((await run('backup', 'run')).exitCode).to.equal(9)
     expect(messages()).to.contain('photos@usb: no recent copy').and.contain(at('usb'))
     const narrow = await cluster.run(['autopilot', 'status'], {configDir: home, terminalWidth: 80})
     expect(narrow.stdout.replaceAll('\n  ', ' ')).to.match(/usb: unverified\n\nphotos: .*is its disk connected\?\n$/)
@@ -177,11 +178,16 @@ describe('copies at other destinations', () => {
     expect(messages()).to.contain('photos@usb: resolved (no recent copy)')
   })
 
-  it('a copy that was never made is reported', async () => {
+  it('a copy that cannot be made gives exit code 9, and an alert once it is overdue', async () => {
     configure({copies: [{name: 'usb', root: '/sys/homelab'}]})
-    await backUp(0, 1)
+    for (day of [0, 1]) {
+      const {exitCode, result} = await run('backup', 'run')
+      expect([exitCode, result.summary, result.results[1].target]).to.deep.equal([9, {ok: 1, failed: 1}, 'photos@usb'])
+    }
+
     expect(messages()).to.equal('')
-    await backUp(3)
+    day = 3
+    await run('backup', 'run')
     expect(messages())
       .to.match(/^photos@usb: no recent copy/)
       .and.contain('/sys/homelab')

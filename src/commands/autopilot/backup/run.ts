@@ -20,7 +20,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
   static override summary = 'Back up services and verify the backups.'
   static override description = [
     'Backs up each service, verifies the new backup and compares it with the previous one. If many files were lost or a disk is missing, the autopilot opens a finding and holds the backup from before. If a disk, path or database is missing from the new backup, the command fails although the backup is kept.',
-    'New backups are then copied to the other destinations, and old backups are deleted according to the retention policy. Failures and findings are reported to your notification channels.',
+    'New backups are then copied to the other destinations, and old backups are deleted according to the retention policy. If a copy fails, the exit code is 9, unless its disk is only unplugged and the copy is not yet overdue. Failures and findings are reported to your notification channels.',
     'The command also refreshes the recovery bundle at each destination, which includes an export of the cluster configuration. To store only the bundle, pass the name `_cluster`.',
     'To continue an interrupted backup run, use `homelab autopilot resume`.',
   ].join('\n\n')
@@ -90,7 +90,8 @@ export default class AutopilotBackupRun extends AutopilotCommand {
 
       // Run the free-space check, which alerts if the next backups will not fit at their destination.
       await autopilot.part(Monitor).check([], this.signal, {withCluster: false})
-      return withProblems(copied)
+      const {results, run} = withProblems(copied)
+      return {run, results: [...results, ...copied.failedCopies]}
     })
   }
 }

@@ -104,7 +104,14 @@ function replacesGuest(
   // Ignore files that this recovery has already restored for another guest, such as a shared base image.
   const components = backup.components?.filter(({name}) => !own.some((written) => isWithin(name, written)))
   const remaining = components === undefined ? backup : {...backup, components}
-  const plan = source.planRestore({backup: remaining, open, inPlace: true, isNamed: true, isResumed: false})
+  const plan = source.planRestore({
+    backup: remaining,
+    open,
+    inPlace: true,
+    allowsOtherDisk: true,
+    isNamed: true,
+    isResumed: false,
+  })
   return plan.map(({confirmation}) => confirmation !== undefined)
 }
 

@@ -209,7 +209,8 @@ function targetOf({autopilot, planned, run}: ServiceWork): RestoreTarget {
   const {guest, kind, name} = planned
   if (kind === 'system')
     return {inPlace: false, target: path.join(autopilot.installation.stateFolder ?? '', 'recovered', run, name)}
-  if (guest === undefined) return {inPlace: true}
+  // A replacement machine has other disks, and the user has confirmed the folders in the plan.
+  if (guest === undefined) return {inPlace: true, allowsOtherDisk: true}
   const {bridges, node, storages, vmid, without} = guest
   return {inPlace: false, recovery: {vmid, node, storages, bridges, without}}
 }

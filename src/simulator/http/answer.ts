@@ -13,6 +13,8 @@ export interface Answer {
   readonly reason: string
   readonly contentType?: string
   readonly body: string
+  /** Sent instead of `body`, and never compressed. */
+  readonly binary?: Buffer
   /** True if the body is already compressed, whether or not the client accepts that. */
   readonly isGzipped?: boolean
 }
@@ -30,8 +32,9 @@ export type AnswerTexts = WeakMap<object, string>
 /** The response to a successful call. */
 export function success(result: ApiResult | Download, format: Format, texts: AnswerTexts): Answer {
   if (result instanceof Download) {
-    const {contentType, text, isGzipped} = result
-    return {status: 200, reason: 'OK', contentType, body: text, isGzipped}
+    const {contentType, content, isGzipped} = result
+    const head = {status: 200, reason: 'OK', contentType, isGzipped}
+    return typeof content === 'string' ? {...head, body: content} : {...head, body: '', binary: content}
   }
 
   const beside = {
@@ -91,9 +94,10 @@ export function statusText(reason: string): string {
 
 /** Encodes the body, compressed if the client accepts that and it saves space. */
 export function encode(
-  {body, isGzipped = false}: Answer,
+  {binary, body, isGzipped = false}: Answer,
   acceptEncoding: string | undefined,
 ): {bytes: Buffer; encoding?: string} {
+  if (binary !== undefined) return {bytes: binary}
   const bytes = Buffer.from(body)
   if (!isGzipped && (bytes.length <= COMPRESS_ABOVE || !/\bgzip\b/.test(acceptEncoding ?? ''))) return {bytes}
   return {bytes: gzipSync(bytes, {level: 1}), encoding: 'gzip'}

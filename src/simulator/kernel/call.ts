@@ -29,7 +29,7 @@ export class Download {
   /** @param isGzipped true if it is always sent compressed */
   constructor(
     readonly contentType: string,
-    readonly text: string,
+    readonly content: Buffer | string,
     readonly isGzipped = false,
   ) {}
 }

@@ -170,7 +170,8 @@ function passGate(gate: Gate, handler: Handler, call: Call): ApiResult | Downloa
 
 function run(handler: Handler, call: Call): ApiResult | Download | Promise<ApiResult | Download> {
   const finish = (data: Awaited<ReturnType<Handler>>): ApiResult | Download => {
-    if (data !== null && typeof data === 'object' && 'contentType' in data && 'text' in data) return data as Download
+    if (data !== null && typeof data === 'object' && 'contentType' in data && 'isGzipped' in data)
+      return data as Download
     return {
       data: (data ?? null) as Json,
       ...(call.total > 0 && {total: call.total}),

@@ -192,8 +192,6 @@ export interface AgentState {
   readonly nextPid?: number
   /** True if the agent waits for the rest of an incomplete request, and no longer answers. */
   readonly stuck?: boolean
-  /** Contents of files that were written with the agent, with one character per byte. */
-  readonly files?: {readonly [path: string]: string}
 }
 
 /** A program that the agent has started. */

@@ -33,7 +33,7 @@ async function execute(call: Call, routes: Routes, {method, path, args = {}}: Co
     const data = await handler(
       new Call({method: found.method.method, template: found.template, params, raw, user, via, node, world}),
     )
-    return {status: 200, data: data instanceof Download ? data.text : (data ?? null)}
+    return {status: 200, data: data instanceof Download ? data.content.toString() : (data ?? null)}
   } catch (error) {
     const {status, errors} = error instanceof PveError ? error : {status: 500, errors: undefined}
     return {status, message: errorText(error), ...(errors && {errors})}

@@ -1,11 +1,11 @@
 import {isAtLeast} from '../../../schema/release.js'
-import {backupContents} from '../../guest/backup-contents.js'
+import {downloadFile, listFiles} from '../../backup/file-restore.js'
 import {importMetadata} from '../../import/sources.js'
-import {die, paramError, type Json} from '../../kernel/pve-error.js'
+import {paramError, type Json} from '../../kernel/pve-error.js'
 import {checkVolumeAccess} from '../../storage/access.js'
 import {isActiveOn} from '../../storage/activation.js'
 import {ordered} from '../../storage/config.js'
-import {findVolume, hasContent, storageConfig, storageOnNode, validFormats} from '../../storage/volumes.js'
+import {hasContent, storageConfig, storageOnNode, validFormats} from '../../storage/volumes.js'
 import {Figures, isEnabledOn, isShared} from '../../views/node-figures.js'
 import {rrdPoints} from '../../views/rrd.js'
 
@@ -91,7 +91,7 @@ export const nodeStorageRoutes: Routes = {
   },
 
   'GET /nodes/{node}/storage/{storage}/file-restore/list': (call) => listFiles(call),
-  'GET /nodes/{node}/storage/{storage}/file-restore/download': (call) => noFiles(call),
+  'GET /nodes/{node}/storage/{storage}/file-restore/download': (call) => downloadFile(call),
 
   'GET /nodes/{node}/storage/{storage}/identity'(call) {
     const storage = storageOnNode(call.world, call.required('storage'), call.node)
@@ -106,38 +106,6 @@ export const nodeStorageRoutes: Routes = {
     checkVolumeAccess(call, {storage, volname, volid: `${storage.storage}:${volname}`})
     return importMetadata(call.world, call.node, storage, volname)
   },
-}
-
-/**
- * The first level of a backup on a backup server: an image for each disk of a VM, or one archive for a container. Their contents
- * are not stored, so there are no further levels.
- */
-function listFiles(call: Call): Entry[] {
-  const id = call.required('storage')
-  const {type} = storageOnNode(call.world, id, call.node)
-  if (type !== 'pbs') paramError({storage: 'Only PBS storages supported for file-restore.'})
-  const given = call.required('volume')
-  const volid = given.startsWith(`${id}:`) ? given : `${id}:${given}`
-  const volume = findVolume(call.world, volid, call.node) ?? die(`volume '${volid}' does not exist`)
-  const contents = backupContents(volume)
-  if (call.required('filepath') !== '/' || !contents) return noFiles(call)
-  const names =
-    contents.type === 'qemu'
-      ? Object.entries(contents.disks).map(([key, {size}]) => ({text: `drive-${key}.img.fidx`, size}))
-      : [{text: 'root.pxar.didx', size: Object.values(contents.disks).reduce((sum, {used}) => sum + used, 0)}]
-  return names.map(({size, text}) => ({
-    filepath: Buffer.from(`/${text}`).toString('base64'),
-    leaf: 0,
-    size,
-    text,
-    type: 'v',
-  }))
-}
-
-function noFiles(call: Call): never {
-  const {type} = storageOnNode(call.world, call.required('storage'), call.node)
-  if (type !== 'pbs') paramError({storage: 'Only PBS storages supported for file-restore.'})
-  return die('proxmox-file-restore failed: Error: no block device found in the backup')
 }
 
 /** Storages that are disabled, not meant for the node or not found there are listed with zeros. */

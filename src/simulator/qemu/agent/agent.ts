@@ -1,5 +1,6 @@
 import {die, type Json} from '../../kernel/pve-error.js'
 import {runAutopilotScript} from '../../system/autopilot-scripts.js'
+import {changeSystem, systemOf} from '../../system/disk.js'
 import {isAgentEnabled} from '../status.js'
 import {loadVm} from '../vm.js'
 import {refusalOf} from './commands.js'
@@ -215,11 +216,11 @@ export async function readFile(
 async function contentOf(world: World, guest: GuestRecord, answers: Answers, file: string): Promise<Buffer | string> {
   if (world.guestSystem) return world.guestSystem.readFile(guest.vmid, file)
   const given = ((answers['files'] ?? {}) as Answers)[file]
-  const content = guest.run?.agent?.files?.[file] ?? (given === undefined ? undefined : String(given))
+  const content = systemOf(world, guest.vmid).files?.[file] ?? (given === undefined ? undefined : String(given))
   return content === undefined ? 'No such file or directory' : Buffer.from(content, 'latin1')
 }
 
-/** Writes a file, which exists until the VM stops. */
+/** Writes a file to the VM's disk, so that it is part of snapshots, clones and backups. */
 export async function writeFile(
   world: World,
   node: string,
@@ -236,7 +237,7 @@ export async function writeFile(
     return null
   }
 
-  changeAgent(world, guest, (state) => ({...state, files: {...state.files, [file]: bytes.toString('latin1')}}))
+  changeSystem(world, vmid, {files: {...systemOf(world, vmid).files, [file]: bytes.toString('latin1')}})
   return null
 }
 

@@ -8,7 +8,7 @@ import type {Terminal} from '../domain/shell/terminal.js'
 import {Secret} from '../domain/text/secret.js'
 import type {Params} from './encode.js'
 import type {EndpointInfo} from './endpoints.js'
-import {Engine, type EngineDeps, type RequestOptions, type UploadOptions} from './engine.js'
+import {Engine, type DownloadOptions, type EngineDeps, type RequestOptions, type UploadOptions} from './engine.js'
 import type {Reply} from './reply.js'
 import {RequestError, type Method} from './request-error.js'
 import type {ConnectionSettings, Credentials, Session} from './settings.js'
@@ -32,6 +32,8 @@ export interface Connection {
    * the server did not receive the complete file and changed nothing.
    */
   upload(path: string, form: UploadForm, options?: UploadOptions): ResultAsync<Reply, RequestError>
+  /** Streams a file of any size from a path below `/api2/json`. After a failure, a part of it may have been delivered. */
+  download(path: string, params: Params, options: DownloadOptions): ResultAsync<void, RequestError>
   /**
    * Joins a terminal that was started with `termproxy`. The request is `GET …/vncwebsocket`, at the endpoint that started the
    * terminal.
@@ -92,6 +94,8 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
     request,
     upload: (path, form, options) =>
       ResultAsync.fromPromise(engine.upload(path, form, options), (error) => asRequestError(error, 'post')),
+    download: (path, params, options) =>
+      ResultAsync.fromPromise(engine.download(path, params, options), (error) => asRequestError(error, 'get')),
     joinTerminal: (address, options) =>
       ResultAsync.fromPromise(join(address, options), (error) => asRequestError(error, 'get')),
     captureScreen: (address, options) =>

@@ -42,6 +42,11 @@ export interface RequestOptions {
   readonly signal?: AbortSignal | undefined
 }
 
+export interface DownloadOptions extends RequestOptions {
+  /** Called for each chunk of the file. Must not throw; to stop the download, abort the signal. */
+  readonly onData: (chunk: Uint8Array) => void
+}
+
 export interface ChannelOptions extends RequestOptions {
   /** Called for each incoming message. If it returns a promise, the next message waits until the promise settles. */
   readonly onMessage: (bytes: Uint8Array) => Promise<void> | void
@@ -64,6 +69,8 @@ interface Call {
   readonly harmless?: boolean
   /** True if the request body can be read only once. */
   readonly unrepeatable?: boolean
+  /** Set for a download. It is not repeated after a lost connection, because chunks may have been delivered. */
+  readonly onData?: DownloadOptions['onData']
 }
 
 const CONNECT_TIMEOUT_MS = 3000
@@ -155,6 +162,16 @@ export class Engine {
         onSent: options.onSent,
       })
     return this.#repeated(call, () => this.#through(endpoints, call, send))
+  }
+
+  /**
+   * Streams the response to a GET request.
+   * @throws only RequestError
+   */
+  async download(path: string, params: Params, {onData, signal}: DownloadOptions): Promise<void> {
+    const encoded = encodePath(path)
+    if (encoded === undefined) throw new RequestError({kind: 'invalid-path'}, {method: 'get', path})
+    await this.#authenticated({method: 'get', path: encoded, params, signal, onData})
   }
 
   /**
@@ -254,7 +271,8 @@ export class Engine {
   #send(call: Call, headers: Readonly<Record<string, string>>): Promise<Reply> {
     const {clock, onSlowAnswer} = this.#deps
     const send = () => this.#repeated(call, () => this.#once(call, headers))
-    return onSlowAnswer === undefined ? send() : reportIfSlow(call.method, send, clock, onSlowAnswer)
+    if (onSlowAnswer === undefined || call.onData !== undefined) return send()
+    return reportIfSlow(call.method, send, clock, onSlowAnswer)
   }
 
   /** @throws RequestError */
@@ -267,7 +285,7 @@ export class Engine {
       } catch (error) {
         if (!(error instanceof RequestError)) throw error
         const pause = retryPause(error.problem, {
-          repeatable: call.method === 'get' || call.harmless === true,
+          repeatable: (call.method === 'get' && call.onData === undefined) || call.harmless === true,
           resendable: call.unrepeatable !== true,
           restartable: !locksFirst(call.method, call.path),
           seen: this.#seen,
@@ -283,7 +301,7 @@ export class Engine {
 
   /** Sends a request once, to the first endpoint that accepts a connection. */
   async #once(call: Call, headers: Readonly<Record<string, string>>): Promise<Reply> {
-    const http = this.#encode(call, headers)
+    const http = {...this.#encode(call, headers), onData: call.onData}
     return this.#through(this.endpoints.order(), call, (endpoint) => this.#exchange(endpoint, http, call))
   }
 
@@ -327,6 +345,7 @@ export class Engine {
       )
       const aheadMs = Date.parse((outcome as HttpReply).date ?? '') - this.#deps.clock.now()
       if (!Number.isNaN(aheadMs)) this.#serverAheadMs = Math.abs(aheadMs) > CLOCK_PRECISION_MS ? aheadMs : 0
+      if (call.onData !== undefined && (outcome as HttpReply).status === 200) return {data: null}
       const read = readReply(outcome as HttpReply)
       if ('problem' in read) throw this.#error(read.problem, call, endpoint)
       return read.reply

@@ -12,6 +12,11 @@ export interface HttpRequest {
   readonly path: string
   readonly headers: Readonly<Record<string, string>>
   readonly body?: string
+  /**
+   * Receives the body of a successful response in chunks, instead of `HttpReply.body`. The response may then have any
+   * size, and the timeout applies to each pause in it. Must not throw.
+   */
+  readonly onData?: ((chunk: Uint8Array) => void) | undefined
 }
 
 export interface HttpReply {
@@ -200,7 +205,7 @@ export class HttpEndpoint {
               }),
         },
       })
-      const cancel = startTimeout(this.#limits.timeoutMs + this.#limits.connectTimeoutMs, onTimeout)
+      let cancel = startTimeout(this.#limits.timeoutMs + this.#limits.connectTimeoutMs, onTimeout)
       call.on('socket', (assigned) => {
         socket = assigned as TLSSocket
         writtenBefore = socket.bytesWritten
@@ -211,7 +216,16 @@ export class HttpEndpoint {
         const chunks: Buffer[] = []
         const {maxAnswerBytes} = this.#limits
         let length = 0
+        const onData = message.statusCode === 200 ? request.onData : undefined
         message.on('data', (chunk: Buffer) => {
+          if (onData !== undefined) {
+            if (given) return
+            cancel()
+            cancel = startTimeout(this.#limits.timeoutMs, onTimeout)
+            onData(chunk)
+            return
+          }
+
           length += chunk.length
           if (length <= maxAnswerBytes) chunks.push(chunk)
           else giveUp(tooLarge(message.statusCode, maxAnswerBytes))

@@ -12,8 +12,10 @@ import {
   undoRestore,
 } from '../../autopilot/cli/chosen-backup.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {restoreGuestFile} from '../../autopilot/cli/guest-file.js'
 import {putBackMissing} from '../../autopilot/cli/missing-files.js'
 import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
+import {isInCluster} from '../../autopilot/core/settings/target.js'
 import {CommandError} from '../../cli/command-error.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
@@ -31,6 +33,7 @@ export default class AutopilotRestore extends AutopilotCommand {
     'With --in-place, the folders of the service return to the exact state of the backup, except for excluded files. Newer files are moved aside, not deleted. To put them back, use --undo.',
     'Uses the newest backup that has no problem and contains the requested path, and says if it skipped a newer one. If a loss of files was reported, it also considers the backup from before the loss. To choose another backup, use --before or --backup. The exit code is 9 if some of the requested data did not come back.',
     'A VM or container is restored as a new guest with its network disconnected. To overwrite the original, use --in-place.',
+    'With --path, a file of a Proxmox guest is downloaded from Proxmox Backup Server into the current folder, or the one given with --to. For a VM backup on another storage, the command prints the steps that fetch the file from a temporary VM.',
     'A deleted VM or container is restored with its original VMID and settings.',
   ].join('\n\n')
   static override examples = [
@@ -76,10 +79,12 @@ export default class AutopilotRestore extends AutopilotCommand {
     const flags = {...typed, ...chosen}
     const context = {command: this, autopilot: await this.open(), service, flags}
     if (flags.undo) return undoRestore(context)
-    checkRestoreFlags(context)
+    const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
+    if (guestFile === undefined) checkRestoreFlags(context)
     const {asNewGuest, partInPlace} = context.autopilot.drivers.source(service).capabilities
     if (partInPlace && !asNewGuest && flags.to === undefined && !flags['in-place']) return putBackMissing(context)
     const backup = await backupToRestore(context, flags.yes || this.format === 'json' ? 'warn' : 'ask')
+    if (guestFile !== undefined) return restoreGuestFile(context, backup, guestFile)
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
     const where = defined({allowsOtherDisk: flags['allow-other-disk'] || undefined, as: flags.as, target: folder})

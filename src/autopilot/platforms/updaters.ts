@@ -8,6 +8,11 @@ import {hostUpdater} from '../updates/hosts.js'
 import {unraidUpdater} from './unraid/updates.js'
 import {kindOf} from './service-kinds.js'
 
+/** Returns the command that turns on updates for a service, with the most common strategy for its type. */
+export function addUpdatesCommand({compose, name}: ServiceSettings): string {
+  return `homelab autopilot add updates ${name} --strategy ${compose === undefined ? 'apt' : 'compose'}`
+}
+
 /** Chooses the updater for a service. */
 export class Updaters {
   constructor(private readonly autopilot: Autopilot) {}
@@ -16,7 +21,7 @@ export class Updaters {
     const {name, update} = service
     if (update === undefined) {
       return fail('refused', `the autopilot does not know how to update ${name}`, {
-        hint: `Add an update strategy for the service to ${this.autopilot.settings.file}, e.g. update: {strategy: apt}`,
+        hint: `To turn on updates: ${addUpdatesCommand(service)}`,
       })
     }
 

@@ -10,6 +10,7 @@ import {resultsOf, exitCodeOfResults} from '../../cli/output/results.js'
 import {updatePreviewText, UPDATES} from '../../autopilot/cli/output/runs.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import type {ServiceSettings} from '../../autopilot/core/settings/settings.js'
+import {offerUpdates} from '../../autopilot/cli/update-offer.js'
 import {counted} from '../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../services/operation/fan-out.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../autopilot/cli/command.js'
@@ -41,14 +42,12 @@ export default class AutopilotUpdate extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotUpdate)
-    const {file, services: all} = await this.settingsWithGuests()
+    const {services: all} = await this.settingsWithGuests()
     const services =
       argv.length === 0 ? all.filter(({update}) => update !== undefined) : await this.named(all, argv as string[])
     // Fail if no service has updates configured. Otherwise the services would appear to be up to date.
     if (services.length === 0) {
-      this.note(
-        `no service is set up for updates; to change that, add e.g. update: {strategy: apt} to a service in ${file}`,
-      )
+      this.note('no service is set up for updates; to change that: homelab autopilot add updates')
       return this.present(flags.check ? [] : resultsOf([], 0), {text: ''})
     }
 
@@ -59,6 +58,9 @@ export default class AutopilotUpdate extends AutopilotCommand {
         (await autopilot.updaters.of(service)).asyncAndThen(() => previewUpdate(autopilot, service, ignoresAge))
       return this.preview(services, plan, updatePreviewText)
     }
+
+    const addArguments = this.format === 'table' ? await offerUpdates(this, autopilot, services, flags) : undefined
+    if (addArguments !== undefined) return this.handOver('autopilot:add:updates', addArguments).then(() => ({}))
 
     const runs = autopilot.part(UpdateRuns)
     const {signal} = this

@@ -30,6 +30,7 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:add:compose': () => true,
   'autopilot:add:copy': () => true,
   'autopilot:add:folder': () => true,
+  'autopilot:add:updates': () => true,
   'autopilot:deploy': () => true,
   'autopilot:edit': () => true,
   'autopilot:schedule': () => true,

@@ -1,5 +1,5 @@
 import path from 'node:path'
-import {Args} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
 
 import type {Addition} from '../../../autopilot/setup/add/command.js'
 import {
@@ -30,6 +30,7 @@ export default class AutopilotAddCompose extends AddServiceCommand {
   static override args = {path: Args.string({description: 'Project folder or Compose file.', required: true})}
   static override flags = {
     project: textFlag('Project name, if several projects were started from the folder with -p.', 'NAME'),
+    updates: Flags.boolean({description: 'Also turn on updates for the images of the project.'}),
     ...serviceFlags,
   }
 
@@ -57,7 +58,11 @@ export default class AutopilotAddCompose extends AddServiceCommand {
     const service = this.newService(args.path, flags)
     await this.prepareConfig(flags)
     const needsPause = !flags['skip-test'] && (await this.needsPause(this.serviceAddition(service, flags)))
-    const settings = {...service.settings, ...(needsPause && {consistency: 'pause'})}
+    const settings = {
+      ...service.settings,
+      ...(needsPause && {consistency: 'pause'}),
+      ...(flags.updates && {update: {strategy: 'compose'}}),
+    }
     return this.add(this.serviceAddition({...service, settings}, flags), flags)
   }
 

@@ -1,0 +1,98 @@
+import {Args, Flags} from '@oclif/core'
+import {ok, safeTry} from 'neverthrow'
+
+import {fileWithService} from '../../../autopilot/config/save.js'
+import {typeLabel, type ServiceSettings} from '../../../autopilot/core/settings/settings.js'
+import {PACKAGE_MANAGERS} from '../../../autopilot/core/settings/update.js'
+import {addUpdatesCommand} from '../../../autopilot/platforms/updaters.js'
+import {AddCommand, addFlags, type Addition} from '../../../autopilot/setup/add/command.js'
+import {unanswered} from '../../../autopilot/setup/add/questions.js'
+import type {Typed} from '../../../cli/ask-missing.js'
+import {textFlag} from '../../../cli/flags.js'
+import type {Choice, Question} from '../../../cli/terminal/questions.js'
+import {defined} from '../../../domain/defined.js'
+import {fail} from '../../../domain/failure.js'
+import {counted} from '../../../domain/text/lines.js'
+
+const PACKAGE_CHOICES: readonly Choice[] = [
+  {value: 'apt', text: 'apt  Debian, Ubuntu'},
+  {value: 'dnf', text: 'dnf  Fedora, Rocky Linux, AlmaLinux'},
+  {value: 'apk', text: 'apk  Alpine Linux'},
+]
+
+export default class AutopilotAddUpdates extends AddCommand {
+  static override summary = 'Turn on updates for a service.'
+  static override description =
+    'Lists the available updates once, and adds the update strategy to the config file if that works. Nothing is installed. The daemon then reports new updates, or installs them if updates.mode is apply.'
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> nextcloud --strategy apt',
+    '<%= config.bin %> <%= command.id %> paperless --strategy compose',
+  ]
+  static override args = {service: Args.string({description: 'Service to update.', required: true})}
+  static override flags = {
+    strategy: Flags.option({
+      description: 'The package manager of the service, or compose or unraid for Docker images.',
+      options: [...PACKAGE_MANAGERS, 'compose', 'unraid'] as const,
+    })(),
+    host: textFlag('SSH address at which to install the packages. Required for libvirt and ESXi VMs.', 'HOST'),
+    ...addFlags,
+  }
+
+  protected override async questions(typed: Typed): Promise<readonly Question[]> {
+    const {services} = await this.settingsWithGuests()
+    const candidates = services.filter(({isGone, update}) => update === undefined && !isGone)
+    const choices = candidates.map((service) => ({value: service.name, text: `${service.name}  ${typeLabel(service)}`}))
+    const strategy: Question = {
+      key: '--strategy',
+      ask: 'How is it updated?',
+      choices(answers) {
+        const name = typed.args['service'] ?? answers['service']?.[0]
+        return strategyChoices(services.find((service) => service.name === name))
+      },
+    }
+    return unanswered([{key: 'service', ask: 'Service to update:', choices: () => choices}, strategy], typed)
+  }
+
+  async run(): Promise<object> {
+    const {args, flags} = await this.parse(AutopilotAddUpdates)
+    const [service] = await this.named((await this.settingsWithGuests()).services, [args.service])
+    const {name, type, vmid} = service!
+    const {host, strategy} = flags
+    if (strategy === undefined)
+      return this.fail('usage', 'missing flag --strategy', {hint: `For example: ${addUpdatesCommand(service!)}`})
+    const update = {strategy, ...defined({host})}
+    const addition: Addition = {
+      noun: 'update strategy for',
+      name,
+      insertions({file, services}) {
+        const current = services.find((other) => other.name === name)?.update
+        if (current !== undefined) {
+          return fail('already-exists', `${name} is already updated with the strategy ${current.strategy}`, {
+            hint: 'To change that: homelab autopilot edit',
+          })
+        }
+
+        // With `guests: all`, a guest has no entry until it needs settings of its own.
+        if (fileWithService(file, name) === undefined)
+          return ok([{keys: ['services'], value: [{name, type, vmid, update}]}])
+        return ok([{service: name, keys: ['update'], value: update}])
+      },
+      test: ({settings, updaters}, isDryRun, warnings) =>
+        safeTry(async function* () {
+          if (settings.updates.mode === 'apply')
+            warnings.push(`the daemon will install the updates of ${name} on schedule, because updates.mode is apply`)
+          const updater = yield* await updaters.of(settings.services.find((other) => other.name === name)!)
+          // Listing updates refreshes the package lists in the guest.
+          if (isDryRun) return ok('a dry run does not check for updates')
+          return ok(`${name} has ${counted((yield* await updater.available()).length, 'available update')}`)
+        }),
+      next: ['update it now', `update ${name}`],
+    }
+    return this.add(addition, flags)
+  }
+}
+
+function strategyChoices(service: ServiceSettings | undefined): readonly Choice[] {
+  if (service?.compose !== undefined) return [{value: 'compose', text: 'compose  the images of the project'}]
+  return service?.type === 'docker' ? [{value: 'unraid', text: 'unraid  the image of the container'}] : PACKAGE_CHOICES
+}

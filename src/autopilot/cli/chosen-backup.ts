@@ -3,6 +3,7 @@ import {Flags} from '@oclif/core'
 import {ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
 import {momentFlag, textFlag} from '../../cli/flags.js'
+import {isDamageInLog} from '../../domain/backup/damage.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
@@ -11,7 +12,7 @@ import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
 import {findPart, type WantedPath} from '../restore/browse/listing.js'
-import {chooseForRestore} from '../restore/choice.js'
+import {chooseForRestore, heldForMajorLoss, lossText} from '../restore/choice.js'
 import type {Async} from '../core/drivers/payload.js'
 import type {RestoreResult, RestoreTarget} from '../core/drivers/restorer.js'
 import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
@@ -57,7 +58,9 @@ export interface BackupCommand {
   readonly command: AutopilotCommand
   readonly autopilot: Autopilot
   readonly service: ServiceSettings
-  readonly flags: BackupFlags
+  readonly flags: BackupFlags & {readonly path?: string | undefined}
+  /** Returns the command line that repeats this command with another backup. */
+  readonly commandFor?: (backup: Backup) => string
 }
 
 export interface RestoreCommand extends BackupCommand {
@@ -85,7 +88,7 @@ function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: st
 /**
  * Chooses the backup to restore, and explains the choice. If that backup lacks requested data, the command will exit
  * with `partial`. If a notice reports lost data, also offers the user the backup from before the loss.
- * @param onNotice `warn` prints a warning about such a notice instead of asking
+ * @param onNotice `warn` does not ask: it uses that backup after a major loss, and otherwise only names it
  */
 export async function backupToRestore(context: RestoreCommand, onNotice: 'ask' | 'ignore' | 'warn'): Promise<Backup> {
   const {autopilot, command, flags, service} = context
@@ -93,8 +96,16 @@ export async function backupToRestore(context: RestoreCommand, onNotice: 'ask' |
     command.unwrap(chooseForRestore(autopilot, service, {...request, ...defined({path: flags.path})}))
   let choice = await choose(requestOf(context))
   const isExplicit = flags.backup !== undefined || flags.before !== undefined
-  const held =
-    isExplicit || onNotice === 'ignore' ? undefined : await acceptedHeld(context, choice.backup, onNotice === 'ask')
+  const usesNotices = !isExplicit && onNotice !== 'ignore'
+  const mayAsk = onNotice === 'ask' && command.prompt.possible
+  const isAutomatic = usesNotices && !mayAsk && flags.path === undefined
+  const major = isAutomatic ? heldForMajorLoss(heldBefore(autopilot, service, choice.backup)) : undefined
+  if (major !== undefined) {
+    const skipped = lossText(major, choice.backup)
+    choice = {...(await choose({...requestOf(context), before: major.backup.time})), skipped}
+  }
+
+  const held = usesNotices ? await acceptedHeld(context, choice.backup, mayAsk) : undefined
   // With `--from`, look up the held backup by its time, because its ID differs from one destination to the next.
   if (held !== undefined)
     choice = await choose(flags.from === undefined ? {id: held.id} : {before: held.time, from: flags.from})
@@ -110,18 +121,19 @@ export async function backupToRestore(context: RestoreCommand, onNotice: 'ask' |
 async function acceptedHeld(context: RestoreCommand, chosen: Backup, mayAsk: boolean): Promise<Backup | undefined> {
   const {autopilot, command, service} = context
   const held = heldBefore(autopilot, service, chosen)
-  if (!mayAsk || !command.prompt.possible) {
+  if (!mayAsk) {
     for (const hold of held) await command.warning(heldWarning(hold))
     return undefined
   }
 
   for (const backup of new Map(held.map((hold) => [hold.backup.id, hold.backup])).values()) {
-    for (const {finding} of held.filter((hold) => hold.backup.id === backup.id))
-      await command.warning(`${finding.message} (finding ${finding.id})`)
+    const holds = held.filter((hold) => hold.backup.id === backup.id)
+    for (const {finding} of holds) await command.warning(`${finding.message} (finding ${finding.id})`)
     command.note(`chosen backup: ${datedId(chosen)}`)
     command.note(`held backup:   ${datedId(backup)}`)
     const question = 'Restore the held backup instead? It was kept because it was made before the data changed.'
-    if (await command.unwrap(command.prompt.confirm(question, '--backup', false))) return backup
+    const isAdvised = heldForMajorLoss(holds) !== undefined
+    if (await command.unwrap(command.prompt.confirm(question, '--backup', isAdvised))) return backup
   }
 
   return undefined
@@ -134,13 +146,14 @@ async function withDoubts({autopilot, command, flags}: BackupCommand, backup: Ba
 
 /**
  * Runs an operation on a backup. If the backup is damaged or unreadable, retries with each of its copies at other
- * destinations, unless the flags select a specific one. Never falls back to an older backup.
+ * destinations, unless the flags select a specific one. Never falls back to an older backup, but names it in the hint.
  */
 export function withCopies<T>(
-  {autopilot, command, flags, service}: BackupCommand,
+  context: BackupCommand,
   backup: Backup,
   use: (replica: Backup) => PromiseLike<Result<T, Failure>>,
 ): Async<T> {
+  const {autopilot, command, flags, service} = context
   const faultOf = (result: Result<T, Failure>): Failure | undefined =>
     result.isErr() && isReplicaAtFault(result.error) && !autopilot.signal.aborted ? result.error : undefined
 
@@ -158,7 +171,20 @@ export function withCopies<T>(
 
     return result
   }
-  return new ResultAsync(useInTurn())
+  return new ResultAsync(useInTurn()).mapErr((failed) => withOlderBackupHint(context, backup, failed))
+}
+
+/** If a backup could not be read, adds the command that uses the next older backup to the failure. */
+async function withOlderBackupHint(context: BackupCommand, backup: Backup, failed: Failure): Promise<Failure> {
+  const {autopilot, commandFor, flags, service} = context
+  // After a failed rollback, the safety copy is the way back.
+  const isDamaged = isReplicaAtFault(failed) || (isDamageInLog(failed) && failed.kind !== 'rollback-failed')
+  if (commandFor === undefined || !isDamaged || autopilot.signal.aborted) return failed
+  const request = {before: backup.time - 1, ...defined({from: flags.from, path: flags.path})}
+  const older = await chooseForRestore(autopilot, service, request)
+  if (older.isErr() || older.value.backup.from !== backup.from) return failed
+  const hint = `To restore the previous backup instead: ${commandFor(older.value.backup)}`
+  return {...failed, hint: failed.hint === undefined ? hint : `${failed.hint}. ${hint}`}
 }
 
 /** Restores a backup to a folder, as a new guest or in place, and asks before anything is overwritten. */

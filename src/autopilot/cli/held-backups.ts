@@ -5,7 +5,7 @@ import type {Backup} from '../core/state/catalog-records.js'
 import {isNewer, shortBackupId} from '../backup/catalog/selection.js'
 import {heldBackups} from '../backup/lookup.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {HeldBackup} from '../restore/recover/backups.js'
+import type {HeldBackup} from '../restore/choice.js'
 
 /** Returns the backups older than `chosen` that are being kept because of suspected data loss, oldest first. */
 export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): HeldBackup[] {

@@ -9,7 +9,7 @@ import {PRIMARY} from '../core/settings/target.js'
 import {nodeShell} from '../platforms/proxmox/volume-files.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {rememberRecoveryFile} from '../config/load.js'
-import type {HeldBackup} from '../restore/recover/backups.js'
+import {heldForMajorLoss, type HeldBackup} from '../restore/choice.js'
 import {planWithGuests, sshObstacle} from '../restore/recover/guests.js'
 import {
   checkMoves,
@@ -155,10 +155,11 @@ export abstract class RecoveryCommand extends AutopilotCommand {
   }
 
   /** Asks whether to restore the backup from before a data loss. */
-  protected async prefersHeld(service: string, {backup, finding}: HeldBackup): Promise<boolean> {
+  protected async prefersHeld(service: string, held: HeldBackup): Promise<boolean> {
+    const {backup, finding} = held
     await this.warning(`${service}: ${finding.message}`)
     const question = `Restore the earlier backup ${datedId(backup)} instead?`
-    return this.unwrap(this.prompt.confirm(question, '--yes', false))
+    return this.unwrap(this.prompt.confirm(question, '--yes', heldForMajorLoss([held]) !== undefined))
   }
 
   /** Searches one or all storages, and adds their guests to the recovery's bundle and temporary config. */

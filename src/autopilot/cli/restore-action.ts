@@ -14,7 +14,7 @@ import type {ActionPlan, Alternative, Field} from '../server/dashboard/site.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {knownBackups} from '../backup/lookup.js'
 import {findPart} from '../restore/browse/listing.js'
-import {chooseForRestore} from '../restore/choice.js'
+import {chooseForRestore, heldForMajorLoss, lossText} from '../restore/choice.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {primaryTarget} from '../core/settings/target.js'
@@ -59,13 +59,19 @@ export function planRestore(
     const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
     const {commands, fields = [], target, ...texts} = choice
     const {backup, problem, skipped} = yield* chooseForRestore(autopilot, service, defined({id}))
+    const holds = heldBefore(autopilot, service, backup)
+    const major = id === undefined && target.missing === undefined ? heldForMajorLoss(holds) : undefined
+    if (major !== undefined) {
+      const earlier = yield* planRestore(autopilot, engine, service, {...form, backup: major.backup.id}, inPlace)
+      return ok({...earlier, warnings: [lossText(major, backup), ...(earlier.warnings ?? [])]})
+    }
+
     const part =
       file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
     const order = {...target, from: backup, ...defined({part})}
     const plan = yield* autopilot.part(RestoreRuns).preview(service, order, id !== undefined, true)
     const {confirmation, missing, text, warnings} = plan
     const isEmpty = missing?.folders.length === 0
-    const holds = heldBefore(autopilot, service, backup)
     // The newest backup lacks the files that were lost before it was made, so propose the backup from before the loss.
     if (isEmpty && id === undefined) {
       for (const {backup: earlier, finding} of holds.toReversed()) {

@@ -13,7 +13,8 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {findVersions, type Versions} from '../platforms/files/versions.js'
 import {findPath} from '../restore/browse/listing.js'
-import {chooseAmong, chooseForRestore} from '../restore/choice.js'
+import {chooseAmong, chooseForRestore, heldForMajorLoss} from '../restore/choice.js'
+import {heldBefore} from './held-backups.js'
 import type {AutopilotCommand} from './command.js'
 import {planMissing} from './missing-files.js'
 
@@ -129,7 +130,8 @@ async function searchCandidates(
   command.progress.start(`search the backups of ${service.name}`)
   const {found, newest} = await command.unwrap(searchBackups(autopilot, service, {}))
   const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
-  const {backup: preferred} = await chooseAmong(found, newest)
+  const choice = await chooseAmong(found, newest)
+  const {backup: preferred} = heldForMajorLoss(heldBefore(autopilot, service, choice.backup)) ?? choice
   const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
   const canPutBack = !service.isRemoved && autopilot.drivers.source(service).capabilities.partInPlace
   const candidates: Candidate[] = []

@@ -8,8 +8,10 @@ import {isWithin} from '../core/programs/paths.js'
 import type {Component} from '../core/settings/component.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../core/settings/target.js'
-import type {Backup} from '../core/state/catalog-records.js'
+import type {Backup, Hold, StoredFinding} from '../core/state/catalog-records.js'
 import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
+import {isDataLoss} from '../backup/catalog/findings.js'
+import {pathOfSubject} from '../backup/changes/wording.js'
 import {listBackups, searchBackups} from '../backup/lookup.js'
 import {findPath} from './browse/listing.js'
 
@@ -23,6 +25,12 @@ export interface Choice {
   readonly isIncomplete?: true
 }
 
+/** A backup that is kept because it predates a suspected data loss, together with the report of that loss. */
+export interface HeldBackup {
+  readonly finding: StoredFinding
+  readonly backup: Backup
+}
+
 /** Returns the absolute form of the requested path, or undefined if a backup has no files there. */
 type PathFinder = (backup: Backup) => Promise<string | undefined>
 
@@ -30,6 +38,8 @@ interface Problem {
   readonly message: string
   /** Absent if the problem concerns the whole service. */
   readonly component?: Component | undefined
+  /** The last backup without the problem, if its finding names one. */
+  readonly hold?: Hold | undefined
   /** True if a disk or path is configured to be left out. That can last for months, so it never selects an old backup. */
   readonly isExclusion?: boolean
   /** True for a failed test. All data may be there nevertheless, as when only a health check has failed. */
@@ -73,8 +83,8 @@ export function chooseForRestore(
 }
 
 /**
- * Chooses the newest backup that has no problem and has the requested path. If there is none, chooses the newest one
- * with the path, or else `newest`.
+ * Chooses the newest backup that has the requested path and no problem. An older backup replaces one with a problem only
+ * if it has the affected data. If no backup has the path, chooses `newest`.
  * @param backups ordered by destination, closest first
  * @param newest the result of `selectBackup`; a backup of another origin or of less trust never replaces it
  * @param tests the recorded tests of Proxmox guests, latest first
@@ -102,7 +112,7 @@ export async function chooseAmong(
     }
   }
 
-  let fallback: {readonly choice: Choice; readonly problems: readonly Problem[]} | undefined
+  let best: {readonly choice: Choice; readonly problems: readonly Problem[]} | undefined
   for (const backup of [newest, ...olderThan(newest, backups)]) {
     const path = await find?.(backup)
     if (find !== undefined && path === undefined) {
@@ -113,18 +123,31 @@ export async function chooseAmong(
     const problems = problemsOf(backup, backups).filter((problem) => path === undefined || concerns(problem, path))
     problems.push(...testProblems(backup, tests))
     const serious = problems.filter(({isExclusion}) => !isExclusion)
-    if (serious[0] !== undefined) {
-      reasons.set(backup, serious[0].message)
-      fallback ??= {choice: choose(backup, problems, path), problems: serious}
-      continue
-    }
-
-    // A backup from before a folder or database was added has no problem, but does not have its data either.
-    if (fallback?.problems.every(({component}) => !hasData(backup, component))) break
-    return choose(backup, problems, path)
+    if (serious[0] !== undefined) reasons.set(backup, serious[0].message)
+    if (best === undefined || best.problems.some((problem) => solves(backup, serious, problem)))
+      best = {choice: choose(backup, problems, path), problems: serious}
+    if (best.problems.length === 0) break
   }
 
-  return fallback?.choice ?? choose(newest, [])
+  return best?.choice ?? choose(newest, [])
+}
+
+/**
+ * Returns the held backup that replaces the newest one for a whole service, unless the user decides otherwise. That
+ * takes a notice about half of the service, or about a source folder or database as a whole. After a loss in a subfolder,
+ * an old backup would probably lack more than it brings back.
+ * @param held oldest first
+ */
+export function heldForMajorLoss(held: readonly HeldBackup[]): HeldBackup | undefined {
+  return held.find(({backup: {components = []}, finding: {code, isCritical, subject}}) => {
+    const names = components.flatMap((component) => [component.name, ...pathsOf(component)])
+    return isCritical === true || (isDataLoss({kind: code}) && names.includes(pathOfSubject(subject)))
+  })
+}
+
+/** Explains why a held backup replaces the newer ones. */
+export function lossText({finding}: HeldBackup, skipped: Backup): string {
+  return `skipped the newer backup ${shortBackupId(skipped.id)}: ${finding.message} (finding ${finding.id})`
 }
 
 /** Returns the usable backups before `newest` that have the same origin, one for each run, newest first. */
@@ -139,24 +162,21 @@ function olderThan(newest: Backup, backups: readonly Backup[]): Backup[] {
   return [...byRun.values()].sort((a, b) => b.time - a.time)
 }
 
-/** Lists everything that `problemOf` could name, with the affected components. Also reports a backup without files. */
+/** Lists everything that `problemOf` could name, with the affected components. */
 function problemsOf(backup: Backup, all: readonly Backup[]): Problem[] {
   const {components = [], findings = []} = backup
   const older = all.filter((other) => isNewer(backup, other)).flatMap((other) => other.components ?? [])
   const known = [...components, ...older]
   const problems: Problem[] = findings
     .filter(({severity}) => severity === 'problem')
-    .map(({kind, message, subject}) => ({
+    .map(({holds, kind, message, subject}) => ({
       message,
+      hold: holds?.[0],
       component: known.find(({name}) => subject === name || subject.startsWith(`${name} since `)),
       isExclusion: kind === 'component-excluded',
     }))
   for (const component of components)
     if (component.problem !== undefined) problems.push({message: `${component.name}: ${component.problem}`, component})
-
-  const hasFiles = ({files = 0}: Component): boolean => files > 0
-  const isEmpty = components.some(({files}) => files === 0) && !components.some(hasFiles)
-  if (isEmpty && older.some(hasFiles)) problems.push({message: 'it has no files'})
   return problems
 }
 
@@ -173,9 +193,17 @@ function concerns({component}: Problem, path: string): boolean {
   return pathsOf(component).some((own) => isWithin(path, own) || isWithin(own, path))
 }
 
-function hasData({components}: Backup, component: Component | undefined): boolean {
+/**
+ * True if an older backup has the data that a newer one lacks because of a problem. That is the backup which the
+ * finding holds. If that one is gone or damaged, an earlier one will do, unless it predates the affected component.
+ * @param own the problems of the older backup
+ */
+function solves({components, run, time}: Backup, own: readonly Problem[], {component, hold}: Problem): boolean {
+  if (own.some((other) => other.component?.name === component?.name)) return false
+  if (run === hold?.run) return true
+  if (hold !== undefined && time > hold.time) return false
   if (components === undefined || component === undefined) return true
-  return components.some(({files, leftOut, name}) => name === component.name && leftOut === undefined && files !== 0)
+  return components.some(({leftOut, name}) => name === component.name && leftOut === undefined)
 }
 
 function skippedText(reasons: ReadonlyMap<Backup, string>, chosen: Backup): string | undefined {

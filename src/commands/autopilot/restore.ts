@@ -14,8 +14,10 @@ import {
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {restoreGuestFile} from '../../autopilot/cli/guest-file.js'
 import {putBackMissing} from '../../autopilot/cli/missing-files.js'
+import {restoreLine} from '../../autopilot/cli/restore-line.js'
 import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
 import {isInCluster} from '../../autopilot/core/settings/target.js'
+import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {CommandError} from '../../cli/command-error.js'
 import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
@@ -77,7 +79,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     const asksHow = !typed.undo && !typed['in-place'] && HOW_FLAGS.every((name) => typed[name] === undefined)
     const {chosen, service} = await this.choose(args.service, asksHow)
     const flags = {...typed, ...chosen}
-    const context = {command: this, autopilot: await this.open(), service, flags}
+    const commandFor = ({id}: Backup): string => restoreLine(service.name, id, flags, this.runtime.cwd)
+    const context = {command: this, autopilot: await this.open(), service, flags, commandFor}
     if (flags.undo) return undoRestore(context)
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)

@@ -106,13 +106,37 @@ describe('autopilot findings', () => {
     expect(stderr).to.contain(`next steps for photos (finding ${id}):`).and.not.contain('autopilot ack')
   })
 
-  it('restore without a terminal uses the newest backup and warns about the held one', async () => {
-    const {held, id} = await losePhotos()
-    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--to', at('newest'))
-    expect([exitCode, restored('newest')]).to.deep.equal([0, ['a.jpg']])
-    expect(stderr).to.contain(`(finding ${id})`).and.contain(`--backup ${held.backup}`)
-    const named = await run('backup', 'restore', 'photos', '--backup', held.backup, '--to', at('held'))
-    expect([named.stderr, restored('held')]).to.deep.equal(['', PHOTOS])
+  it('restore without a terminal uses the held backup after a major loss, unless another is named', async () => {
+    const {held, id, newest} = await losePhotos()
+    const {exitCode, stderr} = await run('backup', 'restore', 'photos', '--to', at('held'))
+    expect([exitCode, restored('held')]).to.deep.equal([0, PHOTOS])
+    expect(stderr).to.contain(`(finding ${id})`).and.contain(`Using ${held.backup}`)
+    const named = await run('backup', 'restore', 'photos', '--backup', newest.backup, '--to', at('newest'))
+    expect([named.stderr, restored('newest')]).to.deep.equal(['', ['a.jpg']])
+  })
+
+  it('recover uses the held backup after a major loss', async () => {
+    const {id} = await losePhotos()
+    fs.rmSync(at('photos'), {recursive: true})
+    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
+    expect([exitCode, fs.readdirSync(at('photos')).sort()], stdout).to.deep.equal([0, PHOTOS])
+    expect(stdout).to.contain(`(finding ${id})`)
+  })
+
+  it('recover exits with 9 and names the held backup if a subfolder was overwritten', async () => {
+    const letters = Array.from({length: 12}, (_, index) => at(`photos/letters/${index}.txt`))
+    const others = Array.from({length: 40}, (_, index) => at(`photos/${index}.png`))
+    fs.mkdirSync(at('photos/letters'))
+    for (const file of [...letters, ...others]) fs.writeFileSync(file, file)
+    day = 40
+    const held = await backUp()
+    for (const file of letters) fs.writeFileSync(file, `encrypted ${file}`)
+    day = 41
+    await backUp()
+    fs.rmSync(at('photos'), {recursive: true})
+    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
+    expect(exitCode, stdout).to.equal(EXIT_CODES.partial)
+    expect(stdout).to.contain('was made after a loss').and.contain(`--backup ${held.backup}`)
   })
 
   it('restore without flags puts back lost files, although the newest backup lacks them', async () => {
@@ -189,8 +213,8 @@ describe('autopilot findings', () => {
       const {stderr} = await restore('held', ['y'])
       expect(stderr).to.contain(`chosen backup: ${newest.backup}`).and.contain(`held backup:   ${held.backup}`)
       await restore('newest', ['n'])
-      expect((await restore('unasked', [], '--yes')).stderr).to.contain(`--backup ${held.backup}`)
-      expect(['held', 'newest', 'unasked'].map(restored)).to.deep.equal([PHOTOS, ['a.jpg'], ['a.jpg']])
+      expect((await restore('unasked', [], '--yes')).stderr).to.contain(`Using ${held.backup}`)
+      expect(['held', 'newest', 'unasked'].map(restored)).to.deep.equal([PHOTOS, ['a.jpg'], PHOTOS])
     } finally {
       await cluster.stop()
     }

@@ -68,6 +68,23 @@ describe('autopilot recover from the backups of Proxmox jobs', () => {
     })
   }
 
+  for (const damage of ['truncated', 'empty'] as const) {
+    it(`uses the previous backup of a VM if the newest is ${damage}, and says so`, async () => {
+      await createAndBackUp(500, 'shop', 'nas')
+      await cluster.simulator.advance(2)
+      await run('backup run 500 --storage nas')
+      const volumes = [...cluster.simulator.world.store.of('volumes').values()]
+      const newest = Math.max(
+        ...volumes.flatMap(({content, ctime, vmid}) => (content === 'backup' && vmid === 500 ? ctime : [])),
+      )
+      editBackups(500, ({ctime}) => (ctime === newest ? {damage} : {}))
+      await run('vm delete shop --yes')
+
+      expect((await run('autopilot recover --storage nas --yes')).stdout).to.match(/Warnings:[^]*cannot read/)
+      expect(await statusOf('shop')).to.equal('running')
+    })
+  }
+
   it('reports a setting that is not back first and only once, and exits with 9', async () => {
     await run('api post /nodes/pve1/qemu -d vmid=500 -d name=shop -d scsi0=local-lvm:1')
     await run('backup run 500 --storage nas')

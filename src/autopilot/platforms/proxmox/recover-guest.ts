@@ -1,4 +1,5 @@
 import {err, ok, safeTry} from 'neverthrow'
+import {isDamageInLog} from '../../../domain/backup/damage.js'
 import {fail} from '../../../domain/failure.js'
 import {isDiskKey} from '../../../domain/guest-config/keys.js'
 import {guestLabel, type Guest, type GuestType} from '../../../domain/guest.js'
@@ -11,7 +12,7 @@ import {BackupRestoreService, type RestoredGuest} from '../../../services/backup
 import {DeleteService} from '../../../services/guest/delete.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {TaskService} from '../../../services/task/tasks.js'
-import type {Async} from '../../core/drivers/payload.js'
+import {unreadable, type Async} from '../../core/drivers/payload.js'
 import type {Recovery, RestoreFailure} from '../../core/drivers/restorer.js'
 import type {Attempt} from './restore-guest.js'
 
@@ -28,7 +29,8 @@ export function checkVmidFree(pve: Pve, vmid: number): Async<void> {
 
 /**
  * Restores a guest on a rebuilt cluster, and leaves it stopped. If an interrupted attempt has already started a Proxmox
- * restore task, waits for that task and continues from there. Fails with a `RestoreFailure`.
+ * restore task, waits for that task and continues from there. Fails with a `RestoreFailure`. After a damaged
+ * backup, the VMID is free again for another one.
  */
 export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<RestoredGuest> {
   const {context, options, pve, service, ssh, volume} = attempt
@@ -71,10 +73,21 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): Async<Restor
     })
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})
     hasBegun = true
-    return plan.apply(options)
+    const restored = await plan.apply(options)
+    if (restored.isOk() || restored.error.details?.['exitStatus'] === undefined || !isDamageInLog(restored.error))
+      return restored
+    const cleaned = await deleteRemains(attempt, guest)
+    if (cleaned.isErr()) return restored
+    hasBegun = false
+    // The hint would name the guest that was just deleted.
+    const {hint: _hint, ...failed} = restored.error
+    return err(failed)
     // If the restore failed after it began, set `isPartial`. The uploaded archive then stays on the node, so that a
     // retry need not upload it again.
-  }).mapErr((failed): RestoreFailure => (hasBegun ? {...failed, isPartial: true} : failed))
+  }).mapErr((failed): RestoreFailure => {
+    if (hasBegun) return {...failed, isPartial: true}
+    return isDamageInLog(failed) ? unreadable(failed) : failed
+  })
 }
 
 /** Deletes the empty VM that a failed restore leaves behind. As a safeguard, a VM that has disks is never deleted. */

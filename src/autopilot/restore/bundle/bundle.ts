@@ -39,6 +39,8 @@ export interface BundledGuest {
   readonly savedConfig: string
   /** The guest's newest usable backup on any Proxmox storage. Set by `searchStorages`. */
   readonly backup?: Backup
+  /** The other usable backups of its VMID, best first, in case `backup` cannot be read. Set by `searchStorages`. */
+  readonly alternatives?: readonly Backup[]
   /** Set if the stored recovery bundle does not list the guest. */
   readonly discovery?: Discovery
 }

@@ -9,27 +9,20 @@ import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
-import {fromRecord, type StoredFinding, type Backup} from '../../core/state/catalog-records.js'
+import {fromRecord, type Backup} from '../../core/state/catalog-records.js'
 import {isNewer, selectBackup, shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
+import {isDataLoss} from '../../backup/catalog/findings.js'
 import {listBackups} from '../../backup/lookup.js'
 import type {BundledGuest} from '../bundle/bundle.js'
-import {chooseAmong, type Choice} from '../choice.js'
+import {chooseAmong, type Choice, type HeldBackup} from '../choice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf, type Target} from '../../core/settings/target.js'
-
-/** A backup that is kept because it predates a suspected data loss, together with the report of that loss. */
-export interface HeldBackup {
-  readonly finding: StoredFinding
-  readonly backup: Backup
-}
+import {startRisk} from './stored-guests.js'
 
 export interface FoundBackups extends Choice {
-  /**
-   * The oldest backup that is kept because of an unacknowledged alert about lost data. It may have data that the chosen
-   * backup lacks.
-   */
-  readonly held?: HeldBackup | undefined
+  /** The backups that open findings hold, oldest first. They may have data that the chosen backup lacks. */
+  readonly held: readonly HeldBackup[]
 }
 
 interface Search {
@@ -37,6 +30,8 @@ interface Search {
   readonly skipsPrimary?: boolean
   /** The service's guest according to the signed recovery bundle. */
   readonly guest: BundledGuest | undefined
+  /** The backups that could not be read, in the order of the attempts. Only their copies and older backups are chosen. */
+  readonly unreadable?: readonly Backup[]
 }
 
 /**
@@ -47,7 +42,7 @@ interface Search {
 export function findBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {skipsPrimary = false, guest}: Search,
+  {skipsPrimary = false, guest, unreadable = []}: Search,
 ): Async<FoundBackups> {
   const {catalog, settings, timing} = autopilot
   const {backup: stored, vmid} = guest ?? {}
@@ -56,9 +51,11 @@ export function findBackups(
   const hasKey = hasSigningKey(autopilot)
   const unsigned = new Set<Backup>()
   const find = async (): Promise<Result<FoundBackups, Failure>> => {
-    const found: Backup[] = []
+    let found: Backup[] = []
     const failures: string[] = []
-    for (const target of targetsOf(settings, service)) {
+    // A guest that is in no bundle was found on the storages, and has no other destinations.
+    const isDiscovered = guest?.discovery !== undefined && stored !== undefined
+    for (const target of isDiscovered ? [] : targetsOf(settings, service)) {
       if (skipsPrimary && target.destination.isPrimary) continue
       const listed = await listBackups(autopilot, target)
       if (listed.isOk()) found.push(...listed.value.filter((backup) => !isOfOtherGuest(target, backup, vmid)))
@@ -68,13 +65,22 @@ export function findBackups(
     }
 
     // The search of all Proxmox storages covers more than the configured destinations.
-    if (stored !== undefined && !found.some(({id}) => id === stored.id)) found.push(stored)
+    const [first] = unreadable
+    const onStorages = first === undefined ? [stored ?? []].flat() : (guest?.alternatives ?? [])
+    found.push(...onStorages.filter((backup) => !found.some(({id}) => id === backup.id)))
+    if (first !== undefined) {
+      const wasTried = ({id, place}: Backup) => unreadable.some((other) => other.id === id && other.place === place)
+      // The identity of a guest is checked below. The files of another machine may be of another service.
+      const isSameService = ({from}: Backup) => guest !== undefined || from === first.from
+      found = found.filter((backup) => !wasTried(backup) && !isNewer(backup, first) && isSameService(backup))
+    }
+
     const choose = async (): Promise<Choice | undefined> => {
       const newest = selectBackup(found, {}, timing.now())
       return newest && chooseAmong(found, newest)
     }
     let choice = await choose()
-    while (choice !== undefined && guest !== undefined && (await hasOtherIdentity(autopilot, choice.backup, guest))) {
+    while (choice !== undefined && guest !== undefined && (await isUnfit(autopilot, choice.backup, guest))) {
       found.splice(found.indexOf(choice.backup), 1)
       choice = await choose()
     }
@@ -99,9 +105,15 @@ export function findBackups(
         return backup !== undefined && !unsigned.has(backup) && isNewer(chosen, backup) ? {finding, backup} : []
       }),
     )
-    return ok({...choice, held: held.sort((a, b) => a.backup.time - b.backup.time)[0]})
+    return ok({...choice, held: held.sort((a, b) => a.backup.time - b.backup.time)})
   }
   return new ResultAsync(find())
+}
+
+/** Returns what is wrong with a chosen backup, including a loss of data that an open notice reports. */
+export function problemWithLosses({backup, held, problem}: FoundBackups): string | undefined {
+  const loss = held.find(({finding}) => isDataLoss({kind: finding.code}))
+  return problem ?? (loss && `backup ${shortBackupId(backup.id)} was made after a loss: ${loss.finding.message}`)
 }
 
 export function hasSigningKey({installation}: Autopilot): boolean {
@@ -121,8 +133,11 @@ function isOfOtherGuest(target: Target, backup: Backup, vmid: number | undefined
   )
 }
 
-/** True if a backup on a Proxmox storage is of another guest with the same VMID, such as one of another cluster. */
-async function hasOtherIdentity(autopilot: Autopilot, backup: Backup, guest: BundledGuest): Promise<boolean> {
+/**
+ * True if a backup on a Proxmox storage is of another guest with the same VMID, such as one of another cluster. Also true
+ * if the plan starts a guest that is in no bundle, and this backup of it is not safe to start.
+ */
+async function isUnfit(autopilot: Autopilot, backup: Backup, guest: BundledGuest): Promise<boolean> {
   const isProven = !backup.isUnauthenticated || backup.id === guest.backup?.id
   if (isProven || guest.savedConfig === '' || parseBackupVolume(backup.id) === undefined) return false
   const saved = await new ResultAsync(autopilot.cluster()).andThen((pve) =>
@@ -131,7 +146,10 @@ async function hasOtherIdentity(autopilot: Autopilot, backup: Backup, guest: Bun
       .find(backup.id)
       .andThen(({node, volume}) => pve.repository(BackupRepository).config(node, volume)),
   )
-  if (saved.isErr() || saved.value === guest.savedConfig) return false
+  const isStarted = guest.discovery !== undefined && guest.wasRunning
+  if (saved.isErr()) return isStarted
+  if (saved.value === guest.savedConfig) return false
+  if (isStarted && startRisk({type: guest.type, savedConfig: saved.value}) !== undefined) return true
   return !isSameGuest(guest.type, parseSavedConfig(guest.savedConfig).values, parseSavedConfig(saved.value).values)
 }
 

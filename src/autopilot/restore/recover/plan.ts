@@ -5,7 +5,7 @@ import {shellWord} from '../../../domain/text/shell-words.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
-import {backupWarnings} from '../../backup/catalog/selection.js'
+import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
 import {OTHER_FILE} from '../../backup/scan.js'
 import type {Bundle, BundledGuest} from '../bundle/bundle.js'
 import {outermost} from '../../core/programs/paths.js'
@@ -13,8 +13,8 @@ import {leftOutText} from '../../core/settings/component.js'
 import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, PRIMARY} from '../../core/settings/target.js'
-import {chooseAmong, type Choice} from '../choice.js'
-import {findBackups, hasSigningKey, restoreCommand, type HeldBackup} from './backups.js'
+import {chooseAmong, heldForMajorLoss, lossText, type Choice, type HeldBackup} from '../choice.js'
+import {findBackups, hasSigningKey, problemWithLosses, restoreCommand} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
@@ -41,7 +41,7 @@ export interface Planning {
   readonly isRehearsal?: boolean
   /**
    * Called if a service had a data loss alert. Returns true if the user wants the backup from before the loss. Without
-   * this callback, the report only names that backup.
+   * this callback, that backup is used after a major loss. After a smaller one, the service counts as incomplete.
    */
   readonly prefersHeld?: ((service: string, held: HeldBackup) => Promise<boolean>) | undefined
 }
@@ -208,7 +208,7 @@ async function chooseFor(
     return fail('check-failed', guest.discovery.problem, {hint})
   }
 
-  // The decision to start a discovered guest rests on the configuration in this backup, so no other may be used.
+  // The decision to start a discovered guest rests on the configuration in this backup, so no other is planned.
   if (guest?.discovery !== undefined && guest.backup !== undefined) return ok({backup: guest.backup})
   const found = await findBackups(autopilot, service, {
     skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
@@ -220,16 +220,24 @@ async function chooseFor(
     return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
   }
 
-  const {held, ...chosen} = found.value
-  const usesHeld = held !== undefined && (await prefersHeld?.(subject, held)) === true
-  const choice = usesHeld ? await chooseAmong([], held.backup) : chosen
+  const {held: holds, ...chosen} = found.value
+  const major = heldForMajorLoss(holds)
+  const held = major ?? holds[0]
+  const usesHeld = held !== undefined && (prefersHeld === undefined ? held === major : await prefersHeld(subject, held))
+  let choice: Choice = usesHeld
+    ? {...(await chooseAmong([], held.backup)), skipped: lossText(held, chosen.backup)}
+    : chosen
   const {backup} = choice
-  if (held !== undefined && !usesHeld) {
-    const message = `the chosen backup may lack data: ${held.finding.message}`
+  const unused = holds.filter((hold) => isNewer(backup, hold.backup))
+  // A user who has declined the held backup has accepted the loss.
+  if (prefersHeld === undefined)
+    choice = {...choice, ...defined({problem: problemWithLosses({...choice, held: unused})})}
+  for (const {backup: earlier, finding} of unused) {
+    const message = `the chosen backup may lack data: ${finding.message}`
     manual.push({
       subject,
       message,
-      hint: `To restore the backup from before that change: ${restoreCommand(subject, held.backup.id)}`,
+      hint: `To restore the backup from before that change: ${restoreCommand(subject, earlier.id)}`,
     })
   }
 

@@ -3,24 +3,24 @@ import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {differenceText} from '../../../domain/backup/differences.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {reasonOf} from '../../../domain/restore-test/rules.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {until} from '../../../domain/time/until.js'
 import type {Async} from '../../core/drivers/payload.js'
 import type {RestoreTarget} from '../../core/drivers/restorer.js'
-import {isNewer, isTrusted} from '../../backup/catalog/selection.js'
-import {copiesOf} from '../../backup/lookup.js'
+import {isNewer, shortBackupId} from '../../backup/catalog/selection.js'
 import {RestoreRuns, type RestoreJob} from '../../backup/restore.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isReplicaAtFault} from '../../platforms/files/unpack.js'
-import {findBackups, restoreCommand} from './backups.js'
+import {findBackups, problemWithLosses, restoreCommand, type FoundBackups} from './backups.js'
 import type {Note} from './cluster/types.js'
 import {placeArchivedGuest} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
 import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
 import {restoredWithGuest, resultOf} from './records.js'
-import {restoreStep, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
+import {restoreStep, type Attempt, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
 import type {ProgressOf} from '../../core/runs/step-data.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 
@@ -42,7 +42,7 @@ export interface ServiceWork extends RecoveryAttempt {
 
 /**
  * Restores one service during a recovery, as a separate run, or resumes that run. A finished restore is never repeated.
- * Fails with `refused` if the service cannot be restored or existing data would be overwritten. Also passes on the
+ * If the backup cannot be read, tries its copies, then older backups. Fails with `refused` if the service cannot be restored or existing data would be overwritten. Also passes on the
  * failures of `findBackups` and of the restore.
  */
 export function restoreService(work: ServiceWork): Async<StepResult> {
@@ -52,11 +52,11 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
     if (reason !== undefined) return fail('refused', reason.message, defined({hint: reason.hint}))
     if (action === 'keep') return ok(KEPT)
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
-    const {backup, problem} =
-      planned.backup === undefined
-        ? yield* findBackups(autopilot, service, {guest})
-        : {backup: planned.backup, problem: planned.problem}
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
+    const asPlanned = planned.backup && {backup: planned.backup, problem: planned.problem}
+    let attempt: Attempt =
+      recorded.substitute ?? asPlanned ?? attemptOf(yield* findBackups(autopilot, service, {guest}))
+    const {backup} = attempt
     const begun = recorded.restoreRun ?? planned.restoreRun
     const isDone = begun !== undefined && autopilot.state.step(begun, name)?.outcome === 'ok'
     if (planned.kind === 'files' && !isDone) {
@@ -64,16 +64,42 @@ export function restoreService(work: ServiceWork): Async<StepResult> {
       if (newer !== undefined) return ok(newer)
     }
 
-    let restored = await restoreFrom(work, backup, begun)
-    const isUnreadable = (): boolean =>
-      restored.isErr() && isReplicaAtFault(restored.error) && !autopilot.signal.aborted
-    for await (const copy of isUnreadable() ? copiesOf(autopilot, service, backup) : []) {
-      if (isTrusted(copy)) restored = await restoreFrom(work, copy, undefined)
-      if (!isUnreadable()) break
+    const unreadable: Backup[] = []
+    let restored = await restoreFrom(work, attempt, begun)
+    while (restored.isErr() && isReplicaAtFault(restored.error) && !autopilot.signal.aborted) {
+      unreadable.push(attempt.backup)
+      const next = await findBackups(autopilot, service, {guest, unreadable})
+      if (next.isErr()) break
+      const note = unreadableNote(name, attempt.backup, restored.error, next.value.backup)
+      attempt = {...attemptOf(next.value), skipped: [...(attempt.skipped ?? []), note]}
+      // An older backup may have folders that the check of the first one did not cover.
+      const checked = planned.kind === 'files' ? writtenPaths(service, backup) : undefined
+      if (checked && writtenPaths(service, attempt.backup).some((folder) => !checked.includes(folder))) {
+        const newer = yield* checkHost(work, attempt.backup, false)
+        if (newer !== undefined) return ok(newer)
+      }
+
+      restored = await restoreFrom(work, attempt, undefined)
     }
 
-    return restored.map((result) => ({...result, ...defined({problem})}))
+    const {problem, skipped = []} = attempt
+    return restored.map((result) => ({
+      ...result,
+      ...defined({problem}),
+      manual: [...skipped, ...(result.manual ?? [])],
+    }))
   })
+}
+
+function attemptOf(found: FoundBackups): Attempt {
+  return {backup: found.backup, problem: problemWithLosses(found)}
+}
+
+function unreadableNote(subject: string, failed: Backup, cause: Failure, next: Backup): Note {
+  const label = ({id, place}: Backup): string => `${shortBackupId(id)}${place === undefined ? '' : ` in ${place}`}`
+  const kind = isNewer(failed, next) ? 'older backup' : 'copy'
+  const message = `cannot read ${label(failed)}: ${reasonOf(cause)}. Used the ${kind} ${label(next)} instead`
+  return {subject, message, kind: 'warning'}
 }
 
 /**
@@ -166,11 +192,12 @@ function awaitHost(work: ServiceWork, backup: Backup): Async<HostSurvey> {
  */
 async function restoreFrom(
   work: ServiceWork,
-  backup: Backup,
+  current: Attempt,
   begun: string | undefined,
 ): Promise<Result<StepResult, Failure>> {
   const {autopilot, planned, run, service} = work
   const {signal, state} = autopilot
+  const {backup, skipped} = current
   const {name} = service
   const restores = autopilot.part(RestoreRuns)
   const order: RestoreJob = {...targetOf(work), from: backup, skipsHealthCheck: true}
@@ -179,7 +206,8 @@ async function restoreFrom(
     // When resuming an interrupted restore, submit its request again. The recovery plan may now name a different node,
     // storage or bridge.
     const id = isUsable && restores.begun(service, order) !== begun ? begun : restores.order(service, order)
-    state.setProgress(run, restoreStep(name), {restoreRun: id} satisfies ProgressOf<'recover'>)
+    const progress: ProgressOf<'recover'> = {restoreRun: id, ...(skipped && {substitute: current})}
+    state.setProgress(run, restoreStep(name), progress)
     return id
   })
   const replanned: Note[] = []

@@ -36,7 +36,7 @@ interface Target {
 
 declare module '../../core/runs/step-data.js' {
   interface RunData {
-    recover: {progress: Pick<StepResult, 'restoreRun'>; result: StepResult}
+    recover: {progress: Pick<StepResult, 'restoreRun' | 'substitute'>; result: StepResult}
   }
 }
 

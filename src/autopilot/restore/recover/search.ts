@@ -1,10 +1,12 @@
 import {ok, safeTry} from 'neverthrow'
 import {lacksKeyOf} from '../../../domain/audit/survival.js'
 import type {Backup} from '../../../domain/backup/backup.js'
+import {isDamageInLog} from '../../../domain/backup/damage.js'
 import {maskSavedConfig, parseSavedConfig} from '../../../domain/backup/saved-config.js'
 import {fail} from '../../../domain/failure.js'
 import type {GuestType} from '../../../domain/guest.js'
 import {isSameGuest} from '../../../domain/guest/identity.js'
+import type {BackupJob} from '../../../domain/job/job.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {counted} from '../../../domain/text/lines.js'
 import {isInFuture} from '../../../domain/time/clock.js'
@@ -57,7 +59,9 @@ export function searchStorages(autopilot: Autopilot, bundle: Bundle, only: strin
     for (const {volume} of backups.filter((backup) => !hasGuest(backup)))
       warnings.push(otherGuestNote(volume, 'its name contains no valid VMID'))
 
-    const sorted = bestFirst(backups.filter(hasGuest), timing.now())
+    const jobs = await ClusterReads.of(pve).scheduledJobs().unwrapOr([])
+    const preferred = byStorage(backups.filter(hasGuest), jobs, settings.backup.storage)
+    const sorted = bestFirst(preferred, timing.now())
     const stored: StoredGuest[] = []
     for (const vmid of distinct(sorted.map((backup) => backup.vmid)).sort((a, b) => a - b)) {
       const ofVmid = sorted.filter((backup) => backup.vmid === vmid)
@@ -86,6 +90,16 @@ function isDamaged({sizeBytes, verified}: Backup): boolean {
   return verified === false || sizeBytes === INCOMPLETE_SIZE
 }
 
+/** Puts the storage of a guest's job first, then the primary one. This order decides among copies of one backup. */
+function byStorage(backups: readonly GuestBackup[], jobs: readonly BackupJob[], primary?: string): GuestBackup[] {
+  const rank = ({storage, vmid}: GuestBackup): number => {
+    const savesGuest = ({all, exclude, vmids = []}: BackupJob) => (all ? !exclude.includes(vmid) : vmids.includes(vmid))
+    if (jobs.some((job) => job.storage === storage && savesGuest(job))) return 0
+    return storage === primary ? 1 : 2
+  }
+  return backups.toSorted((a, b) => rank(a) - rank(b))
+}
+
 /** Sorts backups newest first. Safety copies and backups dated in the future come later, and damaged ones last. */
 function bestFirst(backups: readonly GuestBackup[], now: number): GuestBackup[] {
   const rank = (backup: Backup): number => {
@@ -107,8 +121,17 @@ async function readGuest(pve: Pve, backups: readonly GuestBackup[], warnings: No
   const {type, vmid, volume} = best
   const config = await configOf(best)
   const times = backups.map(({time}) => Date.parse(time))
-  const guest = {vmid, type, backup: best, times, savedConfig: config.unwrapOr('')}
+  const alternatives = backups.slice(1).filter((backup) => !isDamaged(backup) && backup.safetyCopy !== true)
+  const guest = {vmid, type, backup: best, alternatives, times, savedConfig: config.unwrapOr('')}
   if (isDamaged(best)) return {...guest, problem: 'all its backups are damaged or incomplete'}
+  if (config.isErr() && isDamageInLog(config.error) && alternatives.length > 0) {
+    warnings.push({
+      subject: volume,
+      message: `cannot read this backup, so another one is used: ${config.error.message}`,
+    })
+    return {...(await readGuest(pve, backups.slice(1), warnings)), times}
+  }
+
   if (config.isErr()) return {...guest, problem: `cannot read ${volume}: ${config.error.message}`}
 
   const skipped = backups.find((backup) => isDamaged(backup) && backup.time > best.time)

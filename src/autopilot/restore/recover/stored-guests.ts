@@ -26,6 +26,8 @@ export interface StoredGuest {
   readonly type: GuestType
   /** The newest usable backup, unless `problem` is set. */
   readonly backup: Volume
+  /** The other usable backups of the VMID, best first. */
+  readonly alternatives?: readonly Volume[]
   /** The times of all its backups, in ms since 1970. */
   readonly times: readonly number[]
   /** The configuration in `backup`. Empty if it could not be read. */
@@ -52,7 +54,7 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
     if (found === undefined || found.problem !== undefined) return guest
     const savedConfig = guest.savedConfig || found.savedConfig
     const isSame = savedConfig === found.savedConfig || isSameGuest(guest.type, valuesOf(guest), valuesOf(found))
-    if (isSame && guest.type === found.type) return {...guest, savedConfig, backup: backupOf(found, guest.service)}
+    if (isSame && guest.type === found.type) return {...guest, savedConfig, ...backupsOf(found, guest.service)}
     const message = `this backup has the VMID of ${guest.service}, but belongs to another guest`
     warnings.push({subject: found.backup.volume, message, hint: restoreAsNew(found.backup.volume)})
     return guest
@@ -90,7 +92,7 @@ export function withStoredGuests(bundle: Bundle, stored: readonly StoredGuest[],
       node: guest.backup.shared ? '' : guest.backup.node,
       wasRunning: shouldRun && doubt === undefined,
       savedConfig,
-      ...(problem === undefined && {backup: backupOf(guest, service)}),
+      ...(problem === undefined && backupsOf(guest, service)),
       discovery: {...fate, ...defined({doubt, problem})},
     })
   }
@@ -122,7 +124,17 @@ function namedGuest(guest: StoredGuest): Pick<Guest, 'name' | 'type' | 'vmid'> {
   return {type, vmid, ...defined({name})}
 }
 
-function backupOf({backup: {notes, sizeBytes = 0, time, volume}}: StoredGuest, service: string): Backup {
+function backupsOf(
+  {alternatives, backup}: StoredGuest,
+  service: string,
+): Pick<BundledGuest, 'alternatives' | 'backup'> {
+  return defined({
+    backup: backupOf(backup, service),
+    alternatives: alternatives?.map((volume) => backupOf(volume, service)),
+  })
+}
+
+function backupOf({notes, sizeBytes = 0, time, volume}: Volume, service: string): Backup {
   const run = runIn(notes, service) ?? volume
   return {id: volume, run, time: Date.parse(time), sizeBytes, service, state: 'unverified', isUnauthenticated: true}
 }
@@ -157,8 +169,11 @@ function fateByAge([newest, previous]: readonly number[], latest: number): Disco
   }
 }
 
-/** Anyone who can write to a storage can plant a backup, and starting it can run its commands as root on the node. */
-function startRisk(guest: StoredGuest): string | undefined {
+/**
+ * Says why a guest from a storage must not be started, if so. Anyone who can write to a storage can plant a backup, and
+ * starting it can run its commands as root on the node.
+ */
+export function startRisk(guest: Pick<StoredGuest, 'savedConfig' | 'type'>): string | undefined {
   const values = valuesOf(guest)
   if (values['tags']?.split(/[;, ]/).includes(DEPLOYED_TAG) === true) return 'it contains the old autopilot'
   // Most containers have these two features, which give no access to the node.

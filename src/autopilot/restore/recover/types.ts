@@ -79,6 +79,15 @@ export interface RecoveryPlan {
   readonly manual: readonly Note[]
 }
 
+/** A backup that a recovery tries to restore. */
+export interface Attempt {
+  readonly backup: Backup
+  /** What is wrong with the backup. */
+  readonly problem?: string | undefined
+  /** The warnings about the backups that were tried before, and could not be read. */
+  readonly skipped?: readonly Note[]
+}
+
 /** The recorded result of a step. */
 export interface StepResult {
   /** A summary of the step, shown by the `autopilot runs` command. */
@@ -92,6 +101,8 @@ export interface StepResult {
   readonly mapping?: readonly NameMapping[]
   /** The ID of the run that restores the service. It is saved before the restore changes anything. */
   readonly restoreRun?: string
+  /** The backup that is restored because the planned one could not be read. Saved together with `restoreRun`. */
+  readonly substitute?: Attempt
   /** Set if the guest already existed, so that the recovery does not restore or start it. */
   readonly isKept?: true
   /** What is wrong with the restored backup. */

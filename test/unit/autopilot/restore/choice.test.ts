@@ -11,8 +11,16 @@ function backup(day: number, components: Component[], more: Partial<Backup> = {}
   return {id: `day${day}`, run: `run${day}`, time: day, sizeBytes: 1, service: 'nas', state: 'ok', components, ...more}
 }
 
-function finding(kind: FindingCode, subject: string, severity: 'notice' | 'problem' = 'problem'): Partial<Backup> {
-  return {findings: [{id: 'a', service: 'nas', openedAt: 0, kind, subject, severity, message: kind, nextStep: ''}]}
+function finding(
+  kind: FindingCode,
+  subject: string,
+  severity: 'notice' | 'problem' = 'problem',
+  heldDay?: number,
+): Partial<Backup> {
+  const holds = heldDay === undefined ? [] : [{run: `run${heldDay}`, time: heldDay}]
+  return {
+    findings: [{id: 'a', service: 'nas', openedAt: 0, kind, subject, severity, message: kind, nextStep: '', holds}],
+  }
 }
 
 async function choose(backups: Backup[], find?: (candidate: Backup) => string | undefined) {
@@ -38,10 +46,18 @@ describe('the choice of a backup to restore', () => {
     expect(skipped).to.equal('skipped the newer backup day2: it is damaged')
   })
 
-  it('a backup without files is skipped only if an older one has files', async () => {
-    const empty = (day: number) => backup(day, [{...PHOTOS, files: 0}])
-    expect(await choose([empty(3), empty(2), good])).to.include({id: 'day1'})
-    expect(await choose([empty(3), empty(2)])).to.eql({id: 'day3'})
+  it('the backup that a finding holds is chosen, whatever its file counts say', async () => {
+    // A dump replaces the files of a database's folder.
+    const dumped = {name: '/pg', files: 0}
+    const wiped = (day: number) => backup(day, [dumped], finding('component-empty', '/pg since run2', 'problem', 2))
+    expect(await choose([wiped(4), wiped(3), backup(2, [dumped]), good])).to.include({id: 'day2'})
+    expect(await choose([wiped(3), backup(1, [dumped])])).to.include({id: 'day1'})
+    expect(await choose([wiped(3), good])).to.include({id: 'day3', isIncomplete: true})
+  })
+
+  it('a lasting problem of one folder does not hide the held backup of another', async () => {
+    const wiped = backup(3, [PHOTOS, UNMOUNTED], finding('component-empty', '/photos since run2', 'problem', 2))
+    expect(await choose([wiped, unmounted(2), unmounted(1)])).to.include({id: 'day2', isIncomplete: true})
   })
 
   it('a notice or an excluded disk does not select an older backup', async () => {

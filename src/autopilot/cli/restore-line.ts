@@ -1,0 +1,17 @@
+import path from 'node:path'
+import {defined} from '../../domain/defined.js'
+import {shellLine} from '../../domain/text/shell-words.js'
+import {isEmptyOrNew} from '../platforms/files/restore-files.js'
+
+type PlaceFlags = Partial<Record<'as' | 'from' | 'path' | 'to', string | undefined>> & {readonly 'in-place': boolean}
+
+/** Returns the command that repeats a failed restore with the backup that has this ID. */
+export function restoreLine(service: string, backup: string, flags: PlaceFlags, cwd: string): string {
+  // A failed restore may have left the readable files in the folder, and a whole backup needs an empty one.
+  const folder = flags.to === undefined ? undefined : path.resolve(cwd, flags.to)
+  const isUsed = folder !== undefined && flags.path === undefined && !isEmptyOrNew(folder)
+  const values = defined({from: flags.from, path: flags.path, as: flags.as, to: isUsed ? `${folder}-older` : flags.to})
+  const words = Object.entries(values).flatMap(([flag, value]) => [`--${flag}`, value])
+  if (flags['in-place']) words.push('--in-place')
+  return shellLine(['homelab', 'autopilot', 'restore', service, '--backup', backup, ...words])
+}

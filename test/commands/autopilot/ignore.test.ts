@@ -106,7 +106,7 @@ describe('autopilot ignore', () => {
     })
     const fault = {code: 'disk-excluded', reason: 'scsi1: left out', severity: 'warning', stopsBackups: false} as const
     const audit = {code: fault.code, faults: [{...fault, vmid: 101}]}
-    const finding = {...NOTICE, service: '', kind: 'audit', severity: 'warning'} as const
+    const finding = {...NOTICE, service: '', code: 'audit', severity: 'warning'} as const
     catalog.forgetFinding(NOTICE)
     catalog.saveFinding({...finding, audit: {...audit, job: 'nightly'}})
     expect((await ignore()).exitCode).to.equal(EXIT_CODES.refused)

@@ -45,7 +45,7 @@ export function openApiWorld(
     world,
     async call(method, path, params = {}, as = user) {
       const result = await router.handle(world, {method, path, params, user: as, via: node})
-      return 'data' in result ? result.data : result.text
+      return 'data' in result ? result.data : String(result.content)
     },
     async failure(method, path, params, as) {
       try {

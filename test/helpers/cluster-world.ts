@@ -70,7 +70,7 @@ export function openCluster(release: PveVersion = '8.4'): Cluster {
         via,
         ...(worker !== undefined && {worker}),
       })
-      return 'data' in result ? result.data : result.text
+      return 'data' in result ? result.data : String(result.content)
     },
     async outcome(request, params, requested) {
       const began = world.clock.nowMs()

@@ -114,9 +114,15 @@ describe('restores after a history of edits, wipes, unmounted disks and damaged 
         const after = filesIn(home.source)
         expect(after).to.deep.equal({...after, ...before})
         if (missing.exitCode === 0) expect(after).to.deep.equal({...home.filesOf(missing.json().backup), ...before})
+
+        const exact = await home.run('restore', 'data', '--in-place', '--yes', '--json')
+        if (exact.exitCode === 0) expect(filesIn(home.source)).to.deep.equal(home.filesOf(exact.json().backup))
       }),
     )
-    await fc.assert(property, {numRuns: scaled({small: 6, full: 60})})
+    await fc.assert(
+      property,
+      scaled<{numRuns: number; seed?: number}>({small: {numRuns: 6, seed: 1}, full: {numRuns: 60}}),
+    )
   })
 
   it('print a command that restores the previous backup if the newest cannot be read', () =>

@@ -107,7 +107,7 @@ describe('the record of backup tests', () => {
         expect(gauge).to.equal(hasFailed ? '0' : testResult === 'booted' ? '1' : undefined)
       }
     })
-    await fc.assert(property, {numRuns: 25})
+    await fc.assert(property, {numRuns: 25, seed: 1})
   })
 
   it('makes a restore skip a backup that failed its test', async () => {

@@ -204,8 +204,10 @@ function searchVersions(autopilot: Autopilot, service: ServiceSettings, wanted: 
 }
 
 function versionChoices({versions}: Versions): Choice[] {
-  return versions.map(({backup, sizeBytes}) => {
-    const notes = [formatSize(sizeBytes), problemOf(backup) && 'has a problem'].filter(Boolean)
+  return versions.map(({backup, sizeBytes}, index) => {
+    const notes = [formatSize(sizeBytes), index === 0 && 'newest version', problemOf(backup) && 'has a problem'].filter(
+      Boolean,
+    )
     return {value: backup.id, text: `${asTime(new Date(backup.time).toISOString())}  ${notes.join(', ')}`}
   })
 }

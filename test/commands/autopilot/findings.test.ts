@@ -121,6 +121,7 @@ describe('autopilot findings', () => {
     const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
     expect([exitCode, fs.readdirSync(at('photos')).sort()], stdout).to.deep.equal([0, PHOTOS])
     expect(stdout).to.contain(`(finding ${id})`)
+    expect(stdout).to.match(/does not come back[^]*restore photos --backup \S+ --to DIR/)
   })
 
   it('recover exits with 9 and names the held backup if a subfolder was overwritten', async () => {

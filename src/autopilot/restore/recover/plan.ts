@@ -1,7 +1,7 @@
 import {err, ok, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
+import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {Async} from '../../core/drivers/payload.js'
@@ -228,6 +228,17 @@ async function chooseFor(
     ? {...(await chooseAmong([], held.backup)), skipped: lossText(held, chosen.backup)}
     : chosen
   const {backup} = choice
+  if (usesHeld) {
+    // The loss may have been intended, and the newer backups may have work that came after it.
+    const target = isInCluster(service) ? ['--as', 'NAME'] : ['--to', 'DIR']
+    const command = shellLine(['homelab', 'autopilot', 'restore', subject, '--backup', chosen.backup.id, ...target])
+    manual.push({
+      subject,
+      message: 'anything that was added or changed after the held backup does not come back',
+      hint: `To get it from the newest backup: ${command}`,
+    })
+  }
+
   const unused = holds.filter((hold) => isNewer(backup, hold.backup))
   // A user who has declined the held backup has accepted the loss.
   if (prefersHeld === undefined)

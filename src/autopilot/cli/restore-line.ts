@@ -1,5 +1,6 @@
 import path from 'node:path'
 import {defined} from '../../domain/defined.js'
+import {failure, type Failure} from '../../domain/failure.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {isEmptyOrNew} from '../platforms/files/restore-files.js'
 
@@ -14,4 +15,11 @@ export function restoreLine(service: string, backup: string, flags: PlaceFlags, 
   const words = Object.entries(values).flatMap(([flag, value]) => [`--${flag}`, value])
   if (flags['in-place']) words.push('--in-place')
   return shellLine(['homelab', 'autopilot', 'restore', service, '--backup', backup, ...words])
+}
+
+/** Adds the restore command to the failure to load a config file, because users often mistake `--file` for `--path`. */
+export function fileFlagFailure(failed: Failure, file: string, service: string): Failure {
+  const hint = `To restore that file, use --path instead of --file: ${shellLine(['restore', service, '--path', file])}`
+  if (/\.(?:json|ya?ml)$/.test(file)) return {...failed, hint: [failed.hint ?? [], hint].flat().join('\n')}
+  return failure('usage', `--file selects the config file of the autopilot, but ${file} is not one`, {hint})
 }

@@ -14,7 +14,7 @@ import {
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {restoreGuestFile} from '../../autopilot/cli/guest-file.js'
 import {putBackMissing} from '../../autopilot/cli/missing-files.js'
-import {restoreLine} from '../../autopilot/cli/restore-line.js'
+import {fileFlagFailure, restoreLine} from '../../autopilot/cli/restore-line.js'
 import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
 import {isInCluster} from '../../autopilot/core/settings/target.js'
 import type {Backup} from '../../autopilot/core/state/catalog-records.js'
@@ -94,14 +94,11 @@ export default class AutopilotRestore extends AutopilotCommand {
     return restoreBackup(context, backup, {inPlace: flags['in-place'], ...where})
   }
 
-  /** Ends the command with the failure to load the config file. Users often mistake `--file` for `--path`. */
+  /** Ends the command with the failure to load the config file. */
   private explainFileFlag(error: unknown, service = 'SERVICE'): never {
     const {file} = this
     if (file === undefined || !(error instanceof CommandError)) throw error
-    const hint = `To restore that file, use --path instead of --file: ${shellLine(['restore', service, '--path', file])}`
-    if (/\.(?:json|ya?ml)$/.test(file))
-      this.fail({...error.failure, hint: [error.failure.hint ?? [], hint].flat().join('\n')})
-    return this.fail('usage', `--file selects the config file of the autopilot, but ${file} is not one`, {hint})
+    return this.fail(fileFlagFailure(error.failure, file, service))
   }
 
   private async choose(name: string | undefined, asksHow: boolean): Promise<ChosenRestore> {

@@ -204,13 +204,9 @@ describe('autopilot', () => {
 
   it('reports a drill although another run holds one of its services', async () => {
     const waits = `until test -e ${home}/go; do touch ${home}/waits; sleep 0.05; done`
-    const services = ['one', 'two'].map((name) => ({
-      name,
-      type: 'generic',
-      backup_paths: [home],
-      exclude: ['*'],
-      volatile: [home],
-    }))
+    fs.mkdirSync(`${home}/drilled`)
+    fs.writeFileSync(`${home}/drilled/letter.txt`, 'an empty backup would fail its test')
+    const services = ['one', 'two'].map((name) => ({name, type: 'generic', backup_paths: [`${home}/drilled`]}))
     const drills = [{name: 'fire', steps: [{restore: 'all'}]}]
     const write = (pre: string) =>
       fs.writeFileSync(

@@ -149,18 +149,20 @@ async function backUp(setup: Setup, names: readonly string[]): Promise<Proof> {
     lines: [`first backup: ${outcome}`],
     isOk,
   })
-  if ((await runStep(setup, 'backup:run', ...names)) !== 0) {
-    const words = ['run', ...names].join(' ')
-    return proof(`failed, see above. To try again: homelab autopilot backup ${words}${fileWords}`, false)
-  }
-
+  const exitCode = await runStep(setup, 'backup:run', ...names)
   const done = new Set(state.backupAttempts(start).map(({service}) => service))
-  // `backup run` succeeds even if its copies fail.
   const targets = copyTargets(
     settings,
     settings.services.filter(({name}) => done.has(name)),
   )
   const failed = targets.filter(({name}) => state.lastStep(name, 'copy')?.outcome === 'failed')
+  const areStored = [...done].every((name) => state.lastStep(name, 'backup')?.outcome === 'ok')
+  // `backup run` also fails if only a copy does.
+  if (exitCode !== 0 && !(areStored && failed.length > 0)) {
+    const words = ['run', ...names].join(' ')
+    return proof(`failed, see above. To try again: homelab autopilot backup ${words}${fileWords}`, false)
+  }
+
   if (failed.length === 0) return proof(backupOutcome(autopilot, done), true)
   const count = targets.length === 1 ? 'the copy failed' : `${failed.length} of ${targets.length} copies failed`
   return proof(`${count}, see above. To try again: homelab autopilot backup copy${fileWords}`, false)

@@ -252,7 +252,7 @@ const backupServer = z.strictObject({
   datastore: described(text, 'Datastore on the Proxmox Backup Server.'),
   sync_jobs: optional(
     z.array(syncJob),
-    'Other Proxmox Backup Servers that pull backups from this server. Set up each sync job there: https://pbs.proxmox.com/docs/managing-remotes.html',
+    'Other Proxmox Backup Servers that pull backups from this server. Set up each sync job there, as https://pbs.proxmox.com/docs/managing-remotes.html describes.',
   ),
   port: ignored(port),
   username: ignored(text),

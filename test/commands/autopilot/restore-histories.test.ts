@@ -71,7 +71,8 @@ class Home {
 
   /** Changes one bit, so that only reading the archive reveals the damage. */
   #damage(id: string): void {
-    const archive = this.at(`backups/data/${id}.tar.zst`)
+    // The compression depends on the programs that are installed.
+    const archive = ['zst', 'gz'].map((type) => this.at(`backups/data/${id}.tar.${type}`)).find(fs.existsSync)!
     const bytes = fs.readFileSync(archive)
     bytes[bytes.length >> 1]! ^= 1
     fs.chmodSync(archive, 0o600)

@@ -60,7 +60,7 @@ describe('an invented Proxmox VE 11.0', () => {
   it('audits the backups', async () => {
     expect((await attempt('proxmox backup audit scratch')).exitCode).to.equal(10)
     await run('proxmox job create scratch --storage nas --schedule 02:00')
-    await cluster.simulator.advance(86_400)
+    await run('proxmox backup run scratch --storage nas')
     await run('proxmox backup audit scratch')
   })
 

@@ -156,7 +156,7 @@ describe('a trial with the simulator', () => {
   it('refuses to copy the archive of a guest, which needs SSH', async () => {
     const copies = [{name: 'usb', root: path.join(home, 'usb')}]
     configure([{name: 'dns', type: 'lxc'}], {backup: {storage: 'nas', copies}})
-    expect(await output('autopilot backup run dns')).to.contain('the simulator cannot transfer data')
+    expect(await output('autopilot backup run dns', 9)).to.contain('the simulator cannot transfer data')
     expect(await output('autopilot backup copy dns', 8)).to.contain('the simulator cannot transfer data')
   })
 })

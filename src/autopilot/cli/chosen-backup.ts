@@ -177,7 +177,7 @@ export function withCopies<T>(
 /** If a backup could not be read, adds the command that uses the next older backup to the failure. */
 async function withOlderBackupHint(context: BackupCommand, backup: Backup, failed: Failure): Promise<Failure> {
   const {autopilot, commandFor, flags, service} = context
-  // After a failed rollback, the safety copy is the way back.
+  // After a failed rollback, only the safety copy can restore the guest.
   const isDamaged = isReplicaAtFault(failed) || (isDamageInLog(failed) && failed.kind !== 'rollback-failed')
   if (commandFor === undefined || !isDamaged || autopilot.signal.aborted) return failed
   const request = {before: backup.time - 1, ...defined({from: flags.from, path: flags.path})}

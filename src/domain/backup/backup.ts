@@ -99,7 +99,7 @@ export function parseBackupAddress(text: string): Result<BackupAddress, Failure>
   })
 }
 
-/** Fails with `usage` for a guest alone: whoever deletes a backup has to say which one. */
+/** Fails with `usage` for a guest name alone, because a deletion must name one backup. */
 export function requireExplicitBackup(text: string): Result<void, Failure> {
   if (!isGuestAlone(text)) return ok(undefined)
   return fail('usage', `"${text}" does not say which backup to delete`, {

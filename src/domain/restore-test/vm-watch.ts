@@ -10,7 +10,7 @@ export const SWITCHED_OFF = 'the VM switched off after the power button was pres
 const ALMOST_NOTHING_BYTES = 64 * 1024
 /** A boot has ended, or waits for something, after this time without a read. */
 const QUIET_MS = 10_000
-/** How long firmware may pause between its first look at a disk and the boot loader. */
+/** How long firmware may pause between its first read of a disk and the boot loader. */
 const FIRMWARE_MS = 45_000
 
 export interface WatchedVm extends WatchedGuest {

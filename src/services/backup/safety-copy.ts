@@ -28,7 +28,7 @@ export class SafetyCopies extends Service {
    * Chooses a storage for the safety copy if the backup is on a Proxmox Backup Server. A new snapshot there reuses the
    * chunks of the last one without reading them, so one lost chunk would break both the restore and its rollback.
    * @param config the configuration of the guest that is overwritten
-   * @returns the file storage with the most free space, or undefined if none is needed or none has room for the disks
+   * @returns the file storage with the most free space, or undefined if none is needed or the disks fit on none
    */
   async separateStorage(
     target: Guest,

@@ -23,7 +23,7 @@ export interface Fit {
   readonly plan: RestorePlanning extends ResultAsync<infer Plan, Failure> ? Plan : never
   /** The memory that the test guest does not get, such as `2 GiB of its memory`. */
   readonly lessMemory: string | undefined
-  /** Thin storages with room for the estimated data, but not for the full size of the disks. They need `guard`. */
+  /** Thin storages with space for the estimated data, but not for the full size of the disks. They need `guard`. */
   readonly tightStorages: readonly string[]
 }
 
@@ -33,7 +33,7 @@ export class FitService extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
 
   /**
-   * Plans a restore at full size if that fits. Otherwise a VM gets the free memory, and a thin storage needs room only
+   * Plans a restore at full size if that fits. Otherwise a VM gets the free memory, and a thin storage needs space only
    * for the data. Fails like `BackupRestoreService.plan`.
    */
   async plan(saved: Readonly<Record<string, string>>, request: RestoreRequest): Promise<Result<Fit, Failure>> {

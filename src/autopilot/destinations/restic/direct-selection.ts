@@ -68,7 +68,7 @@ export function skippedFiles(
   const errors = code === INCOMPLETE ? trimmedLines(stderr).flatMap((line) => parseJson(line, unreadSchema) ?? []) : []
   if (failure !== undefined && errors.length === 0) return err(failure)
   const skipped = errors.filter(({error, item}) => {
-    // A temporary file may exist again by now. But a file from before the backup was never deleted: its disk was away.
+    // A temporary file may exist again by now. But a file from before the backup was never deleted: its disk was offline.
     const wasMissing =
       error.Err === os.constants.errno.ENOENT || error.message?.endsWith(`${item}: no such file or directory`)
     return wasMissing === true ? existedBefore(item, startedAt) : !isGone(item)

@@ -28,7 +28,9 @@ type Handler = (call: ScriptCall) => CommandResult | undefined
 const passCheck: Handler = () => success()
 
 /** How a Debian guest answers each script. `update-job` is only ever an argument of `start-update-job`. */
-const HANDLERS: Readonly<Record<Exclude<ScriptName, 'update-job'>, Handler>> = {
+const HANDLERS: Readonly<
+  Record<Exclude<ScriptName, 'cloud-init-result' | 'install-agent' | 'reset-identity' | 'update-job'>, Handler>
+> = {
   'check-http': passCheck,
   'check-port': passCheck,
   'check-systemd': passCheck,

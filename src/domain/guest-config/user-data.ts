@@ -1,0 +1,73 @@
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../failure.js'
+import {REDACTED} from '../text/redact.js'
+import {Secret} from '../text/secret.js'
+
+/** The file of `--user-data`. */
+export interface UserData {
+  /** Its MIME subtype for cloud-init, or `other` for a format that is passed on unchanged. */
+  readonly format: 'cloud-config' | 'jinja2' | 'other' | 'x-shellscript'
+  readonly content: Secret
+}
+
+/** Common cloud-config keys, which reveal a file whose header was forgotten. */
+const CLOUD_CONFIG_KEY = /^(?:bootcmd|package_update|packages|runcmd|ssh_authorized_keys|users|write_files):/m
+const MIME_HEADER = /^(?:content-type|mime-version):/i
+
+/**
+ * Detects the format by the first line, as cloud-init does. Fails with `usage` for a file that cloud-init would skip
+ * without an error: one that is empty, has invalid YAML or lacks its header. Failures never quote the file.
+ * @param source the path of the file, or `stdin`
+ */
+export async function parseUserData(text: string, source: string): Promise<Result<UserData, Failure>> {
+  const invalid = (problem: string, hint: string) =>
+    fail('usage', `--user-data: ${source} ${problem}`, {hint, details: {field: 'user-data'}})
+  const trimmed = text.trimStart()
+  const content = new Secret(trimmed)
+  if (trimmed === '') return invalid('is empty', 'Use a cloud-config file or a script')
+  if (trimmed.startsWith('#!')) return ok({format: 'x-shellscript', content})
+  if (/^## template: *jinja/i.test(trimmed)) return ok({format: 'jinja2', content})
+  if (/^#cloud-config(?!-)/i.test(trimmed)) {
+    const problem = await yamlProblem(text)
+    if (problem === undefined) return ok({format: 'cloud-config', content})
+    return invalid(problem, 'Check the indentation and the quotes. The file must consist of keys, such as packages:')
+  }
+
+  if (CLOUD_CONFIG_KEY.test(text) && !MIME_HEADER.test(trimmed))
+    return invalid('has no header, so cloud-init would ignore it', 'Make #cloud-config its first line')
+  if (source.endsWith('.sh'))
+    return invalid('has no header, so cloud-init would ignore it', 'Make #!/bin/sh its first line')
+  return ok({format: 'other', content: new Secret(text)})
+}
+
+async function yamlProblem(text: string): Promise<string | undefined> {
+  const {isMap, parseDocument} = await import('yaml')
+  // cloud-init uses PyYAML, which reads YAML 1.1, accepts repeated keys and rejects unknown tags.
+  const document = parseDocument(text, {version: '1.1', uniqueKeys: false})
+  const error = document.errors[0] ?? document.warnings.find(({code}) => code === 'TAG_RESOLVE_FAILED')
+  if (error !== undefined) {
+    const {line, col} = error.linePos?.[0] ?? {line: 1, col: 1}
+    return `has invalid YAML in line ${line}, column ${col}`
+  }
+
+  try {
+    document.toJS({maxAliasCount: -1, mapAsMap: true})
+  } catch {
+    return 'has invalid YAML: a value that starts with * needs quotes'
+  }
+
+  return document.contents === null || isMap(document.contents) ? undefined : 'is not a YAML mapping'
+}
+
+/** A run of characters that quoting and escaping leave intact, and that is long enough to be a secret. */
+const WORD = /[^\s"'(),:;=[\\\]{}]{4,}/g
+
+/**
+ * Masks the words of the user's file in text from the guest, because cloud-init quotes the commands and values that it
+ * rejects. Comments and top-level keys stay readable: the keys are also the names of cloud-init's modules.
+ */
+export function redactUserData(text: string, userData: UserData | undefined): string {
+  const values = userData?.content.reveal().replaceAll(/^(?:#.*|\w+:)/gm, '')
+  const words = new Set(values?.match(WORD))
+  return text.replaceAll(WORD, (word) => (words.has(word) || words.has(word.replace(/\.$/, '')) ? REDACTED : word))
+}

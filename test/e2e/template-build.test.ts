@@ -62,6 +62,12 @@ for (const pveVersion of RELEASES) {
       expect(clone.json().source).to.include({kind: 'template', vmid: built.vmid})
     })
 
+    it('gets a built-in image and its checksum from the simulator', async () => {
+      const {exitCode, json} = await run('template', 'build', 'rocky-9', '--node', 'pve3', '--poll-interval', '10ms')
+      expect(exitCode, JSON.stringify(json())).to.equal(0)
+      expect((await config(json().results[0].vmid)).scsi0).to.contain('size=10G')
+    })
+
     it('leaves nothing behind if the image does not match its published checksum', async () => {
       web.published = 'f'.repeat(64)
       const before = await vms()

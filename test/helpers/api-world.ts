@@ -21,6 +21,8 @@ export interface ApiWorld {
   failure(method: string, path: string, params?: ApiParams, as?: string): Promise<string>
   /** Starts a task and waits for it: its exit status. */
   task(method: string, path: string, params?: ApiParams, as?: string): Promise<string>
+  /** Uploads an ISO image to the storage `local`, and waits for the task. */
+  uploadIso(filename: string, content: Buffer): Promise<void>
   /** The log of the last task. */
   log(): readonly string[]
   close(): void
@@ -61,6 +63,12 @@ export function openApiWorld(
       last = String(await api.call(method, path, params, as))
       await world.tasks.ended(last)
       return world.tasks.get(last)?.status ?? 'no such task'
+    },
+    async uploadIso(filename, content) {
+      const upload = {filename, size: content.length, head: content, path: '/var/tmp/pveupload-0', digest: () => ''}
+      const request = {method: 'POST', path: `/nodes/${node}/storage/local/upload`, params: {content: 'iso', filename}}
+      const result = await router.handle(world, {...request, upload, user, via: node})
+      if ('data' in result) await world.tasks.ended(String(result.data))
     },
     log: () => world.tasks.log(last) ?? [],
     close: () => world.close(),

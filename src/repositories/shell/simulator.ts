@@ -12,7 +12,7 @@ const execReply = z.union([
 ])
 const connectReply = z.union([unsupported, z.object({answers: z.boolean()})])
 
-/** Requests that only the simulator has. They stand in for SSH and for connections to guests. */
+/** Requests that only the simulator has. They stand in for SSH, and for connections to guests and publishers. */
 export class SimulatorRepository {
   constructor(private readonly connection: Pick<Connection, 'request'>) {}
 
@@ -28,6 +28,11 @@ export class SimulatorRepository {
 
   connect(host: string): ResultAsync<z.output<typeof connectReply>, Failure> {
     return requestAndParse(`connect to simulated host ${host}`, () => this.send('get', 'connect', {host}), connectReply)
+  }
+
+  /** The simulated content of a checksum list of the built-in image catalogue. */
+  checksums(url: string): ResultAsync<string, Failure> {
+    return requestAndParse(`read ${url} from the simulator`, () => this.send('get', 'checksums', {url}), z.string())
   }
 
   private async send(method: 'get' | 'post', name: string, params: Readonly<Record<string, string>>): Promise<unknown> {

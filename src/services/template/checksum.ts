@@ -1,10 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {checksumIn} from '../../domain/file/checksum-file.js'
+import {SimulatorRepository} from '../../repositories/shell/simulator.js'
 import {Service} from '../service.js'
 import type {Checksum} from '../../domain/file/image.js'
 import type {Failure} from '../../domain/failure.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import {type CloudImage, officialImages} from '../../domain/template/image-catalogue.js'
 
 /** Reads the checksums that publishers provide with their images. Each list is downloaded only once. */
 export class PublishedChecksums extends Service {
@@ -17,7 +18,7 @@ export class PublishedChecksums extends Service {
   async of({checksum, name, url}: CloudImage, signal?: AbortSignal): Promise<Result<Checksum, Failure>> {
     if (checksum.kind === 'value') return ok(checksum.checksum)
     const list = checksum.url
-    const fetched = this.#lists.get(list) ?? this.pve.outside.fetchText(list, signal)
+    const fetched = this.#lists.get(list) ?? this.download(list, signal)
     this.#lists.set(list, fetched)
     const text = await fetched
     if (text.isErr()) {
@@ -27,6 +28,13 @@ export class PublishedChecksums extends Service {
 
     const file = new URL(url).pathname.split('/').at(-1) ?? ''
     return checksumIn(text.value, [file, decodeURIComponent(file)], list, list.startsWith(`${url}.`))
+  }
+
+  /** A simulator only imitates the built-in images, so the checksums of their publishers would not match. */
+  private download(list: string, signal?: AbortSignal): PromiseLike<Result<string, Failure>> {
+    const isOfficial = officialImages().some(({checksum}) => checksum.kind === 'list' && checksum.url === list)
+    if (isOfficial && this.pve.connection.isSimulator()) return this.pve.repository(SimulatorRepository).checksums(list)
+    return this.pve.outside.fetchText(list, signal)
   }
 }
 

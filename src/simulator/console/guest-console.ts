@@ -122,12 +122,23 @@ function startTerminal(world: World, guest: GuestRecord): Tty {
     void untilHangup(getty(tty, {hostname, issue: `Linux ${hostname} ${isContainer ? 'tty1' : 'ttyS0'}`}))
   }
 
+  showCloudInit(world, guest, tty)
   const state = bootState(world, guest)
   if (guest.config['cmode'] === 'shell') void untilHangup(rootShell(tty, guestMachine(world, guest)))
   else if (!isContainer && WITHOUT_SERIAL_LOGIN.test(String(guest.config['ostype']))) return tty
   else if (state === 'running' || state === 'degraded') showLogin()
   else if (state === 'starting') world.clock.after(networkSecondsLeft(world, guest), showLogin)
   return tty
+}
+
+/** Prints the lines of cloud-init that are still to come. At instant speed no client could be in time, so the first gets all. */
+function showCloudInit(world: World, {run}: GuestRecord, tty: Tty): void {
+  if (!run?.cloudInit) return
+  for (const {seconds, text} of run.cloudInit.output) {
+    const secondsLeft = world.secondsLeft(run.startedAt, seconds)
+    if (secondsLeft === 0 && world.clock.mode.kind !== 'instant') continue
+    world.clock.after(secondsLeft, () => tty.write(`[${seconds.toFixed(6).padStart(12)}] cloud-init[612]: ${text}\n`))
+  }
 }
 
 /** Ends when the guest stops or moves, or when its node is no longer available. */

@@ -43,6 +43,12 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
       break
     }
 
+    // each boot checks for these faults itself
+    case 'cloud-init-hang':
+    case 'install-fail': {
+      break
+    }
+
     // the update job checks for this fault itself
     case 'bad-update': {
       guestOf(world, fault.vmid)
@@ -111,6 +117,8 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
   const nodes = world.store.of('nodes')
   switch (fault.kind) {
     case 'agent-refusal':
+    case 'cloud-init-hang':
+    case 'install-fail':
     case 'bad-update': {
       break
     }

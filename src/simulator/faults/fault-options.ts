@@ -68,6 +68,8 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   lock: {needs: ['vmid'], takes: ['lock']},
   'agent-refusal': {needs: ['vmid', 'command'], takes: ['text']},
   'bad-update': {needs: ['vmid']},
+  'install-fail': {takes: ['vmid']},
+  'cloud-init-hang': {takes: ['vmid']},
   'boot-hang': {needs: ['vmid']},
   'init-missing': {needs: ['vmid']},
   'kernel-panic': {needs: ['vmid']},

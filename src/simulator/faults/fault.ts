@@ -60,6 +60,8 @@ export type ClusterFault =
   | {readonly kind: 'agent-refusal'; readonly vmid: number; readonly command: string; readonly text?: string}
   /** The next package update breaks a guest, until it is rolled back or restored. */
   | {readonly kind: 'bad-update'; readonly vmid: number}
+  /** Cloud-init cannot install packages, or never finishes, in VMs that start from now on. The VM need not exist yet. */
+  | {readonly kind: 'cloud-init-hang' | 'install-fail'; readonly vmid?: number}
   /** A full storage, on all nodes that have it or on one. */
   | {readonly kind: 'storage-full'; readonly storage: string; readonly node?: string; readonly freeBytes?: number}
   /** The server of an NFS, SMB or Proxmox Backup Server storage does not answer. */

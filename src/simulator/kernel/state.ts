@@ -171,7 +171,22 @@ export interface RunRecord {
   /** Set once `systemd-networkd-wait-online` was stopped. */
   readonly skipsNetworkWait?: true
   readonly agent?: AgentState
+  /** Absent if cloud-init did not run, or if the boot was long ago. */
+  readonly cloudInit?: CloudInitRun
   readonly leaving?: DepartureRecord
+}
+
+/** What cloud-init does during one boot. Seconds count from the start of the VM. */
+export interface CloudInitRun {
+  /** When it finishes. */
+  readonly seconds: number | 'never'
+  /** When the agent starts, if this boot installs it. */
+  readonly agentSeconds?: number | 'never'
+  readonly errors: readonly string[]
+  /** Lines on the serial console. */
+  readonly output: readonly {readonly seconds: number; readonly text: string}[]
+  /** NICs that its network data does not list, such as `net1`. */
+  readonly downNics: readonly string[]
 }
 
 /** A VM process whose guest is being migrated to another node. */
@@ -206,15 +221,22 @@ export interface ProcessRecord {
 export interface GuestBehaviour {
   /** Seconds that a shutdown takes; absent if the guest ignores it. */
   readonly shutdownSeconds?: number
-  /** Replies of the guest agent by command; absent if no agent is running. */
+  /** Replies of the guest agent by command; absent if the fixture gives the guest no agent. */
   readonly agent?: {readonly [command: string]: Json}
   readonly system?: SystemState
 }
+
+/** A `restricted` agent refuses to run programs and to open files, like that of the Red Hat family. */
+export type InstalledAgent = 'restricted' | 'unrestricted'
 
 /** Changes that simulated commands have made on the disk of a guest. */
 export interface SystemState {
   /** Contents by path, with one character per byte. */
   readonly files?: {readonly [path: string]: string}
+  /** The guest agent that came with the image, or that cloud-init has installed. */
+  readonly agent?: InstalledAgent
+  /** The instance for which cloud-init has last applied user data. */
+  readonly instanceId?: string | undefined
   readonly isUpdated?: boolean
   /** The updates that are installed, while others are still pending. */
   readonly installed?: readonly string[]

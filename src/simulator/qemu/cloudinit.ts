@@ -22,8 +22,14 @@ const LISTED = ['cicustom', 'cipassword', 'citype', 'ciuser', 'ciupgrade', 'name
 type Values = NonNullable<GuestRecord['cloudInit']>
 
 /** The cloud-init drive of a VM. */
-function cloudInitDrive(config: GuestConfig): readonly [string, Drive] | undefined {
+export function cloudInitDrive(config: GuestConfig): readonly [string, Drive] | undefined {
   return drivesOf(config).find(([, drive]) => isCloudInit(drive))
+}
+
+/** The NICs that a guest leaves down, because its cloud-init drive does not list them. */
+export function nicsWithoutSettings(config: GuestConfig): string[] {
+  if (!cloudInitDrive(config) || String(config['cicustom']).includes('network=')) return []
+  return Object.keys(config).filter((key) => /^net\d+$/.test(key) && config[`ipconfig${key.slice(3)}`] === undefined)
 }
 
 /** True for options that are part of the cloud-init data. */
@@ -110,10 +116,10 @@ function networkData(world: World, {config, node}: GuestRecord): string {
   const lines = ['version: 1', 'config:']
   for (let index = 0; index < 32; index++) {
     const net = config[`net${index}`]
-    if (net === undefined) continue
+    if (net === undefined || config[`ipconfig${index}`] === undefined) continue
     const {mac} = parseNet(String(net))
     lines.push('    - type: physical', `      name: eth${index}`, `      mac_address: '${(mac ?? '').toLowerCase()}'`)
-    const subnets = subnetLines(String(config[`ipconfig${index}`] ?? ''))
+    const subnets = subnetLines(String(config[`ipconfig${index}`]))
     if (subnets.length > 0) lines.push('      subnets:', ...subnets)
   }
 

@@ -6,6 +6,8 @@ import {drivesOf} from './disk/drives.js'
 import {withConfigLock} from '../guest/config-lock.js'
 import {awaitStop, hasBridge, newRun, shutdownSeconds, type StopOptions} from '../guest/power.js'
 import {checkLock, isTemplate, withOptions} from '../guest/guests.js'
+import {runCloudInit} from '../system/cloud-init/run.js'
+import {agentAnswers} from './agent/commands.js'
 import {parseNet} from './config/network.js'
 import {applyPending} from './config/pending.js'
 import {isAgentEnabled} from './status.js'
@@ -83,6 +85,7 @@ export async function boot(world: World, guest: GuestRecord, task: Task, wakesUp
       ...(!wakesUp && {agent: {bootedAt: world.clock.nowMs()}}),
     },
   })
+  if (!wakesUp) runCloudInit(world, loadVm(world, node, vmid))
 }
 
 async function wakeUp(world: World, guest: GuestRecord, task: Task): Promise<void> {
@@ -179,7 +182,7 @@ async function stopLocked(
 /** Waits until the guest has shut down; false if it exceeds the time limit. A paused guest ignores the request. */
 async function obeys(world: World, guest: GuestRecord, task: Task, seconds: number): Promise<boolean> {
   const isStuck = guest.run?.paused ?? guest.run?.isBootStuck
-  const hasAgent = isAgentEnabled(guest) && guest.behaviour?.agent !== undefined && !isStuck
+  const hasAgent = isAgentEnabled(guest) && agentAnswers(guest) !== undefined && !isStuck
   if (isAgentEnabled(guest) && !hasAgent)
     task.log(`QEMU Guest Agent is not running - VM ${guest.vmid} qga command 'guest-ping' failed - got timeout`)
   // Without an agent, the request is a press of the ACPI power button.

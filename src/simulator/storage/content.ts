@@ -1,4 +1,5 @@
 import {esxiVms, vmxName} from '../import/esxi-host.js'
+import {imageIn} from './cloud-images.js'
 import {addressOf, mayAccessVolume} from './access.js'
 import {linkedBase} from './volume-path.js'
 import {guestSize, volumesOn} from './volumes.js'
@@ -115,7 +116,7 @@ export function volumeFacts(storage: StorageRecord, volume: VolumeRecord, path: 
 
   const facts: Entry = {
     path,
-    size: guestSize(volume),
+    size: imageIn(volume)?.diskBytes ?? guestSize(volume),
     used: roundUp(volume.size, FILE_BLOCK),
     format: volume.content === 'import' ? volume.format : 'raw',
   }

@@ -1,9 +1,11 @@
 import {createHash} from 'node:crypto'
 import {request} from 'node:http'
+import {posix} from 'node:path'
 
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {HEAD_BYTES} from '../import/ovf.js'
 import {PveError} from '../kernel/pve-error.js'
+import {imageAt, imageDigest} from './cloud-images.js'
 
 /** Result of a download: its content is counted and hashed, but not stored. */
 export interface Fetched {
@@ -23,13 +25,15 @@ export interface UrlHeaders {
 const TIMEOUT_MS = 10_000
 
 /**
- * Downloads from a URL with the network of this machine, because simulated nodes have none. Throws a PveError with the message
+ * Downloads from a loopback URL, or imitates the download of an image of the built-in catalogue. Throws a PveError with the message
  * of the node's download program.
  */
 export async function fetchUrl(
   url: string,
   {algorithm, signal}: {algorithm: string; signal: AbortSignal},
 ): Promise<Fetched> {
+  const image = imageAt(url)
+  if (image) return {size: image.fileBytes, digest: imageDigest(url, algorithm), head: Buffer.alloc(0)}
   const response = await open(url, 'GET', signal)
   const hash = createHash(algorithm)
   const head: Buffer[] = []
@@ -43,8 +47,10 @@ export async function fetchUrl(
   return {size, digest: hash.digest('hex'), head: Buffer.concat(head)}
 }
 
-/** Requests the headers of a URL with the network of this machine. */
+/** Requests the headers of a URL that `fetchUrl` can download. */
 export async function headUrl(url: string): Promise<UrlHeaders> {
+  const image = imageAt(url)
+  if (image) return {size: image.fileBytes, mimetype: 'application/octet-stream', filename: posix.basename(url)}
   const response = await withTimeLimit(TIMEOUT_MS, (signal) => open(url, 'HEAD', signal))
   response.resume()
   const {'content-length': length, 'content-type': type, 'content-disposition': disposition} = response.headers

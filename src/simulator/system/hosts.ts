@@ -1,6 +1,7 @@
 import {die, type Json} from '../kernel/pve-error.js'
 import {interfaces} from '../lxc/view.js'
 import {defaultAnswer} from '../qemu/agent/default-answers.js'
+import {checksumListAt} from '../storage/cloud-images.js'
 import {systemOf} from './disk.js'
 import {type GuestTools, withGuestTools} from './guest-tools.js'
 import {guestMachine, hostNameOf, nodeMachine} from './machines.js'
@@ -17,6 +18,7 @@ const SSH_FAILED = 255
 
 /**
  * Answers `GET /simulator/connect` (`host`) and `POST /simulator/exec` (`host`, `command` as a JSON array, `input` in base64).
+ * `GET /simulator/checksums` (`url`) stands in for the publishers of the built-in images.
  * Every login may use them, because SSH keys do not depend on API privileges either.
  */
 export async function answerHostRequest(
@@ -27,6 +29,7 @@ export async function answerHostRequest(
   const request = `${method} ${path.slice(HOSTS_PATH.length)}`
   try {
     if (request === 'GET connect') return {answers: findHost(world, String(params['host'])).isHealthy}
+    if (request === 'GET checksums') return checksumListAt(String(params['url'])) ?? die('simulator: no such list')
     if (request === 'POST exec') return await exec(world, router, params)
     return die(`simulator: ${method} ${path} does not exist`)
   } catch (error) {

@@ -1,7 +1,9 @@
+import {RESULT_EXIT} from '../../domain/guest-config/seed-scripts.js'
 import {parseScriptHeader, type ScriptName} from '../../domain/shell/script-name.js'
 import {hasProgram} from '../qemu/agent/guest-programs.js'
 import {failedUnits} from './boot.js'
-import {systemOf} from './disk.js'
+import {hasCloudInit, resultFile} from './cloud-init/status.js'
+import {changeSystem, systemOf} from './disk.js'
 import {type CommandResult, failed, scriptOf, success} from './shell.js'
 import {listUpdates, pollUpdateJob, removeUpdateJob, startUpdateJob} from './updates.js'
 
@@ -27,21 +29,21 @@ type Handler = (call: ScriptCall) => CommandResult | undefined
 /** A check passes by printing nothing. */
 const passCheck: Handler = () => success()
 
-/** How a Debian guest answers each script. `update-job` is only ever an argument of `start-update-job`. */
-const HANDLERS: Readonly<
-  Record<Exclude<ScriptName, 'cloud-init-result' | 'install-agent' | 'reset-identity' | 'update-job'>, Handler>
-> = {
+/** How a Debian guest answers each script. `update-job` is an argument of `start-update-job`, and `install-agent` part of a seed. */
+const HANDLERS: Readonly<Record<Exclude<ScriptName, 'install-agent' | 'update-job'>, Handler>> = {
   'check-http': passCheck,
   'check-port': passCheck,
   'check-systemd': passCheck,
   'check-unit': passCheck,
-  'find-program': ({args: [program = ''], guest}) => exitWith(hasProgram(guest, program) ? 0 : NOT_FOUND),
+  'cloud-init-result': cloudInitResult,
+  'find-program': ({args: [program = ''], guest, world}) => exitWith(hasProgram(world, guest, program) ? 0 : NOT_FOUND),
   'list-failed-units': ({guest}) => listFailedUnits(guest),
   'list-updates': ({guest, script, variant, world}) =>
     variant === 'apt' ? listUpdates(world, guest.vmid, script) : undefined,
   'needs-reboot': () => exitWith(1),
   'poll-update-job': ({args: [folder = ''], guest, world}) => pollUpdateJob(world, guest.vmid, folder),
   'remove-update-job': ({args: [folder = ''], guest, world}) => removeUpdateJob(world, guest.vmid, folder),
+  'reset-identity': resetIdentity,
   'start-update-job': ({args: [folder = '', job = ''], guest, world}) => startUpdateJob(world, guest.vmid, folder, job),
 }
 
@@ -63,6 +65,17 @@ export function runNamedScript(world: World, vmid: number, words: readonly strin
 
 function hasHandler(name: string): name is keyof typeof HANDLERS {
   return Object.hasOwn(HANDLERS, name)
+}
+
+function cloudInitResult({guest, world}: ScriptCall): CommandResult {
+  if (!hasCloudInit(guest)) return exitWith(RESULT_EXIT.noCloudInit)
+  const result = resultFile(world, guest)
+  return result === undefined ? exitWith(RESULT_EXIT.running) : success(result)
+}
+
+function resetIdentity({guest, world}: ScriptCall): CommandResult {
+  changeSystem(world, guest.vmid, {instanceId: undefined})
+  return success()
 }
 
 function listFailedUnits(guest: GuestRecord): CommandResult {

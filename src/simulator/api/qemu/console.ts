@@ -2,6 +2,7 @@ import {guestConsoleRoutes, openSpice} from '../../console/guest-console.js'
 import {placeOf} from '../../console/open-console.js'
 import {die} from '../../kernel/pve-error.js'
 import {cloudInitEntries, dump, regenerate} from '../../qemu/cloudinit.js'
+import {hidePassword} from '../../qemu/config/pending.js'
 import {withConfigLock} from '../../guest/config-lock.js'
 import {checkLock} from '../../guest/guests.js'
 import {qemuVersion} from '../../qemu/config/identity.js'
@@ -45,8 +46,11 @@ export const qemuConsoleRoutes: Routes = {
 
   [`GET ${BASE}/cloudinit`]: (call) => cloudInitEntries(loadVm(call.world, call.node, call.vmid)),
   [`PUT ${BASE}/cloudinit`]: (call) => regenerate(call),
-  [`GET ${BASE}/cloudinit/dump`]: (call) =>
-    dump(call.world, loadVm(call.world, call.node, call.vmid), call.required('type')),
+  [`GET ${BASE}/cloudinit/dump`](call) {
+    const guest = loadVm(call.world, call.node, call.vmid)
+    const config = call.has(`/vms/${call.vmid}`, 'VM.Config.Cloudinit') ? guest.config : hidePassword(guest.config)
+    return dump(call.world, {...guest, config}, call.required('type'))
+  },
 
   [`GET ${BASE}/rrddata`](call) {
     const guest = call.world.store.of('guests').get(call.vmid)

@@ -2,9 +2,11 @@ import {MIB} from '../../../domain/units.js'
 import {descriptorIn} from '../../import/ovf.js'
 import {die, errorText, paramError} from '../../kernel/pve-error.js'
 import {applianceList, applianceSize} from '../../storage/appliances.js'
+import {imageAt} from '../../storage/cloud-images.js'
 import {fetchUrl, headUrl} from '../../storage/fetch-url.js'
 import {fileTarget, type FileTarget, hasRoom, putFile, templateFacts} from '../../storage/files.js'
 import {registryImage} from '../../storage/registry.js'
+import {readSeed} from '../../storage/seed-image.js'
 import {findVolume} from '../../storage/volumes.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
@@ -86,7 +88,8 @@ export const storageTransferRoutes: Routes = {
       if (compression !== undefined) task.log(`decompressing downloaded file from ${target.path}.tmp to ${target.path}`)
       if (!hasRoom(world, target.storage, node, fetched.size))
         die(`download failed: unable to write '${target.path}': No space left on device`)
-      putFile(world, node, target, {size: fetched.size, ...inside(target, fetched.head)})
+      const image = imageAt(url)
+      putFile(world, node, target, {size: fetched.size, ...(image ? {inside: {image}} : inside(target, fetched.head))})
       task.log(`download of '${url}' to '${target.path}' finished`)
     })
   },
@@ -183,6 +186,8 @@ function compareChecksum(task: Task, said: string, got: string, expected: string
 
 function inside({content, filename}: FileTarget, head: Buffer) {
   if (content === 'vztmpl') return {inside: templateFacts(filename)}
+  const seed = content === 'iso' ? readSeed(head) : undefined
+  if (seed) return {inside: {seed}}
   const descriptor = filename.endsWith('.ova') ? descriptorIn(head) : undefined
   return descriptor === undefined ? {} : {inside: {descriptor}}
 }

@@ -3,9 +3,9 @@ import {runNamedScript} from '../../system/named-scripts.js'
 import {changeSystem, systemOf} from '../../system/disk.js'
 import {isAgentEnabled} from '../status.js'
 import {loadVm} from '../vm.js'
-import {refusalOf} from './commands.js'
+import {agentAnswers, refusalOf} from './commands.js'
 import {defaultAnswer} from './default-answers.js'
-import {runProgram} from './guest-programs.js'
+import {fileContent, runProgram} from './guest-programs.js'
 
 import type {AgentState, GuestRecord, ProcessRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
@@ -33,9 +33,10 @@ export async function requireAgent(
   const guest = loadVm(world, node, vmid)
   if (!isAgentEnabled(guest)) die('No QEMU guest agent configured')
   if (!guest.run) die(`VM ${vmid} is not running`)
-  const {agent, isBootStuck, paused} = guest.run
-  const isBooting = agent?.bootedAt !== undefined && world.secondsLeft(agent.bootedAt, BOOT_SECONDS) > 0
-  const answers = paused || agent?.stuck || isBooting || isBootStuck ? undefined : guest.behaviour?.agent
+  const {agent, cloudInit, isBootStuck, paused} = guest.run
+  const bootSeconds = typeof cloudInit?.agentSeconds === 'number' ? cloudInit.agentSeconds : BOOT_SECONDS
+  const isBooting = agent?.bootedAt !== undefined && world.secondsLeft(agent.bootedAt, bootSeconds) > 0
+  const answers = paused || agent?.stuck || isBooting || isBootStuck ? undefined : agentAnswers(guest)
   if (!answers) {
     await world.clock.sleep(PING_SECONDS, {wait: 'patience'})
     die('QEMU guest agent is not running')
@@ -134,7 +135,7 @@ export async function execute(
   const found = programs[command.join(' ')] ?? programs[command[0] ?? ''] ?? programs['*']
   const scripted = found === undefined ? runNamedScript(world, vmid, command) : undefined
   const answered = scripted && {exitcode: scripted.exitCode, 'out-data': scripted.stdout, 'err-data': scripted.stderr}
-  const programmed = (found ?? answered ?? runProgram(guest, command, input)) as Outcome
+  const programmed = (found ?? answered ?? runProgram(world, guest, command, input)) as Outcome
   const {seconds, error, ...outcome} = programmed
   if (error !== undefined) return agentError(String(error))
   set({
@@ -216,7 +217,7 @@ export async function readFile(
 async function contentOf(world: World, guest: GuestRecord, answers: Answers, file: string): Promise<Buffer | string> {
   if (world.guestSystem) return world.guestSystem.readFile(guest.vmid, file)
   const given = ((answers['files'] ?? {}) as Answers)[file]
-  const content = systemOf(world, guest.vmid).files?.[file] ?? (given === undefined ? undefined : String(given))
+  const content = fileContent(world, guest, file) ?? (given === undefined ? undefined : String(given))
   return content === undefined ? 'No such file or directory' : Buffer.from(content, 'latin1')
 }
 

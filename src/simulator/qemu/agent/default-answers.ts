@@ -1,3 +1,4 @@
+import {nicsWithoutSettings} from '../cloudinit.js'
 import {drivesOf, isCdrom} from '../disk/drives.js'
 import {parseNet} from '../config/network.js'
 import {parseProperties} from '../config/property-string.js'
@@ -12,7 +13,7 @@ const AGENT_VERSION = '9.2.0'
 
 /** Replies of the agent in an idle Debian system to commands without parameters. */
 export function defaultAnswer(world: World, guest: GuestRecord, command: string): Json {
-  const {config, vmid, run} = guest
+  const {run} = guest
   switch (command) {
     case 'fsfreeze-status':
       return run?.agent?.frozen ? 'frozen' : 'thawed'
@@ -79,7 +80,7 @@ export function defaultAnswer(world: World, guest: GuestRecord, command: string)
       }
 
     case 'network-get-interfaces':
-      return interfaces(vmid, config)
+      return interfaces(guest)
 
     default:
       return {}
@@ -114,7 +115,8 @@ function fileSystem(guest: GuestRecord, key: string, index: number): Json {
   }
 }
 
-function interfaces(vmid: number, config: GuestRecord['config']): Json {
+function interfaces({config, run, vmid}: GuestRecord): Json {
+  const downNics = run?.cloudInit?.downNics ?? nicsWithoutSettings(run?.config ?? config)
   const loopback = {
     name: 'lo',
     'hardware-address': '00:00:00:00:00:00',
@@ -132,7 +134,9 @@ function interfaces(vmid: number, config: GuestRecord['config']): Json {
       return {
         name: `eth${index}`,
         'hardware-address': mac,
-        'ip-addresses': addresses(vmid, index, mac, String(config[`ipconfig${key.slice(3)}`] ?? '')),
+        ...(!downNics.includes(key) && {
+          'ip-addresses': addresses(vmid, index, mac, String(config[`ipconfig${key.slice(3)}`] ?? '')),
+        }),
         statistics: noTraffic(),
       }
     })

@@ -1,22 +1,32 @@
-import {drivesOf, isCloudInit} from '../disk/drives.js'
+import {cloudInitStatus, hasCloudInit, RESULT_PATH, resultFile} from '../../system/cloud-init/status.js'
+import {systemOf} from '../../system/disk.js'
 
 import type {Json} from '../../kernel/pve-error.js'
 import type {GuestRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
 
 /** Result of a program in the agent's format; `error` if it could not be started. */
 export type ProgramEnd = {[key: string]: Json}
 
 /** Simulates programs that the fixture does not define. A few behave like the real ones; all others succeed without output. */
-export function runProgram(guest: GuestRecord, command: readonly string[], input: string | undefined): ProgramEnd {
+export function runProgram(
+  world: World,
+  guest: GuestRecord,
+  command: readonly string[],
+  input: string | undefined,
+): ProgramEnd {
   const [program = '', ...words] = command
   const name = String(guest.config['name'] ?? `vm${guest.vmid}`)
   switch (program.replace(/^(?:\/usr)?\/bin\//, '')) {
     case 'cat': {
-      return words.length === 0 && input !== undefined ? {'out-data': input} : {}
+      const contents = words.length === 0 ? [input] : words.map((path) => fileContent(world, guest, path))
+      return {'out-data': contents.join('')}
     }
 
     case 'cloud-init': {
-      return cloudInit(guest)
+      if (!hasCloudInit(guest)) return missing('cloud-init')
+      const {exitCode, stdout} = cloudInitStatus(world, guest)
+      return {exitcode: exitCode, 'out-data': stdout}
     }
 
     case 'echo': {
@@ -33,7 +43,7 @@ export function runProgram(guest: GuestRecord, command: readonly string[], input
 
     case 'sh': {
       const [, script = ''] = words
-      return /^[\w/ -]+$/.test(script) ? runProgram(guest, script.trim().split(/ +/), input) : {}
+      return /^[\w./ -]+$/.test(script) ? runProgram(world, guest, script.trim().split(/ +/), input) : {}
     }
 
     case 'uname': {
@@ -52,16 +62,15 @@ export function runProgram(guest: GuestRecord, command: readonly string[], input
 }
 
 /** True if the agent can start the program. */
-export function hasProgram(guest: GuestRecord, program: string): boolean {
-  return !('error' in runProgram(guest, [program], undefined))
+export function hasProgram(world: World, guest: GuestRecord, program: string): boolean {
+  return !('error' in runProgram(world, guest, [program], undefined))
 }
 
 const missing = (program: string): ProgramEnd => ({
   error: `Guest agent command failed, error was 'Failed to execute child process “${program}” (No such file or directory)'`,
 })
 
-function cloudInit({config}: GuestRecord): ProgramEnd {
-  return drivesOf(config).some(([, drive]) => isCloudInit(drive))
-    ? {'out-data': 'status: done\nextended_status: done\ndetail: DataSourceNoCloud [seed=/dev/sr0]\nerrors: []\n'}
-    : missing('cloud-init')
+/** A file that was written in the guest, with one character per byte; undefined if there is none. */
+export function fileContent(world: World, guest: GuestRecord, path: string): string | undefined {
+  return path === RESULT_PATH ? resultFile(world, guest) : systemOf(world, guest.vmid).files?.[path]
 }

@@ -8,7 +8,7 @@ import {checkBridgeAccess, checkGuestPrivileges} from '../../guest/access.js'
 import {checkDeviceAccess, checkDriveAccess, checkDriveOptions, checkOptionAccess} from '../access.js'
 import {checkSshKeys} from '../create.js'
 import {createDisks} from '../disk/disks.js'
-import {isCdrom, isPlainCdrom, parseDrive} from '../disk/drives.js'
+import {isCdrom, isCloudInit, isPlainCdrom, parseDrive} from '../disk/drives.js'
 import {withConfigLock} from '../../guest/config-lock.js'
 import {uniqueTags} from '../../guest/tags.js'
 import {checkLock, checkProtection, withOptions} from '../../guest/guests.js'
@@ -296,9 +296,7 @@ function planDeletion(
 
   if (isDriveKey(key)) {
     checkProtection(guest, `can't remove drive '${key}'`)
-    checkGuestPrivileges(call, vmid, undefined, [
-      isPlainCdrom(parseDrive(value)) ? 'VM.Config.CDROM' : 'VM.Config.Disk',
-    ])
+    checkDriveChange(call, value)
   } else if (key === 'tags') {
     checkGuestPrivileges(call, vmid, undefined, ['VM.Config.Options'])
   } else {
@@ -318,6 +316,13 @@ function planDeletion(
     },
     upid,
   )
+}
+
+/** Checks the privileges to add or remove a drive. */
+function checkDriveChange(call: Call, value: number | string): void {
+  const drive = parseDrive(value)
+  if (isCloudInit(drive)) checkGuestPrivileges(call, call.vmid, undefined, ['VM.Config.Cloudinit', 'VM.Config.CDROM'])
+  else checkGuestPrivileges(call, call.vmid, undefined, [isCdrom(drive) ? 'VM.Config.CDROM' : 'VM.Config.Disk'])
 }
 
 /** Removes an `unusedN` entry, and deletes its volume, unless that belongs to another guest or a snapshot uses it. */
@@ -350,7 +355,8 @@ async function planValue(
   const extra: Record<string, number | string> = {}
   if (isDriveKey(key)) {
     const drive = parseDrive(given)
-    checkGuestPrivileges(call, vmid, undefined, [isPlainCdrom(drive) ? 'VM.Config.CDROM' : 'VM.Config.Disk'])
+    if (config[key] !== undefined) checkDriveChange(call, config[key])
+    checkDriveChange(call, given)
     if (waiting !== undefined && waiting !== null) config = registerUnused(config, parseDrive(waiting))
     const made = await createDisks(
       world,

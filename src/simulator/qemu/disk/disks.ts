@@ -4,6 +4,7 @@ import {foreignDisk} from '../../import/sources.js'
 import {die} from '../../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type VolumeRecord} from '../../kernel/state.js'
 import {allocateVolume} from '../../storage/allocate.js'
+import {imageIn} from '../../storage/cloud-images.js'
 import {createdLogLines} from '../../storage/volume-path.js'
 import {
   defaultFormat,
@@ -17,6 +18,7 @@ import {
 } from '../../storage/volumes.js'
 import {parseVolumeName, splitVolid} from '../../storage/volume-name.js'
 import {storageType} from '../../storage/types.js'
+import {installImage} from '../../system/disk.js'
 import {type Drive, drivesOf, isCdrom, isCloudInit, newDisk, parseDrive, printDrive, withProperties} from './drives.js'
 import {DRIVE_KEYS} from '../config/options.js'
 import {copyData, type Progress} from '../copy.js'
@@ -187,20 +189,25 @@ export function imageFormat(world: World, storageId: string, drive: Drive): stri
   return formats.includes(wanted) || storageType(storage.type).layout === 'file' ? wanted : defaultFormat(storage)
 }
 
-/** The size, the written data and the format of the disk that `import-from` names. */
+/** The size, the written data and the format of the disk that `import-from` names, and its volume if that is an image file. */
 async function importSource(
   world: World,
   node: string,
   source: string,
   progress: Progress,
-): Promise<Pick<VolumeRecord, 'format' | 'size' | 'used'>> {
+): Promise<Pick<VolumeRecord, 'format' | 'size' | 'used'> & {readonly image?: VolumeRecord}> {
   const foreign = await foreignDisk(world, node, source)
   if (foreign?.isInArchive === true) progress.log(`extracting ${source}`)
   if (foreign !== undefined) return {...foreign, format: 'vmdk'}
   const volid = splitVolid(source) ?? die(`importing from '${source}' failed: No such file or directory`)
   const storage = storageOnNode(world, volid.storage, node)
   const volume = findVolume(world, source, node) ?? die(missingVolume(storage.type, source))
-  return {...volume, format: parseVolumeName(storage, volume.volid.slice(volume.storage.length + 1)).format}
+  return {
+    format: parseVolumeName(storage, volume.volid.slice(volume.storage.length + 1)).format,
+    size: imageIn(volume)?.diskBytes ?? volume.size,
+    used: volume.used,
+    ...(volume.content === 'import' && {image: volume}),
+  }
 }
 
 async function importImage(
@@ -236,6 +243,7 @@ async function importImage(
     throw error
   }
 
+  if (from.image) installImage(world, request.vmid, imageIn(from.image)?.agent)
   return volume
 }
 

@@ -1,0 +1,36 @@
+import {cloudInitDrive} from '../../qemu/cloudinit.js'
+import {type CommandResult, success} from '../shell.js'
+
+import type {GuestRecord} from '../../kernel/state.js'
+import type {World} from '../../kernel/world.js'
+
+export const DATA_SOURCE = 'DataSourceNoCloud [seed=/dev/sr0]'
+export const RESULT_PATH = '/run/cloud-init/result.json'
+
+/** True if the VM has a cloud-init drive, or was started with a seed. */
+export function hasCloudInit({config, run}: GuestRecord): boolean {
+  return run?.cloudInit !== undefined || cloudInitDrive(config) !== undefined
+}
+
+function isRunning(world: World, {run}: GuestRecord): boolean {
+  if (run?.cloudInit === undefined) return false
+  const {seconds} = run.cloudInit
+  return seconds === 'never' || world.secondsLeft(run.startedAt, seconds) > 0
+}
+
+/** The content of `RESULT_PATH`; undefined until cloud-init has finished. */
+export function resultFile(world: World, guest: GuestRecord): string | undefined {
+  if (!hasCloudInit(guest) || isRunning(world, guest)) return undefined
+  const errors = guest.run?.cloudInit?.errors ?? []
+  return `${JSON.stringify({v1: {datasource: DATA_SOURCE, errors}}, undefined, 1)}\n`
+}
+
+/** The answer to `cloud-init status --long`. */
+export function cloudInitStatus(world: World, guest: GuestRecord): CommandResult {
+  const header = (status: string, extended = status): string =>
+    `status: ${status}\nextended_status: ${extended}\ndetail: ${DATA_SOURCE}\n`
+  if (isRunning(world, guest)) return success(`${header('running')}errors: []\n`)
+  const errors = (guest.run?.cloudInit?.errors ?? []).map((error) => `\t- ${error}\n`)
+  if (errors.length === 0) return success(`${header('done')}errors: []\n`)
+  return {...success(`${header('error', 'error - done')}errors:\n${errors.join('')}`), exitCode: 1}
+}

@@ -45,7 +45,7 @@ export const containerOptions = {
   timezone: text("Time zone, e.g. Europe/Berlin, or host to use the node's time zone.", 'ZONE', {send: timeZoneValue}),
   ...inGroup('NETWORK', {
     net: list(
-      'Define a network interface in one value, e.g. name=eth1,bridge=vmbr1,ip=dhcp. Use "none" to create the guest without a network interface',
+      'Define a network interface in one value, e.g. name=eth0,bridge=vmbr1,ip=dhcp. The first one is net0, also in a clone. Use "none" to create the guest without a network interface',
       'NET',
       {
         key: 'nets',

@@ -1,7 +1,7 @@
 import {ok, Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {parseDiskSpec, type DiskSpec} from '../../domain/device/disk-spec.js'
-import {parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
+import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {keyOption, readAccess} from './access-flags.js'
 import {containerOptions, containerSpec, type ContainerOptions} from './container-options.js'
@@ -198,6 +198,6 @@ export function readContainerCreate(
             ...defined({machineClass, password, sshKeys: typedKeys ?? keys}),
           })
         })
-        .map((request) => ({...request, fieldOf})),
+        .map((request) => ({...request, setup: {...request.setup, nets: numberedNets(request.setup.nets)}, fieldOf})),
   )
 }

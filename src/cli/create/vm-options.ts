@@ -74,7 +74,7 @@ export const vmOptions = {
       {key: 'disks', api: String.raw`(?:ide|sata|scsi|virtio)\d+`},
     ),
     net: list(
-      'Add a network interface, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall. Use "none" to create the guest without a network interface',
+      'Define a network interface, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall. The first one is net0, also in a clone. Use "none" to create the guest without a network interface',
       'NET',
       {
         key: 'nets',
@@ -82,6 +82,7 @@ export const vmOptions = {
       },
     ),
     bridge: text('Default bridge for the network interfaces.', 'BRIDGE'),
+    vlan: text('VLAN tag of the first network interface.', 'TAG'),
     'nic-model': text('Model of the first network interface, e.g. virtio or e1000.', 'MODEL'),
     mac: text('MAC address of the first network interface. Default: a random one.', 'ADDRESS'),
     boot: option(

@@ -1,7 +1,7 @@
 import {err, ok, Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {parseDiskSpec} from '../../domain/device/disk-spec.js'
-import {parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
+import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseChecksum, parseImage, type Checksum} from '../../domain/file/image.js'
 import {windowsOn} from '../../domain/create/windows.js'
@@ -116,9 +116,15 @@ function hardwareOf(ask: VmOptions, set: Readonly<Record<string, string>>): Resu
   }))
 }
 
-function firstNicOf({mac, nicModel}: VmOptions): Result<NetSpec | undefined, Failure> {
-  const parts = Object.entries(defined({model: nicModel, mac}))
+function firstNicOf({mac, nicModel, vlan}: VmOptions): Result<NetSpec | undefined, Failure> {
+  const parts = Object.entries(defined({model: nicModel, mac, vlan}))
   return parts.length === 0 ? ok(undefined) : parseNetSpec(formatPropertyString(parts), 'qemu')
+}
+
+/** The first `--net` means net0, also for a clone. Other VMs fill their slots in that order anyway. */
+function withNumberedNets(request: VmCreateRequest): VmCreateRequest {
+  const {hardware, source} = request
+  return source.kind === 'template' ? {...request, hardware: {...hardware, nets: numberedNets(hardware.nets)}} : request
 }
 
 /** Converts the options given by `--set`, for which there are no separate flags. Options that identify the VM are refused. */
@@ -167,6 +173,6 @@ export function readVmCreate(
             ...defined({machineClass, password}),
           }),
         )
-        .map((request) => ({...request, fieldOf})),
+        .map((request) => ({...withNumberedNets(request), fieldOf})),
   )
 }

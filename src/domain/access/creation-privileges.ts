@@ -16,7 +16,7 @@ const RULES: Readonly<Record<GuestType, readonly Rule[]>> = {
     [/^(?:serial|usb|hostpci|virtiofs|rng)\d*$/, ['VM.Config.HWType']],
     [/^(?:disk|disk-size|boot|bootdisk|tpm|vmstatestorage)$/, ['VM.Config.Disk']],
     [/^(?:ide|sata|scsi|virtio|efidisk|tpmstate)\d+$/, ['VM.Config.Disk']],
-    [/^(?:net\d*|bridge)$/, ['VM.Config.Network']],
+    [/^(?:net\d*|bridge|vlan|mac|nic-model)$/, ['VM.Config.Network']],
     [/^(?:iso|cdrom)$/, ['VM.Config.CDROM']],
     // A template without a cloud-init drive gets one.
     [CLOUD_INIT, ['VM.Config.Cloudinit', 'VM.Config.CDROM', 'VM.Config.Disk']],

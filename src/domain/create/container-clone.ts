@@ -1,4 +1,4 @@
-import {err, ok, type Result} from 'neverthrow'
+import {err, ok, safeTry, type Result} from 'neverthrow'
 import type {ContainerSetup} from './container-setup.js'
 import {plainOptions} from './memory.js'
 import type {CreationDefaults} from './defaults.js'
@@ -7,7 +7,7 @@ import {fail, type Failure} from '../failure.js'
 import {storageOf} from '../device/disks.js'
 import {netOptions} from '../device/nics.js'
 import type {GuestOptions} from '../guest-config/options.js'
-import {checkGateways, netValue, type NetSpec} from '../device/net-spec.js'
+import {checkGateways, netValue, numberedNets, type NetSpec} from '../device/net-spec.js'
 import {parsePropertyString, formatPropertyString} from '../text/property-string.js'
 import type {Secret} from '../text/secret.js'
 
@@ -41,8 +41,8 @@ export function checkContainerClone({password, setup}: ContainerChanges): Result
 }
 
 /**
- * The options to set in a clone. Complete mount points and NICs are added to those of the template; settings of the first NIC and
- * of features change the existing ones.
+ * The options to set in a clone. Mount points, and NICs without a slot, are added to those of the template; settings of other NICs
+ * and of features change the existing ones.
  * @param config the configuration of the clone, or of its template if the clone does not exist yet
  * @returns a `usage` failure if there is no free slot for a device
  */
@@ -50,45 +50,53 @@ export function containerCloneOptions(
   {creation, setup}: ContainerChanges,
   config: Config,
 ): Result<GuestOptions, Failure> {
-  const {mounts, nets} = setup
-  const first = firstNic(setup.net, creation.bridge, config)
-  if (first.isErr()) return err(first.error)
-  const keys = new Set([...Object.keys(config), ...Object.keys(first.value)])
+  const {mounts} = setup
+  const nics = changedNics({creation, setup}, config)
+  if (nics.isErr()) return err(nics.error)
   const storage = creation.storage ?? storageOf(String(config['rootfs'] ?? '').split(',')[0] ?? '') ?? ''
-  const netKeys = freeKeys('net', nets.length, keys)
-  const mountKeys = freeKeys('mp', mounts.length, keys)
-  if (netKeys.isErr()) return err(netKeys.error)
+  const mountKeys = freeKeys('mp', mounts.length, new Set(Object.keys(config)))
   if (mountKeys.isErr()) return err(mountKeys.error)
-  const names = interfaces({...config, ...first.value})
-  const bridge = creation.bridge ?? bridgeOf(config)
-  const clash = nets.find((net) => names.has(net.get('name') ?? ''))?.get('name')
-  if (clash !== undefined) {
-    return fail('usage', `the template already has a NIC ${clash}`, {
-      hint: 'Use another name=…, or change the first NIC with --ip, --bridge etc.',
-      details: {field: 'net', name: clash},
-    })
-  }
-
-  const added = nets.map((net, index) => {
-    const name = net.get('name') ?? freeName(names)
-    names.add(name)
-    return [netKeys.value[index] ?? '', netValue(new Map([['name', name], ['bridge', bridge], ...net]), 'lxc')] as const
-  })
   return ok({
     ...plainOptions(setup.options, creation),
-    ...first.value,
-    ...Object.fromEntries(added),
+    ...nics.value,
     ...Object.fromEntries(mounts.map((spec, index) => [mountKeys.value[index] ?? '', diskValue(spec, storage)])),
     ...featuresOf(setup, config),
   })
 }
 
-/** The template's first NIC with the requested changes. */
-function firstNic(net: NetSpec, bridge: string | undefined, config: Config): Result<Record<string, string>, Failure> {
-  const now = config['net0']
-  if (net.size === 0 && (bridge === undefined || now === undefined)) return ok({})
-  const before = now === undefined ? new Map([['name', freeName(interfaces(config))]]) : netOptions('lxc', String(now))
-  const changed = new Map([...before, ['bridge', bridge ?? before.get('bridge') ?? bridgeOf(config)], ...net])
+/** The values of the NICs to change or add, by their keys. */
+function changedNics(
+  {creation: {bridge}, setup}: ContainerChanges,
+  config: Config,
+): Result<Record<string, string>, Failure> {
+  const changesFirst = setup.net.size > 0 || (bridge !== undefined && config['net0'] !== undefined)
+  const requested = changesFirst ? [...numberedNets([setup.net]), ...setup.nets] : setup.nets
+  return safeTry(function* () {
+    const values: Record<string, string> = {}
+    for (const net of requested) {
+      const current = {...config, ...values}
+      const key = net.get('slot') ?? (yield* freeKeys('net', 1, new Set(Object.keys(current))))[0] ?? ''
+      const {[key]: inherited, ...others} = current
+      const names = interfaces(others)
+      const name = net.get('name')
+      if (name !== undefined && names.has(name)) {
+        return fail('usage', `the template already has a NIC ${name}`, {
+          hint: `Use another name=… for ${key}`,
+          details: {field: 'net', name},
+        })
+      }
+
+      const before = netOptions('lxc', String(inherited ?? `name=${freeName(names)}`))
+      if (key === 'net0' || inherited === undefined) before.set('bridge', bridge ?? bridgeOf(config))
+      values[key] = yield* changedNic(before, net)
+    }
+
+    return ok(values)
+  })
+}
+
+function changedNic(before: NetSpec, net: NetSpec): Result<string, Failure> {
+  const changed = new Map([...before, ...net])
   // A gateway needs a static address, so it is removed together with the address.
   for (const [address, gateway] of [
     ['ip', 'gw'],
@@ -97,7 +105,7 @@ function firstNic(net: NetSpec, bridge: string | undefined, config: Config): Res
     if (net.has(address) && !net.has(gateway) && !net.get(address)?.includes('/')) changed.delete(gateway)
   }
 
-  return checkGateways(changed, `network "${netValue(net, 'lxc')}"`).map((read) => ({net0: netValue(read, 'lxc')}))
+  return checkGateways(changed, `network "${netValue(net, 'lxc')}"`).map((read) => netValue(read, 'lxc'))
 }
 
 function featuresOf({features, nesting}: ContainerSetup, config: Config): {features?: string} {

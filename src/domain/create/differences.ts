@@ -24,7 +24,7 @@ export interface RequestedSettings {
   readonly vmid?: number | undefined
   readonly creation: CreationDefaults
   readonly options: GuestOptions
-  /** Disks and NICs without a fixed key: any device of the guest can match. */
+  /** Disks and NICs. Unless one has a slot, any device of the guest can match. */
   readonly disks?: readonly DiskSpec[]
   readonly nets?: readonly NetSpec[]
 }
@@ -55,11 +55,12 @@ const DEFAULT_KEYS = dictionary<string>({
 
 /** The comparable settings of a VM. The installation medium is left out, because it is usually ejected later. */
 export function vmSettings(hardware: VmHardware, cloudInit: CloudInitSpec): Omit<RequestedSettings, 'creation'> {
-  const {boot, disks, firmware, nets, secureBoot, serial, tpm} = hardware
+  const {boot, disks, firmware, firstNic, nets, secureBoot, serial, tpm} = hardware
   const options = defined({
     bios: firmware === undefined ? undefined : {bios: 'seabios', uefi: 'ovmf'}[firmware],
     boot: boot === undefined ? undefined : `order=${boot.join(';')}`,
     efidisk0: secureBoot === undefined ? undefined : `pre-enrolled-keys=${Number(secureBoot)}`,
+    net0: firstNic === undefined ? undefined : formatPropertyString(firstNic),
     serial0: serial === true ? 'socket' : undefined,
     tpmstate0: tpm === true ? 'version=v2.0' : undefined,
   })
@@ -114,7 +115,7 @@ export function settingDifferences(requested: RequestedSettings, guest: Guest, c
   for (const disk of unmatched(disks, diskKeys, (spec, key) => isDisk(type, spec, key, String(config[key]))))
     differences.push({key: 'disk', requested: diskText(disk)})
   const netKeys = keys.filter((key) => /^net\d+$/.test(key))
-  for (const net of unmatched(nets, netKeys, (spec, key) => includes(netOptions(type, String(config[key])), spec)))
+  for (const net of unmatched(nets, netKeys, (spec, key) => isNic(type, spec, key, String(config[key]))))
     differences.push({key: 'net', requested: formatPropertyString(net)})
   return differences
 }
@@ -152,6 +153,10 @@ function satisfies(type: GuestType, key: string, wanted: ConfigValue, actual: Co
 /** True if all requested properties are present. A missing flag is off. */
 function includes(actual: Properties, requested: Properties): boolean {
   return [...requested].every(([name, value]) => (actual.get(name) ?? '0').toLowerCase() === value.toLowerCase())
+}
+
+function isNic(type: GuestType, spec: NetSpec, key: string, value: string): boolean {
+  return includes(netOptions(type, value).set('slot', key), spec)
 }
 
 function isDisk(type: GuestType, {options, slot, source, storage}: DiskSpec, key: string, value: string): boolean {

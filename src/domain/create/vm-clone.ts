@@ -1,11 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
-import {bootDisk, readDisk, storageOf, withBridge} from '../device/disks.js'
-import type {NetSpec} from '../device/net-spec.js'
+import {bootDisk, readDisk, storageOf} from '../device/disks.js'
+import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
+import {netOptions} from '../device/nics.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {bootOrder, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
 import {fail, type Failure} from '../failure.js'
 import {cloudInitValues, type CloudInitSpec} from '../guest-config/cloud-init.js'
-import {parsePropertyString} from '../text/property-string.js'
 import {plainOptions} from './memory.js'
 import type {VmHardware} from './vm-hardware.js'
 
@@ -40,8 +40,8 @@ export function checkClone({hardware}: CloneChanges): Result<void, Failure> {
 }
 
 /**
- * The options to set in a clone. Disks and NICs are added to those of the template; cloud-init settings that were not requested
- * are kept.
+ * The options to set in a clone. Disks, and NICs without a slot, are added to those of the template. Settings of NICs and of
+ * cloud-init that were not requested are kept.
  * @param config the configuration of the clone, or of its template if the clone does not exist yet
  * @returns a `usage` failure if there is no free slot for a device
  */
@@ -62,11 +62,8 @@ export function cloneOptions(
   const disks = placeDisks(hardware.disks, keys, (boot ?? 'scsi0').replace(/\d+$/, ''), storage)
   if (disks.isErr()) return err(disks.error)
   add(Object.fromEntries(disks.value))
-  const net0 = typeof config['net0'] === 'string' ? config['net0'] : undefined
-  if (hardware.firstNic !== undefined && net0 === undefined)
-    return fail('usage', 'the template has no NIC for --mac or --nic-model', {hint: 'Add one: --net model=…,mac=…'})
-  const bridge = creation.bridge ?? parsePropertyString(net0 ?? '').get('bridge') ?? 'vmbr0'
-  const nets = placeNets(hardware.nets, keys, {bridge, model: 'virtio'})
+  const bridge = creation.bridge ?? netOptions('qemu', String(config['net0'] ?? '')).get('bridge') ?? DEFAULT_BRIDGE
+  const nets = changedNics(changes, config).andThen((nics) => placeNets(nics, keys, {bridge, model: 'virtio'}))
   if (nets.isErr()) return err(nets.error)
   add(Object.fromEntries(nets.value))
   if (hardware.tpm === true && !keys.has('tpmstate0')) add({tpmstate0: `${storage}:1,version=v2.0`})
@@ -83,7 +80,6 @@ export function cloneOptions(
   return order.map((text) => ({
     ...plainOptions(hardware.options, creation),
     ...(hardware.serial === true && {serial0: 'socket'}),
-    ...(net0 !== undefined && changedNic(net0, creation.bridge, hardware.firstNic)),
     ...devices,
     ...(text !== undefined && {boot: text}),
     ...values.value,
@@ -91,15 +87,28 @@ export function cloneOptions(
   }))
 }
 
-/** Returns a new `net0` if anything of it is to be changed. Its other options are kept. */
-function changedNic(net0: string, bridge: string | undefined, nic: NetSpec | undefined): GuestOptions {
-  if (bridge === undefined && nic === undefined) return {}
-  // Proxmox VE stores the model and the MAC address first, as in `virtio=BC:24:11:00:00:01`.
-  const changed = net0.replace(
-    /^([^=,]+)=([\dA-F:]{17})/i,
-    (_, model: string, mac: string) => `${nic?.get('model') ?? model}=${nic?.get('macaddr') ?? mac}`,
+/** The NICs to change or add, with the settings that they inherit. */
+function changedNics(
+  {creation: {bridge}, hardware: {firstNic, nets}}: CloneChanges,
+  config: Readonly<Record<string, unknown>>,
+): Result<NetSpec[], Failure> {
+  const requested = [...nets]
+  if (!nets.some((net) => net.get('slot') === 'net0')) {
+    const hasNic = config['net0'] !== undefined
+    if (firstNic !== undefined && !hasNic)
+      return fail('usage', 'the template has no NIC for --vlan, --mac or --nic-model', {hint: 'Add one: --net BRIDGE'})
+    if (hasNic && (firstNic !== undefined || bridge !== undefined)) requested.unshift(new Map([['slot', 'net0']]))
+  }
+
+  return ok(
+    requested.map((net) => {
+      const slot = net.get('slot') ?? ''
+      const inherited = netOptions('qemu', String(config[slot] ?? ''))
+      if (slot !== 'net0') return new Map([...inherited, ...net])
+      if (bridge !== undefined) inherited.set('bridge', bridge)
+      return new Map([...inherited, ...net, ...(firstNic ?? [])])
+    }),
   )
-  return {net0: bridge === undefined ? changed : withBridge(changed, bridge)}
 }
 
 function hasCloudInitDrive(config: Readonly<Record<string, unknown>>): boolean {

@@ -26,7 +26,7 @@ export interface VmHardware {
   /** True if the caller adds the cloud-init drive, or has put it into `options`. */
   readonly hasCloudInitDrive?: boolean
   readonly nets: readonly NetSpec[]
-  /** The `model` and `macaddr` of the first NIC, which a clone inherits from its template. */
+  /** The `model`, `macaddr` and `tag` of the first NIC, which a clone inherits from its template. */
   readonly firstNic?: NetSpec
   /** ISO image with the VirtIO drivers, for a second CD-ROM drive: Windows does not include them. */
   readonly drivers?: string

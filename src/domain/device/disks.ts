@@ -280,8 +280,3 @@ export function bootDisk(config: Readonly<Record<string, unknown>>): string | un
   const disks = Object.keys(config).filter((key) => isDisk(config, key))
   return disks.length === 1 ? disks[0] : undefined
 }
-
-/** Replaces the bridge of a NIC, and keeps everything else. */
-export function withBridge(net: string, bridge: string): string {
-  return /(?:^|,)bridge=/.test(net) ? net.replace(/(^|,)bridge=[^,]*/, `$1bridge=${bridge}`) : `${net},bridge=${bridge}`
-}

@@ -114,6 +114,11 @@ export function parseNetSpec(text: string, type: GuestType): Result<NetSpec, Fai
     : readOptions(parts, grammar, what).andThen((options) => checkGateways(options, what))
 }
 
+/** Assigns the slots net0, net1 and so on. In a clone, these NICs then change the inherited ones. */
+export function numberedNets(nets: readonly NetSpec[]): NetSpec[] {
+  return nets.map((net, index) => new Map(net).set('slot', `net${index}`))
+}
+
 /** Fails with `usage` if a NIC has a gateway but no static address. */
 export function checkGateways(options: NetSpec, what: string): Result<NetSpec, Failure> {
   for (const [gateway, address] of [

@@ -280,11 +280,12 @@ function optionSteps(options: GuestOptions): string[] {
     if (value instanceof Secret) return `set ${key}`
     const text = String(value)
     const bridge = key === 'net0' ? /(?:^|,)bridge=([^,]*)/.exec(text)?.[1] : undefined
-    if (bridge !== undefined) return `configure net0 on ${bridge}`
+    const vlan = /,tag=(\d+)/.exec(text)?.[1]
+    if (bridge !== undefined) return `configure net0 on ${bridge}${vlan === undefined ? '' : `, VLAN ${vlan}`}`
     if (key === 'memory') return `set memory to ${formatSize(Number(value) * 2 ** 20)}`
     if (key === 'tags') return `set tags ${text.replaceAll(';', ', ')}`
     if (key === 'sshkeys') return 'set sshkeys'
-    if (/^(?:ide|sata|scsi|virtio|tpmstate|net)\d+$/.test(key)) return `add ${key}: ${text}`
+    if (/^(?:ide|sata|scsi|virtio|tpmstate)\d+$/.test(key)) return `add ${key}: ${text}`
     return `set ${key} to ${text}`
   })
 }

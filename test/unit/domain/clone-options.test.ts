@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {checkClone, cloneOptions, type CloneChanges} from '../../../src/domain/create/vm-clone.js'
 import {parseDiskSpec} from '../../../src/domain/device/disk-spec.js'
-import {parseNetSpec} from '../../../src/domain/device/net-spec.js'
+import {numberedNets, parseNetSpec} from '../../../src/domain/device/net-spec.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 
 const disk = (text: string) => parseDiskSpec(text, 'qemu')._unsafeUnwrap()
@@ -98,5 +98,15 @@ describe('the changes in a clone', () => {
     expect(failed.message).to.contain('--firmware cannot be used for a clone')
     for (const more of [{secureBoot: true}, {diskless: true}, {netless: true}])
       expect(checkClone(changes({hardware: hardware(more)})).isErr()).to.equal(true)
+  })
+
+  it('numbered NICs change those of the template, and add the missing ones', () => {
+    const requested = hardware({nets: numberedNets([net('vmbr1'), net('vlan=7')]), firstNic: net('vlan=20')})
+    expect(
+      cloneOptions(changes({hardware: requested, creation: {bridge: 'vmbr9'}}), template)._unsafeUnwrap(),
+    ).to.deep.equal({
+      net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=20',
+      net1: 'virtio,bridge=vmbr9,tag=7',
+    })
   })
 })

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {bootDisk, withBridge} from '../../../src/domain/device/disks.js'
+import {bootDisk} from '../../../src/domain/device/disks.js'
 
 describe('boot disk', () => {
   it('the boot disk is the first disk of the boot order', () => {
@@ -20,12 +20,5 @@ describe('boot disk', () => {
 
   it('the boot disk is not guessed among several', () => {
     expect(bootDisk({scsi0: 'a:b', scsi1: 'a:c'})).to.equal(undefined)
-  })
-
-  it('changing the bridge keeps the other NIC settings', () => {
-    expect(withBridge('virtio=BC:24:11:00:00:01,bridge=vmbr0,tag=5', 'vmbr1')).to.equal(
-      'virtio=BC:24:11:00:00:01,bridge=vmbr1,tag=5',
-    )
-    expect(withBridge('virtio', 'vmbr1')).to.equal('virtio,bridge=vmbr1')
   })
 })

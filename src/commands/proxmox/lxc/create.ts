@@ -10,7 +10,7 @@ export default class LxcCreate extends GuestCreateCommand {
 
 By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. The default network interface is on vmbr0 and uses DHCP.
 
-To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. A clone keeps the template's settings unless you override them. When you clone a template, --net and --mount add devices to those of the template.
+To clone a container that was converted to a template, pass its name or VMID as TEMPLATE. A clone keeps the template's settings unless you override them. When you clone a template, --mount adds mount points to those of the template. The first --net changes net0, the second changes or adds net1, and so on.
 
 The settings of a new guest come from these sources, highest priority first: flags, the guest file (-f), the machine class (--class), per-node defaults in your config file, and general defaults in your config file.`
   static override hiddenAliases = ['proxmox:ct:create']

@@ -1,0 +1,41 @@
+import {expect} from 'chai'
+
+import {startCluster, type TestCluster} from '../helpers/cluster.js'
+
+describe('usable new guests', () => {
+  let cluster: TestCluster
+
+  beforeEach(async () => {
+    cluster = await startCluster()
+  })
+
+  afterEach(() => cluster.stop())
+
+  const run = async (line: string) => {
+    const outcome = await cluster.run(['proxmox', ...line.split(' '), '--json'])
+    expect(outcome.exitCode, outcome.stderr + outcome.stdout).to.equal(0)
+    return outcome
+  }
+  const guests = () => cluster.simulator.world.store.of('guests')
+  const configOf = (vmid: number) => guests().get(String(vmid))!.config
+
+  for (const flag of ['--vlan ', '--net vmbr0,vlan=']) {
+    it(`${flag}20 changes net0 of a cloned VM, and --if-not-exists compares it`, async () => {
+      const line = `vm create cam ubuntu-22.04 --vmid 700 --if-not-exists ${flag}`
+      await run(`${line}20`)
+      expect(configOf(700)['net0']).to.contain('tag=20')
+      expect(configOf(700)).not.to.have.property('net1')
+      expect((await run(`${line}20`)).json()).not.to.have.property('differences')
+      expect((await run(`${line}21`)).json().differences).to.have.length(1)
+    })
+  }
+
+  it('the first --net changes net0 of a cloned container, and the second adds net1', async () => {
+    await run('lxc create base debian-12 --vmid 700')
+    await run('lxc template 700 --yes')
+    await run('lxc create cam base --vmid 701 --net name=eth0,vlan=20 --net vlan=30')
+    expect(configOf(701)['net0']).to.contain('tag=20').and.contain('ip=dhcp')
+    expect(configOf(701)['net1']).to.contain('tag=30').and.contain('name=eth1')
+    expect(configOf(701)).not.to.have.property('net2')
+  })
+})

@@ -2,6 +2,8 @@ import {expect} from 'chai'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 
+const IMAGE = '--image ceph:base-9000-disk-0'
+
 describe('usable new guests', () => {
   let cluster: TestCluster
 
@@ -37,5 +39,24 @@ describe('usable new guests', () => {
     expect(configOf(701)['net0']).to.contain('tag=20').and.contain('ip=dhcp')
     expect(configOf(701)['net1']).to.contain('tag=30').and.contain('name=eth1')
     expect(configOf(701)).not.to.have.property('net2')
+  })
+
+  for (const [size, expected] of [
+    ['2GiB', '32G'],
+    ['40GiB', '40G'],
+  ]) {
+    it(`an image of ${size} gets a disk of ${expected}, without a warning about it`, async () => {
+      await run(`vm create source --empty --vmid 700 --storage ceph --disk-size ${size}`)
+      const {stderr} = await run('vm create web --vmid 701 --image ceph:vm-700-disk-0')
+      expect(configOf(701)['scsi0']).to.contain(`size=${expected}`)
+      expect(stderr).not.to.contain('cannot shrink')
+    })
+  }
+
+  it('--image with --no-wait prints a command that grows the disk', async () => {
+    const {upid, warnings} = (await run(`vm create web --vmid 700 ${IMAGE} --no-wait`)).json()
+    await run(`task wait ${upid}`)
+    await run(/vm disk resize .*/.exec(warnings.join('\n'))![0])
+    expect(configOf(700)['scsi0']).to.contain('size=32G')
   })
 })

@@ -65,7 +65,10 @@ export abstract class GuestCreateCommand extends BaseCommand {
     isRepeated = false,
   ): Promise<object> {
     const allowDuplicate = flags['allow-duplicate']
-    const requested = orders.map((order) => ({...order, request: {...order.request, allowDuplicate}}))
+    const requested = orders.map((order) => ({
+      ...order,
+      request: {...order.request, allowDuplicate, detach: !flags.wait},
+    }))
     const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
     const existing = flags['if-not-exists'] ? await this.existing(kind, batches, flags) : []
     const missing = batches.filter(({request}) => !existing.some(({preview}) => preview.name === request.name))

@@ -8,6 +8,7 @@ import {windowsOn} from '../../domain/create/windows.js'
 import {wireValue} from '../../domain/guest-config/config.js'
 import {isRequestParameter, isSecretKey, unknownKey} from '../../domain/guest-config/keys.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
+import {GIB} from '../../domain/units.js'
 import {readPairs} from '../guest-config/pairs.js'
 import {readCloudInit} from './cloud-init-flags.js'
 import {guestRequest, mergeOptions, type InputEnvironment} from './description.js'
@@ -29,6 +30,7 @@ export interface VmInputEnvironment extends InputEnvironment {
   readonly cloudInit: CloudInitSpec
 }
 
+const IMAGE_DISK_BYTES = 32 * GIB
 const SOURCES = ['template', 'iso', 'image', 'empty'] as const
 
 /** Command line options override the file. A source on the command line replaces that of the file. */
@@ -173,6 +175,6 @@ export function readVmCreate(
             ...defined({machineClass, password}),
           }),
         )
-        .map((request) => ({...withNumberedNets(request), fieldOf})),
+        .map((request) => ({...withNumberedNets(request), minDiskBytes: IMAGE_DISK_BYTES, fieldOf})),
   )
 }

@@ -33,6 +33,8 @@ export interface SetupSteps {
   readonly expected?: readonly string[]
   /** Size of the boot disk, which can only grow. */
   readonly diskBytes?: number
+  /** True if `diskBytes` is only a default, so that a larger disk needs no warning. */
+  readonly allowsLargerDisk?: boolean
   /** Key of the boot disk, if `configure` may have changed the boot order. */
   readonly bootDisk?: string | undefined
   /** The last step, before the guest is started. */
@@ -224,6 +226,7 @@ export class GuestFinishService extends Service {
     const {sizeBytes} = readDisk(guest.type, disk, String(config[disk]))
     if (sizeBytes === bytes) return ok(undefined)
     if (sizeBytes !== undefined && sizeBytes > bytes) {
+      if (setup.finish.allowsLargerDisk === true) return ok(undefined)
       warnings.push(
         `${disk} is already larger (${formatSize(sizeBytes)}) than ${formatSize(bytes)}, and disks cannot shrink`,
       )

@@ -14,7 +14,7 @@ import {DEFAULT_CPU, flavourOf, type VmHardware} from '../../domain/create/vm-ha
 import {isDriverDisc, lacksDrivers, windowsNotes} from '../../domain/create/windows.js'
 import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
-import {bootDisk} from '../../domain/device/disks.js'
+import {bootDisk, proxmoxSize} from '../../domain/device/disks.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
 import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
@@ -29,7 +29,7 @@ import {compareReleases, ReleaseGate} from '../access/release.js'
 import {VolumeFileService} from '../file/files.js'
 import {VolumeFinder} from '../file/find.js'
 import type {ApplyOptions} from '../operation/plan.js'
-import type {FinishStep} from './finish.js'
+import type {FinishStep, SetupSteps} from './finish.js'
 import {importStorage, ImageService, type ImageFile, type ImageUrl} from './image.js'
 import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
 import {checkRootOnly, nativeOptions, nativeResize, setLine} from './native.js'
@@ -131,7 +131,15 @@ function placeVm(
     const line = setLine('qemu', vmid, parameters)
     yield* checkRootOnly(rootOnlyOptions(parameters), {node, rootLogin: request.rootLogin, line})
     const isImage = source.kind === 'image'
-    const diskBytes = isImage ? defaults.diskBytes : undefined
+    const growth = imageGrowth(request, node)
+    const skipsGrowth = request.detach === true && growth.allowsLargerDisk === true
+    const diskBytes = skipsGrowth ? undefined : growth.diskBytes
+    const warnings = file?.warning === undefined ? [...place.warnings] : [...place.warnings, file.warning]
+    if (skipsGrowth) {
+      const resize = `homelab proxmox vm disk resize ${name} ${bootDisk(parameters)} ${proxmoxSize(growth.diskBytes ?? 0)}`
+      warnings.push(`with --no-wait, the disk keeps the size of the image. To grow it after the task: ${resize}`)
+    }
+
     // A successful task does not prove that every disk was imported (docs/proxmox/tasks.md, "Results").
     const expected = Object.keys(parameters).filter(
       (key) => isImage && String(parameters[key]).includes('import-from='),
@@ -146,13 +154,13 @@ function placeVm(
       source: reportSource(source, file),
       ...(download !== undefined && {fetchSource: (options) => fetchImage(pve, download, options)}),
       creation: {kind: 'create', parameters},
-      setup: {expected, ...defined({diskBytes})},
+      setup: {expected, ...(!skipsGrowth && growth)},
       marker: {template: [], devices: expected},
       before: missing.map(({file: target, image}) => `download ${image.url} to ${target.volume}`),
       making: `create the VM ${describeSource(source)}`,
       after: [],
       parameters: withoutIdentity(parameters, hardware),
-      warnings: file?.warning === undefined ? place.warnings : [...place.warnings, file.warning],
+      warnings,
       notes: source.kind === 'iso' ? windowsNotes(parameters) : [],
       native: (id) => [
         ...missing.map(downloadLine),
@@ -161,6 +169,17 @@ function placeVm(
       ],
     })
   })
+}
+
+/** The step that grows the disk of an image on a node; empty for other sources. */
+export function imageGrowth(
+  {layers, minDiskBytes, source}: VmCreateRequest,
+  node: string,
+): Pick<SetupSteps, 'allowsLargerDisk' | 'diskBytes'> {
+  if (source.kind !== 'image') return {}
+  const {diskBytes} = creationOn(node, layers)
+  if (diskBytes !== undefined) return {diskBytes}
+  return minDiskBytes === undefined ? {} : {diskBytes: minDiskBytes, allowsLargerDisk: true}
 }
 
 /** The requested hardware. A Windows installation without a driver ISO gets the newest one on the node. */
@@ -183,7 +202,8 @@ function needsOn(vms: NewVms, node: string, resources: ClusterResources): string
   const {hardware, layers} = request
   const storage = storageOn(vms, node, resources)
   if (storage.isErr()) return storage.error.message
-  const question = {cloudInit, creation: creationOn(node, layers), hardware, storage: storage.value.storage, sizes}
+  const creation = {...creationOn(node, layers), ...defined({diskBytes: imageGrowth(request, node).diskBytes})}
+  const question = {cloudInit, creation, hardware, storage: storage.value.storage, sizes}
   if (source.kind !== 'image' || source.image.kind !== 'url')
     return storageNeeds({...question, source: sourceOn(source, undefined)})
   const target = importStorage(node, resources.storages, source.imageStorage)

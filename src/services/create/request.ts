@@ -30,6 +30,8 @@ export interface GuestCreateRequest {
   readonly start: boolean
   readonly waitFor: readonly WaitCondition[]
   readonly removeOnFailure: boolean
+  /** True with `--no-wait`. Defaults that need a step after the creation task become warnings. */
+  readonly detach?: boolean
   /** Allow a name or static address that another guest has, and numeric names. */
   readonly allowDuplicate?: boolean
   /** True if the guest becomes a template. Then it needs no memory, and can have the same name as templates on other nodes. */
@@ -106,6 +108,8 @@ export type VmSourceRequest =
 /** A request for one or more new VMs. */
 export interface VmCreateRequest extends GuestCreateRequest {
   readonly source: VmSourceRequest
+  /** Size that the disk of an image grows to if no size is requested or configured. A larger image keeps its size. */
+  readonly minDiskBytes?: number
   readonly hardware: VmHardware
   readonly cloudInit: CloudInitSpec
 }

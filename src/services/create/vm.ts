@@ -11,7 +11,7 @@ import {checkConditionByStatus} from '../../domain/guest/wait-condition.js'
 import {namedNeeds} from '../../domain/placement/needs.js'
 import {ReleaseGate} from '../access/release.js'
 import type {GuestKind, TemplateClone} from './kind.js'
-import {findVmFiles, sourceOn} from './new-vm.js'
+import {findVmFiles, imageGrowth, sourceOn} from './new-vm.js'
 import type {VmCreateRequest} from './request.js'
 
 /** What is specific to creating VMs: from a template, a cloud image, an ISO image or without a source. */
@@ -41,10 +41,7 @@ export const VMS: GuestKind<VmCreateRequest> = {
       hardware,
       source: sourceOn(source, undefined),
     }),
-  remainingSteps: ({layers, source}, {guest, mark}) => ({
-    expected: mark.devices,
-    ...(source.kind === 'image' && defined({diskBytes: creationOn(guest.node, layers).diskBytes})),
-  }),
+  remainingSteps: (request, {guest, mark}) => ({expected: mark.devices, ...imageGrowth(request, guest.node)}),
   settings: ({cloudInit, hardware}) => vmSettings(hardware, cloudInit),
 }
 

@@ -59,4 +59,15 @@ describe('usable new guests', () => {
     await run(/vm disk resize .*/.exec(warnings.join('\n'))![0])
     expect(configOf(700)['scsi0']).to.contain('size=32G')
   })
+
+  for (const [flag, enrolled] of [
+    ['--os-type l26', 0],
+    ['--os-type win10', 1],
+    ['--secure-boot', 1],
+  ]) {
+    it(`UEFI with ${flag} sets pre-enrolled-keys=${enrolled}`, async () => {
+      const {json} = await run(`vm create web --empty --firmware uefi ${flag} --dry-run`)
+      expect(json().parameters.efidisk0).to.contain(`pre-enrolled-keys=${enrolled}`)
+    })
+  }
 })

@@ -47,9 +47,7 @@ export const vmOptions = {
       z.optional(z.enum(['bios', 'uefi'])),
       {api: 'bios'},
     ),
-    'secure-boot': yesNo(
-      'Enroll the Secure Boot keys. The Secure Boot keys are enrolled by default with UEFI firmware.',
-    ),
+    'secure-boot': yesNo('Enroll the Secure Boot keys. The Secure Boot keys are enrolled by default only for Windows.'),
     tpm: only('Add a TPM 2.0 device. Windows 11 VMs get a TPM by default.'),
     cpu: text('CPU type, e.g. host. Default: x86-64-v2-AES.', 'TYPE', {send: asIs}),
     cores: count('Number of CPU cores. Default: 2.', {max: 128}),

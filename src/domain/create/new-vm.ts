@@ -137,6 +137,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   const {cloudInit, creation, hardware, name, source, storage} = vm
   const flavour = flavourOf(hardware)
   const {tpm, uefi} = firmwareOf(hardware)
+  const isWindows = String(hardware.options['ostype']).startsWith('w')
   const keys = new Set(Object.keys(hardware.options))
   const devices: Record<string, string> = {}
   const add = (more: Readonly<Record<string, string>>): void => {
@@ -182,7 +183,7 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
         efidisk0: formatPropertyString([
           ['', `${storage}:1`],
           ['efitype', '4m'],
-          ['pre-enrolled-keys', hardware.secureBoot ?? true],
+          ['pre-enrolled-keys', hardware.secureBoot ?? isWindows],
         ]),
       }),
     ...(tpm && !keys.has('tpmstate0') && {tpmstate0: `${storage}:1,version=v2.0`}),

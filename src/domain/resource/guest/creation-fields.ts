@@ -25,7 +25,7 @@ export function creationFields(type: GuestType): Dictionary<Field> {
     imageStorage: atCreation('Storage to download the image to.'),
     checksum: atCreation('Checksum of the image, e.g. sha256:DIGEST.'),
     empty: atCreation('Create the VM with an empty disk and no operating system.', FLAG),
-    secureBoot: atCreation('Enroll the Secure Boot keys. They are enrolled by default with UEFI firmware.', FLAG),
+    secureBoot: atCreation('Enroll the Secure Boot keys. They are enrolled by default only for Windows.', FLAG),
     tpm: atCreation('Add a TPM 2.0 device.', FLAG),
   }
   const forContainers = {

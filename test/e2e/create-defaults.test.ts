@@ -1,6 +1,8 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {ContainerSourceService} from '../../src/services/create/container-source.js'
+import {Inventory} from '../../src/services/lookup/inventory.js'
+import {pveFor, startCluster, type TestCluster} from '../helpers/cluster.js'
 
 const IMAGE = '--image ceph:base-9000-disk-0'
 
@@ -70,4 +72,24 @@ describe('usable new guests', () => {
       expect(json().parameters.efidisk0).to.contain(`pre-enrolled-keys=${enrolled}`)
     })
   }
+
+  it('lxc create downloads a missing template and says so, unless --no-download is given', async () => {
+    const refused = await cluster.run('proxmox lxc create cache alpine-3.20 --no-download'.split(' '))
+    expect(refused.exitCode).to.equal(5)
+    const {json, stderr} = await run('lxc create cache alpine-3.20')
+    expect(json().steps[0].step).to.equal('fetch')
+    expect(stderr).to.contain('will be downloaded')
+  })
+
+  it('only --download fetches a template while a nameless container might be that template', async () => {
+    const pve = pveFor(cluster)
+    const resources = (await pve.repository(Inventory).resources())._unsafeUnwrap()
+    const nameless = {vmid: 700, type: 'lxc', node: 'pve3', status: 'unknown', template: false, tags: []} as const
+    const find = (download: 'auto' | true) =>
+      pve
+        .service(ContainerSourceService)
+        .find({kind: 'appliance', name: 'alpine-3.20'}, {...resources, guests: [nameless]}, undefined, {download})
+    expect((await find('auto'))._unsafeUnwrapErr().hint).to.contain('700 on pve3')
+    expect((await find(true)).isOk()).to.equal(true)
+  })
 })

@@ -16,7 +16,7 @@ export const containerOptions = {
       'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. OCI images require Proxmox VE 9.1 or later.',
       'REFERENCE',
     ),
-    download: only('Download the template if it is not on any storage yet.'),
+    download: yesNo('Download the template if it is not on any storage yet. Downloading is on by default.'),
     'template-storage': text('Storage to download the template or OCI image to.', 'STORAGE'),
   }),
   cores: count('Number of CPU cores. Default: all cores of the node.', {max: 8192}),

@@ -198,6 +198,11 @@ export function readContainerCreate(
             ...defined({machineClass, password, sshKeys: typedKeys ?? keys}),
           })
         })
-        .map((request) => ({...request, setup: {...request.setup, nets: numberedNets(request.setup.nets)}, fieldOf})),
+        .map((request) => ({
+          ...request,
+          setup: {...request.setup, nets: numberedNets(request.setup.nets)},
+          fetch: {...request.fetch, download: ask.download ?? ('auto' as const)},
+          fieldOf,
+        })),
   )
 }

@@ -100,7 +100,7 @@ function parseArguments(args: readonly string[], {flags}: Grammar): Setting[] {
     const takesValue = found === undefined ? /^(?:-[co]|context|output|jq)$/.test(typed) : found[1].type === 'option'
     const next = words[index + 1] ?? '--'
     const value = takesValue && !word.startsWith('--no-') && !/^-./.test(next) ? (words[++index] ?? '') : ''
-    if (found === undefined) continue
+    if (found === undefined || word === '--no-download') continue
     const [key = '', ...rest] = value.split('=')
     settings.push(found[0] === 'set' ? [key, rest.join('=')] : [found[0], value])
   }
@@ -114,7 +114,7 @@ function settingsOfFile({cloudInit, options, template, ...fields}: Fields, gramm
   const entries = Object.entries(grammar.options).flatMap(([flag, option]) => {
     const value = values[keyOf(flag, option)]
     // `start: false` needs no privilege, but `onBoot: false` changes the template's value.
-    const isOff = value === false && grammar.flags[flag]?.allowNo !== true
+    const isOff = value === false && (flag === 'download' || grammar.flags[flag]?.allowNo !== true)
     return isOff ? [] : [[flag, value] as const]
   })
   return toSettings([['template', template], ...entries, ...Object.entries((options as Fields | undefined) ?? {})])

@@ -6,6 +6,7 @@ import {ociFileName, readOciReference, requireTag} from '../../domain/file/oci-r
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {findGuestsByName, type Guest} from '../../domain/guest.js'
+import {namelessHint} from '../../domain/guest/nameless.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -36,8 +37,8 @@ export type ContainerSource =
   | {readonly kind: 'volume'; readonly volume: string}
 
 export interface FetchOptions {
-  /** Download a template from the catalogue if no storage has it. */
-  readonly download: boolean
+  /** Download a template from the catalogue if no storage has it. `auto`: unless an offline node may have the template. */
+  readonly download: 'auto' | boolean
   /** Storage for the download. */
   readonly templateStorage?: string
 }
@@ -161,7 +162,7 @@ export class ContainerSourceService extends Service {
     // If the catalogue cannot be read, still report that no storage has the template.
     const offered = findAppliancesByNode(catalogue.unwrapOr([]), source.name, candidateNodes(resources, node))
     if (offered.isErr()) return err(offered.error.kind === 'ambiguous-name' ? offered.error : missing)
-    if (!options.download) {
+    if (options.download === false) {
       const file = [...offered.value.values()].flat()[0]?.file ?? source.name
       return fail(
         'not-found',
@@ -171,6 +172,14 @@ export class ContainerSourceService extends Service {
           details: {template: source.name, offered: file},
         },
       )
+    }
+
+    const nameless = options.download === 'auto' ? namelessHint(resources.guests, 'lxc') : undefined
+    if (nameless !== undefined) {
+      return fail('not-found', `container template "${source.name}" not found, but it may be on an offline node`, {
+        hint: `${nameless}. To download the template instead, add --download`,
+        details: {template: source.name},
+      })
     }
 
     return ok({

@@ -71,6 +71,10 @@ function placeContainer(
     yield* checkRootOnly(rootOnlyContainerOptions(parameters, setup.privileged ?? false), {node, rootLogin, line})
     const isMissing = found.volumeOn(node) === undefined
     const download = isMissing ? found.fetchTo?.(node).unwrapOr(undefined) : undefined
+    const isImplicit = isMissing && source.kind === 'appliance' && request.fetch.download === 'auto'
+    const notes = isImplicit
+      ? [`no storage has the template, so ${volume} will be downloaded (disable with --no-download)`]
+      : []
     return ok<PlacedGuest>({
       ...guest,
       ...place,
@@ -89,6 +93,7 @@ function placeContainer(
       making: `create from ${volume}`,
       after: [],
       parameters,
+      notes,
       native: (id) => [
         ...(isMissing ? [fetchLine(source, node, volume)] : []),
         ...nativeOptions('lxc', node, 'create', [id, volume], flags),

@@ -6,7 +6,7 @@ import {CONTAINERS} from '../../../services/create/container.js'
 
 export default class LxcCreate extends GuestCreateCommand {
   static override summary = 'Create a container from a template or an OCI image.'
-  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching template file, such as debian-12-standard_12.7-1_amd64.tar.zst. TEMPLATE can also be a full file name or a volume ID.
+  static override description = `TEMPLATE is usually the start of a template file name. For example, debian-12 selects the newest matching template file, such as debian-12-standard_12.7-1_amd64.tar.zst. TEMPLATE can also be a full file name or a volume ID. If no storage has the template, it is downloaded from the catalogue.
 
 By default, the container is unprivileged and has 512 MiB of memory and an 8 GiB disk. The default network interface is on vmbr0 and uses DHCP.
 
@@ -31,7 +31,7 @@ The settings of a new guest come from these sources, highest priority first: fla
     '<%= config.bin %> <%= command.id %> files debian-12 --memory 2GiB --mount nas:200GiB,mp=/srv/files,backup',
     {
       description: 'Download the template and add your SSH key',
-      command: '<%= config.bin %> <%= command.id %> cache alpine-3.20 --download --ssh-key ~/.ssh/id_ed25519.pub',
+      command: '<%= config.bin %> <%= command.id %> cache alpine-3.20 --ssh-key ~/.ssh/id_ed25519.pub',
     },
     {
       description: 'Create a container from an OCI image (Proxmox VE 9.1 or later)',

@@ -1,22 +1,37 @@
 import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
 
 import {ContainerSourceService} from '../../src/services/create/container-source.js'
 import {Inventory} from '../../src/services/lookup/inventory.js'
 import {pveFor, startCluster, type TestCluster} from '../helpers/cluster.js'
 
+const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
+const DEFAULTS = {ipconfig0: 'ip=dhcp', sshkeys: encodeURIComponent(KEY)}
+const CLONE = 'vm create web ubuntu-22.04 --vmid 700'
 const IMAGE = '--image ceph:base-9000-disk-0'
 
 describe('usable new guests', () => {
   let cluster: TestCluster
+  let home: string
 
   beforeEach(async () => {
     cluster = await startCluster()
+    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-home-'))
+    fs.mkdirSync(`${home}/.ssh`)
+    fs.writeFileSync(`${home}/.ssh/id_ed25519.pub`, KEY)
+    const bare = Object.entries(configOf(9000)).filter(([key]) => !(key in DEFAULTS))
+    guests().put('9000', {...guests().get('9000')!, config: Object.fromEntries(bare)})
   })
 
-  afterEach(() => cluster.stop())
+  afterEach(async () => {
+    fs.rmSync(home, {recursive: true})
+    await cluster.stop()
+  })
 
-  const run = async (line: string) => {
-    const outcome = await cluster.run(['proxmox', ...line.split(' '), '--json'])
+  const run = async (line: string, env = {}) => {
+    const outcome = await cluster.run(['proxmox', ...line.split(' '), '--json'], {env: {HOME: home, ...env}})
     expect(outcome.exitCode, outcome.stderr + outcome.stdout).to.equal(0)
     return outcome
   }
@@ -91,5 +106,62 @@ describe('usable new guests', () => {
         .find({kind: 'appliance', name: 'alpine-3.20'}, {...resources, guests: [nameless]}, undefined, {download})
     expect((await find('auto'))._unsafeUnwrapErr().hint).to.contain('700 on pve3')
     expect((await find(true)).isOk()).to.equal(true)
+  })
+
+  for (const source of ['ubuntu-22.04', IMAGE, '--empty --user ops', '--empty --set ide2=ceph:cloudinit']) {
+    it(`a VM from ${source} gets DHCP and the default key`, async () => {
+      const {stderr} = await run(`vm create web ${source} --vmid 700`)
+      expect(configOf(700)).to.include(DEFAULTS)
+      expect(stderr).to.contain('~/.ssh/id_ed25519.pub').and.contain('DHCP')
+    })
+  }
+
+  for (const line of ['vm create web --empty', 'vm clone 9000 web']) {
+    it(`${line} adds neither DHCP nor a key`, async () => {
+      await run(`${line} --vmid 700`)
+      expect(configOf(700)).not.to.have.any.keys(DEFAULTS)
+    })
+  }
+
+  it('a container gets the default key, or a warning if there is none', async () => {
+    const line = 'lxc create cache debian-12 --dry-run'
+    expect((await run(line)).json().parameters).to.include({'ssh-public-keys': KEY})
+    fs.writeFileSync(`${home}/.ssh/id_ed25519.pub`, 'not a key')
+    expect((await run(line)).json().warnings[0]).to.contain('no login is set')
+  })
+
+  it('--no-ssh-key adds no key, and --if-not-exists neither adds nor misses it later', async () => {
+    expect((await run(`${CLONE} --no-ssh-key`)).json()).not.to.have.property('warnings')
+    expect((await run(`${CLONE} --if-not-exists`)).json()).not.to.have.property('differences')
+    expect(configOf(700)).not.to.have.property('sshkeys')
+  })
+
+  it('a clone with --no-wait prints a command that sets the defaults', async () => {
+    const {upid, warnings} = (await run(`${CLONE} --no-wait`)).json()
+    await run(`task wait ${upid}`)
+    await run(/vm cloudinit set .*/.exec(warnings[0])![0])
+    expect(configOf(700)).to.include(DEFAULTS)
+  })
+
+  it('--if-not-exists sets the defaults of an unfinished clone', async () => {
+    cluster.meddle = (request) =>
+      request.method !== 'GET' && request.path.endsWith('/700/config') ? {status: 500, message: 'broken'} : undefined
+    await cluster.run(['proxmox', ...CLONE.split(' ')])
+    cluster.meddle = undefined
+    const {json, stderr} = await run(`${CLONE} --if-not-exists`)
+    expect(json().resumed).to.equal(true)
+    expect(stderr).to.contain('~/.ssh/id_ed25519.pub')
+    expect(configOf(700)).to.include(DEFAULTS)
+  })
+
+  it('a login that may only clone gets a finished clone and a warning', async () => {
+    const id = 'automation@pve!ci'
+    const token = await run('api post /access/users/automation@pve/token/ci')
+    const role = await cluster.run(['auth', 'role', CLONE, '--token', id, '--json'])
+    for (const line of role.json().commands) await cluster.run(line.replaceAll("'", '').split(' ').slice(1))
+    const {json} = await run(CLONE, {HOMELAB_TOKEN_ID: id, HOMELAB_TOKEN_SECRET: token.json().value})
+    expect(json().warnings).to.have.length(1)
+    expect(json().warnings[0]).to.contain('ipconfig0 and sshkeys could not be set')
+    expect(String(configOf(700)['description'])).not.to.contain('unfinished')
   })
 })

@@ -115,7 +115,10 @@ async function execute(
   }
 
   try {
-    const captured = await runAndCapture(fullWords(argv), await sourcesFor(runtime), options.stripAnsi ?? true)
+    // Commands must not find the developer's SSH keys.
+    const home = options.env?.['HOME'] ?? path.join(configDir, 'home')
+    const config = Object.assign(await sourcesFor(runtime), {home})
+    const captured = await runAndCapture(fullWords(argv), config, options.stripAnsi ?? true)
     if (captured.error) {
       const exit = (captured.error as Error & {oclif?: {exit?: number}}).oclif?.exit
       if (exit === undefined) throw captured.error

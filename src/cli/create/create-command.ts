@@ -9,6 +9,7 @@ import {ExistingGuests, expectedBy, type ExistingGuest, type ExistingPlan} from 
 import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChanges, applyOptions, plannedTogether} from '../change.js'
+import {readDefaultKey} from '../process/ssh-keys.js'
 import {createdText, placementLines, previewText} from './created-text.js'
 
 import type {Typed} from '../ask-missing.js'
@@ -65,9 +66,10 @@ export abstract class GuestCreateCommand extends BaseCommand {
     isRepeated = false,
   ): Promise<object> {
     const allowDuplicate = flags['allow-duplicate']
+    const defaultKey = flags['no-ssh-key'] ? 'declined' : await readDefaultKey(this.environment.home)
     const requested = orders.map((order) => ({
       ...order,
-      request: {...order.request, allowDuplicate, detach: !flags.wait},
+      request: {...order.request, allowDuplicate, defaultKey, detach: !flags.wait},
     }))
     const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
     const existing = flags['if-not-exists'] ? await this.existing(kind, batches, flags) : []
@@ -88,10 +90,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
       // With --if-not-exists, there is exactly one plan for each request.
       ...planned.map((plan, index) => (flags['if-not-exists'] ? orExisting(plan, missing[index]!) : plan)),
     ]
-    if (!flags['dry-run'] && !flags['print-native'])
-      for (const {preview} of planned)
-        for (const line of [...placementLines(preview.placement), ...(preview.notes ?? [])])
-          this.note(several ? `${preview.name}: ${line}` : line)
+    if (!flags['dry-run'] && !flags['print-native']) for (const {preview} of plans) this.announce(preview, several)
     const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (batches[0]?.request.name ?? '')
     return runChanges(this, plannedTogether(plans, nameOf, several), flags, {
       progress: `create ${what}`,
@@ -99,6 +98,13 @@ export abstract class GuestCreateCommand extends BaseCommand {
       done: createdText,
       ...(allowDuplicate && {nameKey: 'vmid'}),
     })
+  }
+
+  /** Prints the choices that were made for a guest. */
+  private announce(preview: ExistingGuest | GuestPreview, several: boolean): void {
+    const prefix = several ? `${nameOf(preview)}: ` : ''
+    const placement = 'placement' in preview ? placementLines(preview.placement) : []
+    for (const line of [...placement, ...(preview.notes ?? [])]) this.note(prefix + line)
   }
 
   /** Splits a batch, because some of its guests may exist and others not. */

@@ -44,6 +44,10 @@ export const creationFlags = {
     helpGroup: 'SOURCE',
     helpValue: 'FILE',
   }),
+  'no-ssh-key': Flags.boolean({
+    description: 'Do not add your default SSH public key to a guest that has no other key or password.',
+    exclusive: ['ssh-key', 'ssh-key-agent', 'ssh-key-url'],
+  }),
   ...overcommitFlag,
   ...memoryCeilingFlag,
   'allow-duplicate': Flags.boolean({

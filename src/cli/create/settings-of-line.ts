@@ -100,7 +100,7 @@ function parseArguments(args: readonly string[], {flags}: Grammar): Setting[] {
     const takesValue = found === undefined ? /^(?:-[co]|context|output|jq)$/.test(typed) : found[1].type === 'option'
     const next = words[index + 1] ?? '--'
     const value = takesValue && !word.startsWith('--no-') && !/^-./.test(next) ? (words[++index] ?? '') : ''
-    if (found === undefined || word === '--no-download') continue
+    if (found === undefined || word === '--no-download' || word === '--no-ssh-key') continue
     const [key = '', ...rest] = value.split('=')
     settings.push(found[0] === 'set' ? [key, rest.join('=')] : [found[0], value])
   }

@@ -1,4 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import type {DefaultKey} from '../../domain/create/access-defaults.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {parsePublicKeys} from '../../domain/text/ssh-key.js'
@@ -26,6 +27,8 @@ const HOSTS = dictionary<(user: string) => string>({
   gl: (user) => `https://gitlab.com/${user}.keys`,
   lp: (user) => `https://launchpad.net/~${user}/+sshkeys`,
 })
+/** The identities that `ssh` tries by default, the preferred one first. */
+const DEFAULT_IDENTITIES = ['id_ed25519', 'id_ecdsa', 'id_rsa', 'id_ed25519_sk', 'id_ecdsa_sk']
 const FETCH_TIMEOUT_MS = 15_000
 const MAX_REPLY_SIZE = 256 * 1024
 const AGENT_TIMEOUT_MS = 10_000
@@ -120,4 +123,15 @@ function reasonOf(error: unknown): string {
   if (error.name === 'TimeoutError') return `timed out after ${FETCH_TIMEOUT_MS / 1000} s`
   const {cause} = error
   return cause instanceof Error ? cause.message : error.message
+}
+
+/** Reads the user's default public key. Files that are unreadable or hold no valid public key are skipped. */
+export async function readDefaultKey(home: string): Promise<DefaultKey> {
+  for (const identity of DEFAULT_IDENTITIES) {
+    const file = `.ssh/${identity}.pub`
+    const keys = await readTextFile(`${home}/${file}`).andThen((text) => parsePublicKeys(text, file))
+    if (keys.isOk()) return {file: `~/${file}`, keys: keys.value}
+  }
+
+  return 'missing'
 }

@@ -18,6 +18,8 @@ const RULES: Readonly<Record<GuestType, readonly Rule[]>> = {
     [/^(?:ide|sata|scsi|virtio|efidisk|tpmstate)\d+$/, ['VM.Config.Disk']],
     [/^(?:net\d*|bridge|vlan|mac|nic-model)$/, ['VM.Config.Network']],
     [/^(?:iso|cdrom)$/, ['VM.Config.CDROM']],
+    // An image gets a cloud-init drive for DHCP and the default SSH key.
+    [/^image$/, ['VM.Config.Cloudinit', 'VM.Config.CDROM']],
     // A template without a cloud-init drive gets one.
     [CLOUD_INIT, ['VM.Config.Cloudinit', 'VM.Config.CDROM', 'VM.Config.Disk']],
     [/^(?:start|freeze)$/, ['VM.PowerMgmt']],

@@ -4,6 +4,7 @@ import {MIB} from '../units.js'
 import type {CreationDefaults} from './defaults.js'
 import type {DiskSpec} from '../device/disk-spec.js'
 import {fail, type Failure} from '../failure.js'
+import {cloudInitDrive} from '../guest-config/cloud-init.js'
 import type {StorageNeed} from '../placement/new-guest.js'
 import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {plainOptions} from './memory.js'
@@ -156,7 +157,8 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   }
 
   const cdrom = Object.keys(devices).find((key) => devices[key]?.endsWith(',media=cdrom'))
-  if (Object.keys(cloudInit).length > 0 && hardware.hasCloudInitDrive !== true) {
+  const hasDrive = hardware.hasCloudInitDrive ?? cloudInitDrive(hardware.options) !== undefined
+  if (Object.keys(cloudInit).length > 0 && !hasDrive) {
     const slot = cloudInitSlot({...withDefaults(vm), ...devices})
     if (slot.isErr()) return err(slot.error)
     add({[slot.value]: `${storage}:cloudinit`})

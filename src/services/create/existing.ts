@@ -40,6 +40,8 @@ export interface Expected extends Pick<GuestCreateRequest, 'handover' | 'name' |
 export interface ExistingGuest extends StartedGuest {
   /** True if an earlier command left the guest unfinished, and this one completes it. */
   readonly resumed?: true
+  /** In a preview: the defaults that an unfinished guest gets. */
+  readonly notes?: readonly string[]
   /** The steps that completed the guest. */
   readonly steps?: readonly FinishStep[]
   /** Settings that are not as requested, and were not changed. */
@@ -89,7 +91,7 @@ export class ExistingGuests extends Service {
         .andThen((guest) =>
           this.guests.config(guest).andThen((config) => {
             const mark = readOrigin(config['description'], guest.vmid)?.unfinished
-            return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected)
+            return mark === undefined ? this.keep(guest, config, expected) : this.resume(guest, mark, expected, config)
           }),
         )
     })
@@ -129,8 +131,11 @@ export class ExistingGuests extends Service {
       }))
   }
 
-  /** Plans the steps that an interrupted command has left undone. */
-  resume(guest: Guest, mark: Unfinished, expected: Expected): ResultAsync<ExistingPlan, Failure> {
+  /**
+   * Plans the steps that an interrupted command has left undone.
+   * @param current the guest's configuration, for notes about the defaults that it gets
+   */
+  resume(guest: Guest, mark: Unfinished, expected: Expected, current: Config = {}): ResultAsync<ExistingPlan, Failure> {
     const {resume, start, waitFor} = expected
     if (resume === undefined) {
       return failAsync('conflict', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
@@ -156,8 +161,9 @@ export class ExistingGuests extends Service {
           // The guest may have been used since the first attempt, so it is never removed.
           removeOnFailure: false,
         }
+        const notes = setup.defaults?.(current).notes ?? []
         return makePlan({
-          preview: {...changeOf(guest, guest.status, true), resumed: true as const},
+          preview: {...changeOf(guest, guest.status, true), resumed: true as const, ...(notes.length > 0 && {notes})},
           apply: (options) => new ResultAsync(this.complete(guest, mark, finish, expected, options)),
         })
       })

@@ -1,4 +1,5 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {defaultsCommand, type AccessDefaults} from '../../domain/create/access-defaults.js'
 import {allocatesVolume, finishHint} from '../../domain/create/unfinished.js'
 import {bootDisk, proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -29,6 +30,8 @@ export interface FreshGuest extends GuestOnNode {
 export interface SetupSteps {
   /** Returns the options to set, calculated from the guest's configuration. */
   readonly configure?: (config: Readonly<Record<string, unknown>>) => Result<GuestOptions, Failure>
+  /** Returns the defaults to set after `configure`. A missing privilege for them is only a warning. */
+  readonly defaults?: (config: Readonly<Record<string, unknown>>) => AccessDefaults
   /** Keys that the configuration must contain after a successful creation. */
   readonly expected?: readonly string[]
   /** Size of the boot disk, which can only grow. */
@@ -68,8 +71,8 @@ export interface Finished {
 }
 
 /** True if the configuration of a new guest must be read, to check or to change it. */
-export function hasSteps({configure, diskBytes, expected = []}: SetupSteps): boolean {
-  return configure !== undefined || diskBytes !== undefined || expected.length > 0
+export function hasSteps({configure, defaults, diskBytes, expected = []}: SetupSteps): boolean {
+  return configure !== undefined || defaults !== undefined || diskBytes !== undefined || expected.length > 0
 }
 
 /** Maximum attempts for a change that the server refuses because the configuration was modified concurrently. */
@@ -148,6 +151,11 @@ export class GuestFinishService extends Service {
       if (configured.isErr()) return err(configured.error)
     }
 
+    if (finish.defaults !== undefined) {
+      const completed = await this.setDefaults(setup, finish.defaults(config))
+      if (completed.isErr()) return err(completed.error)
+    }
+
     if (diskBytes !== undefined) {
       const disk = guest.type === 'lxc' ? 'rootfs' : (finish.bootDisk ?? bootDisk(config))
       const resized = await this.resize(setup, config, disk, diskBytes)
@@ -157,6 +165,19 @@ export class GuestFinishService extends Service {
     if (last === undefined) return ok(undefined)
     setup.at = last.step
     return (await last.run(guest, options)).map((task) => completeStep(setup, task))
+  }
+
+  /** Uses a request of its own, so that a refusal does not affect the requested options. */
+  private async setDefaults(setup: Setup, defaults: AccessDefaults): Promise<Result<void, Failure>> {
+    setup.warnings.push(...defaults.warnings)
+    const set = await this.setOptions(setup, () => ok(defaults.options), {})
+    if (set.isOk() || set.error.kind !== 'permission') return set
+    const options = Object.keys(defaults.options).join(' and ')
+    const command = defaultsCommand(setup.guest.vmid, defaults)
+    setup.warnings.push(
+      `${options} could not be set, so the VM may be unreachable. Grant VM.Config.Cloudinit, and run: ${command}`,
+    )
+    return ok(undefined)
   }
 
   /** Sets the options. With the digest, the server refuses to allocate disks that a lost request or another client has added. */

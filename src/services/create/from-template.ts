@@ -1,5 +1,7 @@
 import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {hasPrivilege} from '../../domain/access/permissions.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {cloneDefaults, defaultsCommand, NO_DEFAULTS, type AccessDefaults} from '../../domain/create/access-defaults.js'
 import {cloneObstacle} from '../../domain/create/clone-check.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {rootOnlyContainerOptions, rootOnlyOptions} from '../../domain/create/root-options.js'
@@ -18,6 +20,7 @@ import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {noLinkedClones, type StorageRule} from '../../domain/snapshot/limits.js'
 import {Secret} from '../../domain/text/secret.js'
 import {formatSize} from '../../domain/text/size.js'
+import {AccessRepository} from '../../repositories/access/access.js'
 import {cloneParameters, GuestRepository} from '../../repositories/guest/guests.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -79,7 +82,7 @@ export function findTemplateSource(
 
 /** The steps that finish an interrupted clone. Fails with `conflict` if it was made from another source. */
 export function remainingCloneSteps(
-  {layers}: GuestCreateRequest,
+  {defaultKey, layers}: GuestCreateRequest,
   clone: TemplateClone,
   {guest, mark, resources}: UnfinishedGuest,
 ): Result<SetupSteps, Failure> {
@@ -87,6 +90,7 @@ export function remainingCloneSteps(
   const options = optionsIn(clone, resources)
   return clone.check().map(() => ({
     configure: (config) => remainingOptions(clone.type, mark, config, (inherited) => options(guest.node, inherited)),
+    defaults: (config) => cloneDefaults(defaultKey, config, options(guest.node, config).unwrapOr({})),
     ...defined({diskBytes: creationOn(guest.node, layers).diskBytes, bootDisk: mark.bootDisk}),
   }))
 }
@@ -105,7 +109,10 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
         const {source} = choice.candidate
         const config = yield* clones.configOf(source)
         if (clones.linked) yield* await checkLinkable(pve, source, config)
-        return placedClone(clones, guest, choice, resources).map((placed) => ({...placed, warnings}))
+        return placedClone(pve, clones, guest, choice, resources).map((placed) => ({
+          ...placed,
+          warnings: [...warnings, ...placed.warnings],
+        }))
       }),
   }
 }
@@ -152,6 +159,7 @@ async function needsOn(clones: Clones, candidate: Candidate, resources: ClusterR
 
 /** Describes the clone on its chosen node. Fails if an option is invalid, or needs root@pam. */
 function placedClone(
+  pve: Pve,
   clones: Clones,
   guest: NamedGuest,
   {candidate, placement, refused}: Choice,
@@ -181,17 +189,25 @@ function placedClone(
     const configure = (current: Config) =>
       remainingOptions(type, marker, current, (inherited) => clones.options(node, inherited))
     const diskBytes = growthOf(clones, candidate)
+    const access = plannedDefaults(request, guest, cloneDefaults(request.defaultKey, config, parameters))
+    const hasDefaults = access.flags.length > 0
+    // The warnings are already part of the plan.
+    const defaults = () => ({...access, warnings: []})
+    const allOptions = {...parameters, ...access.options}
+    // A login that may only clone could never remove the marker, so the defaults alone must not add one.
+    const hasOnlyDefaults = hasDefaults && !hasOptions && diskBytes === undefined && !request.start
+    const isMarkable = !hasOnlyDefaults || (await mayChangeNotes(pve))
     const nextNode = () => {
       const reason = `the disks of ${guestLabel(source)} are on storage local to ${source.node}`
       return bestCandidate(clones, guest, resources, new Map(refused).set(node, reason)).asyncAndThen((next) =>
-        placedClone(clones, guest, next, resources),
+        placedClone(pve, clones, guest, next, resources),
       )
     }
     const native = (vmid: number) => {
       const {newid: _, ...flags} = cloneParameters(type, {...options, newid: vmid})
       return [
         {node: source.node, command: guestCommand(type, 'clone', [source.vmid, vmid], flags)},
-        ...(hasOptions ? nativeOptions(type, node, 'set', [vmid], parameters) : []),
+        ...(hasOptions || hasDefaults ? nativeOptions(type, node, 'set', [vmid], allOptions) : []),
         ...nativeResize(type, node, vmid, bootDiskKey(type, config), diskBytes),
       ]
     }
@@ -206,16 +222,33 @@ function placedClone(
       storages: volumesOf(clones, candidate, config),
       creation: {kind: 'clone', source, sourceNotes: config['description'], options},
       ...(target !== undefined && {nextNode}),
-      setup: {...(hasOptions && {configure}), ...defined({diskBytes})},
-      marker,
+      setup: {...(hasOptions && {configure}), ...(hasDefaults && {defaults}), ...defined({diskBytes})},
+      ...(isMarkable && {marker}),
       before: [],
       making: `${linked ? 'linked' : 'full'} clone of ${guestLabel(source)}`,
-      after: optionSteps(parameters),
-      parameters,
-      warnings: [],
+      after: optionSteps(allOptions),
+      parameters: allOptions,
+      warnings: access.warnings,
+      notes: access.notes,
       native,
     })
   })
+}
+
+/** With `--no-wait`, no step follows the clone task, so the user must set the defaults. */
+function plannedDefaults({detach}: GuestCreateRequest, {name}: NamedGuest, access: AccessDefaults): AccessDefaults {
+  if (detach !== true || access.flags.length === 0) return access
+  const skipped = `--no-wait skips the cloud-init defaults. To set them after the task: ${defaultsCommand(name, access)}`
+  return {...NO_DEFAULTS, warnings: [...access.warnings, skipped]}
+}
+
+/** False if the login has the privilege on no path. The path of the new guest is not known yet. */
+function mayChangeNotes(pve: Pve): Promise<boolean> {
+  return pve
+    .repository(AccessRepository)
+    .permissions()
+    .map((paths) => Object.keys(paths).some((path) => hasPrivilege(paths, path, 'VM.Config.Options')))
+    .unwrapOr(true)
 }
 
 /** Space for the copied disks, the growth of the boot disk, and additional disks. */

@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {loginDefaults, NO_DEFAULTS} from '../../domain/create/access-defaults.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {
   containerBridges,
@@ -48,7 +49,10 @@ function placeContainer(
   guest: NamedGuest,
   resources: ClusterResources,
 ): ResultAsync<PlacedGuest, Failure> {
-  const {password, rootLogin, setup, source} = request
+  const {defaultKey, password, rootLogin, setup, source} = request
+  // An OCI image runs a single application, usually without an SSH server.
+  const needsLogin = password === undefined && (setup.sshKeys ?? []).length === 0 && source.kind !== 'oci'
+  const access = needsLogin && defaultKey !== undefined ? loginDefaults(defaultKey) : NO_DEFAULTS
   const {name, vmid} = guest
   return safeTry(async function* () {
     const {defaults, ...place} = yield* placeNewGuest(
@@ -65,7 +69,10 @@ function placeContainer(
     const {node} = place
     const volume = volumeOn(found, node).unwrapOr('')
     const {choice, storage} = yield* storageOn(request, node, resources)
-    const parameters = newContainerOptions({name, volume, setup, creation: defaults, storage, ...defined({password})})
+    const parameters = {
+      ...newContainerOptions({name, volume, setup, creation: defaults, storage, ...defined({password})}),
+      ...access.options,
+    }
     const {ostemplate: _, ...flags} = parameters
     const line = () => guestCommand('lxc', 'create', [vmid ?? 'VMID', volume], flags)
     yield* checkRootOnly(rootOnlyContainerOptions(parameters, setup.privileged ?? false), {node, rootLogin, line})
@@ -93,7 +100,8 @@ function placeContainer(
       making: `create from ${volume}`,
       after: [],
       parameters,
-      notes,
+      notes: [...notes, ...access.notes],
+      warnings: [...place.warnings, ...access.warnings],
       native: (id) => [
         ...(isMissing ? [fetchLine(source, node, volume)] : []),
         ...nativeOptions('lxc', node, 'create', [id, volume], flags),

@@ -1,5 +1,6 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {cloudInitDefaults, NO_DEFAULTS, type AccessDefaults} from '../../domain/create/access-defaults.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {
   checkNewVm,
@@ -16,7 +17,7 @@ import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {bootDisk, proxmoxSize} from '../../domain/device/disks.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
-import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
+import {cloudInitDrive, cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {guestNeeds} from '../../domain/placement/needs.js'
@@ -46,6 +47,7 @@ interface NewVms {
   readonly request: VmCreateRequest
   readonly source: NewSource
   readonly cloudInit: GuestOptions
+  readonly access: AccessDefaults
   /** True if the server's release has the default CPU type. */
   readonly knowsCpu: boolean
   /** Nodes that do not have one of the named volumes, with the reason. */
@@ -70,7 +72,9 @@ export function findVmFiles(
   const {hardware, layers, password, source} = request
   if (source.kind === 'template') return failAsync('unexpected', 'a new VM is not made from a template')
   return safeTry(async function* () {
-    const cloudInit = {...(yield* cloudInitValues(request.cloudInit)), ...defined({cipassword: password})}
+    const requested = {...(yield* cloudInitValues(request.cloudInit)), ...defined({cipassword: password})}
+    const access = accessDefaults(request, requested)
+    const cloudInit = {...requested, ...access.options}
     const question = {cloudInit, creation: layers.requested, hardware, source: sourceOn(source, undefined)}
     yield* checkNewVm(question, layers.requested)
     const releases = pve.service(ReleaseGate)
@@ -92,9 +96,17 @@ export function findVmFiles(
       }
     }
 
-    const vms: NewVms = {request, source, cloudInit, knowsCpu, refused, sizes, downloads: new Map()}
+    const vms: NewVms = {request, source, cloudInit, access, knowsCpu, refused, sizes, downloads: new Map()}
     return ok<CreationSource>({chooseNode: (guest, expected) => placeVm(pve, vms, guest, expected)})
   })
+}
+
+function accessDefaults({defaultKey, hardware, source}: VmCreateRequest, cloudInit: GuestOptions): AccessDefaults {
+  const usesCloudInit =
+    source.kind === 'image' || Object.keys(cloudInit).length > 0 || cloudInitDrive(hardware.options) !== undefined
+  if (defaultKey === undefined || !usesCloudInit) return NO_DEFAULTS
+  const nics = hardware.netless === true ? {} : {net0: ''}
+  return cloudInitDefaults(defaultKey, nics, {...hardware.options, ...cloudInit})
 }
 
 function placeVm(
@@ -103,7 +115,7 @@ function placeVm(
   guest: NamedGuest,
   resources: ClusterResources,
 ): ResultAsync<PlacedGuest, Failure> {
-  const {cloudInit, knowsCpu, refused, request, source} = vms
+  const {access, cloudInit, knowsCpu, refused, request, source} = vms
   const {name, vmid} = guest
   const {devices, snippets = []} = guestNeeds('qemu', {...cloudInit, ...request.hardware.options})
   const usualMemory = flavourOf(request.hardware).memoryBytes
@@ -134,7 +146,8 @@ function placeVm(
     const growth = imageGrowth(request, node)
     const skipsGrowth = request.detach === true && growth.allowsLargerDisk === true
     const diskBytes = skipsGrowth ? undefined : growth.diskBytes
-    const warnings = file?.warning === undefined ? [...place.warnings] : [...place.warnings, file.warning]
+    const warnings = [...place.warnings, ...access.warnings]
+    if (file?.warning !== undefined) warnings.push(file.warning)
     if (skipsGrowth) {
       const resize = `homelab proxmox vm disk resize ${name} ${bootDisk(parameters)} ${proxmoxSize(growth.diskBytes ?? 0)}`
       warnings.push(`with --no-wait, the disk keeps the size of the image. To grow it after the task: ${resize}`)
@@ -161,7 +174,7 @@ function placeVm(
       after: [],
       parameters: withoutIdentity(parameters, hardware),
       warnings,
-      notes: source.kind === 'iso' ? windowsNotes(parameters) : [],
+      notes: [...access.notes, ...(source.kind === 'iso' ? windowsNotes(parameters) : [])],
       native: (id) => [
         ...missing.map(downloadLine),
         ...nativeOptions('qemu', node, 'create', [id], parameters),

@@ -2,6 +2,7 @@ import {creationOn, type CreationLayers} from '../../domain/create/defaults.js'
 import {startMemory} from '../../domain/placement/facts.js'
 
 import type {GuestType} from '../../domain/guest.js'
+import type {DefaultKey} from '../../domain/create/access-defaults.js'
 import type {ContainerSetup} from '../../domain/create/container-setup.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {ImageRef} from '../../domain/file/image.js'
@@ -27,6 +28,8 @@ export interface GuestCreateRequest {
   /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
   readonly password?: Secret
+  /** Turns on the defaults for the login and for DHCP. Absent if the guest must be exactly as described. */
+  readonly defaultKey?: DefaultKey
   readonly start: boolean
   readonly waitFor: readonly WaitCondition[]
   readonly removeOnFailure: boolean

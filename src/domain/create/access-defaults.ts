@@ -1,0 +1,107 @@
+import {cloudInitDrive, encodeSshKeys} from '../guest-config/cloud-init.js'
+import type {GuestOptions} from '../guest-config/options.js'
+import {cardsOf} from '../guest/address.js'
+import {parsePropertyString} from '../text/property-string.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+/** The user's default SSH public key; `missing` if there is none, `declined` with `--no-ssh-key`. */
+export type DefaultKey = 'declined' | 'missing' | {readonly file: string; readonly keys: readonly string[]}
+
+/** What a new guest gets so that its owner can reach it and log in. */
+export interface AccessDefaults {
+  readonly options: GuestOptions
+  /** The same options as flags of `vm cloudinit set`. */
+  readonly flags: readonly string[]
+  readonly notes: readonly string[]
+  readonly warnings: readonly string[]
+}
+
+export const NO_DEFAULTS: AccessDefaults = {options: {}, flags: [], notes: [], warnings: []}
+
+/** The options that Proxmox VE ignores if `cicustom` has a file of this kind. */
+const REPLACED_BY = {
+  user: /^(?:ciuser|cipassword|sshkeys|ciupgrade)$/,
+  network: /^(?:ipconfig\d+|nameserver|searchdomain)$/,
+}
+
+/** The files of a VM's `cicustom`, by their kind. */
+export function customFiles(config: Config): ReadonlyMap<string, string> {
+  return parsePropertyString(String(config['cicustom'] ?? ''))
+}
+
+/** True if cloud-init sets up a login. A custom user file cannot be read, so it is assumed to have one. */
+export function hasLogin(config: Config): boolean {
+  return config['sshkeys'] !== undefined || config['cipassword'] !== undefined || customFiles(config).has('user')
+}
+
+/** The defaults of a guest without a login. Its options are those of a container. */
+export function loginDefaults(key: DefaultKey): AccessDefaults {
+  if (key === 'declined') return NO_DEFAULTS
+  if (key === 'missing') {
+    const warning = 'no login is set, and ~/.ssh has no default public key: use --ssh-key FILE or --password-stdin'
+    return {...NO_DEFAULTS, warnings: [warning]}
+  }
+
+  return {
+    options: {'ssh-public-keys': key.keys.join('\n')},
+    flags: [`--ssh-key ${key.file}`],
+    notes: [`using the SSH key ${key.file} (change with --ssh-key or --no-ssh-key)`],
+    warnings: [],
+  }
+}
+
+/** The defaults of a VM that uses cloud-init, with warnings about requested options that have no effect. */
+export function cloudInitDefaults(key: DefaultKey, inherited: Config, requested: GuestOptions): AccessDefaults {
+  const config = {...inherited, ...requested}
+  const network = networkDefaults(config)
+  const login = hasLogin(config) ? NO_DEFAULTS : vmLoginDefaults(key)
+  return {
+    options: {...network.options, ...login.options},
+    flags: [...network.flags, ...login.flags],
+    notes: [...network.notes, ...login.notes],
+    warnings: [...login.warnings, ...ignoredOptions(config, requested)],
+  }
+}
+
+/** Like `cloudInitDefaults`, but a clone without a cloud-init drive gets none. */
+export function cloneDefaults(key: DefaultKey | undefined, inherited: Config, requested: GuestOptions): AccessDefaults {
+  const hasDrive = cloudInitDrive({...inherited, ...requested}) !== undefined
+  return key !== undefined && hasDrive ? cloudInitDefaults(key, inherited, requested) : NO_DEFAULTS
+}
+
+/** The command that sets the defaults in an existing VM. */
+export function defaultsCommand(vm: number | string, {flags}: AccessDefaults): string {
+  return `homelab proxmox vm cloudinit set ${vm} ${flags.join(' ')}`
+}
+
+function vmLoginDefaults(key: DefaultKey): AccessDefaults {
+  if (typeof key === 'string') return loginDefaults(key)
+  return encodeSshKeys(key.keys).match(
+    (sshkeys) => ({...loginDefaults(key), options: {sshkeys}}),
+    ({message}) => ({...NO_DEFAULTS, warnings: [`no login is set, because ${key.file} cannot be used: ${message}`]}),
+  )
+}
+
+/** Proxmox VE leaves a NIC without `ipconfigN` out of the cloud-init data, so it would get no address. */
+function networkDefaults(config: Config): AccessDefaults {
+  const nics = cardsOf('qemu', config).map(({net}) => ({net, option: net.replace('net', 'ipconfig')}))
+  const isConfigured = customFiles(config).has('network') || nics.some(({option}) => config[option] !== undefined)
+  const [first] = nics
+  if (first === undefined || isConfigured) return NO_DEFAULTS
+  return {
+    options: {[first.option]: 'ip=dhcp'},
+    flags: [`--ip ${first.net}=dhcp`],
+    notes: ['using DHCP (change with --ip)'],
+    warnings: [],
+  }
+}
+
+function ignoredOptions(config: Config, requested: GuestOptions): string[] {
+  return Object.entries(REPLACED_BY).flatMap(([kind, pattern]) => {
+    const file = customFiles(config).get(kind)
+    const ignored = Object.keys(requested).filter((option) => pattern.test(option))
+    if (file === undefined || ignored.length === 0) return []
+    return `${ignored.join(', ')} will have no effect, because cicustom replaces the ${kind} settings with ${file}`
+  })
+}

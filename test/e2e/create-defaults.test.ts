@@ -164,4 +164,29 @@ describe('usable new guests', () => {
     expect(json().warnings[0]).to.contain('ipconfig0 and sshkeys could not be set')
     expect(String(configOf(700)['description'])).not.to.contain('unfinished')
   })
+
+  it('the result has a static address, also for an existing guest', async () => {
+    expect((await run(`${CLONE} --ip 192.0.2.77/24`)).json().address).to.equal('192.0.2.77')
+    expect((await run(`${CLONE} --if-not-exists`)).json().address).to.equal('192.0.2.77')
+  })
+
+  it('the result has a DHCP address only after a wait', async () => {
+    expect((await run(CLONE)).json()).not.to.have.property('address')
+    const {address, conditions} = (await run(`${CLONE} --if-not-exists --start --wait-for ip4`)).json()
+    expect(address).to.equal(conditions[0].lastSeen)
+  })
+
+  for (const [line, next] of [
+    [CLONE, 'vm start web'],
+    [`${CLONE} --start`, 'vm ssh web'],
+    [`vm create web ${IMAGE} --start`, 'vm console web'],
+    ['vm create web --empty --start', undefined],
+    ['lxc create web debian-12 --start', 'lxc ssh web'],
+  ] as const) {
+    it(`${line} suggests ${next ?? 'no command'}, and does not explain the placement`, async () => {
+      const {stderr} = await run(line)
+      expect(/next: homelab proxmox (.*)/.exec(stderr)?.[1]).to.equal(next)
+      expect(stderr).not.to.contain('most free memory')
+    })
+  }
 })

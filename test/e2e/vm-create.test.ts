@@ -17,7 +17,7 @@ describe('vm create on a cluster', () => {
   const create = (...argv: string[]) => cluster.run(['proxmox', 'vm', 'create', ...argv, '--json'])
 
   it('clones a template by name, and explains the choice of node', async () => {
-    const {json, exitCode, stderr} = await create('web', 'ubuntu-22.04')
+    const {json, exitCode, stderr} = await create('web', 'ubuntu-22.04', '--verbose')
     expect(exitCode).to.equal(0)
     const vm = json()
     expect(vm).to.include({name: 'web', type: 'qemu', status: 'stopped'})

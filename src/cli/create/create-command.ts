@@ -1,6 +1,9 @@
 import {ok} from 'neverthrow'
 import {numberedNames} from '../../domain/create/names.js'
-import {nameOf, guestNoun} from '../../domain/guest.js'
+import {defined} from '../../domain/defined.js'
+import {nameOf, guestNoun, topicOf} from '../../domain/guest.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {accessTo} from '../../services/create/access.js'
 import type {CreatedGuest, GuestPreview} from '../../services/create/report.js'
 import type {GuestBatch, GuestCreateRequest} from '../../services/create/request.js'
 import {planGuests, type GuestCreatePlan} from '../../services/create/create.js'
@@ -92,19 +95,37 @@ export abstract class GuestCreateCommand extends BaseCommand {
     ]
     if (!flags['dry-run'] && !flags['print-native']) for (const {preview} of plans) this.announce(preview, several)
     const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (batches[0]?.request.name ?? '')
-    return runChanges(this, plannedTogether(plans, nameOf, several), flags, {
+    const pve = await this.pve()
+    let nextCommand: string | undefined
+    const withAddress = (plan: (typeof plans)[number]) => ({
+      ...plan,
+      apply: (options: ApplyOptions) =>
+        plan.apply(options).map(async (guest) => {
+          if (guest.changed && !flags.wait) return guest
+          const hasRootKey = 'parameters' in plan.preview && 'ssh-public-keys' in plan.preview.parameters
+          const {address, next} = await accessTo(pve, guest, batches[0]?.request.waitFor ?? [], hasRootKey)
+          const target = allowDuplicate ? guest.vmid : shellWord(nameOf(guest))
+          if (guest.changed && next !== undefined)
+            nextCommand ??= `homelab proxmox ${topicOf(guest.type)} ${next} ${target}`
+          return {...guest, ...defined({address})}
+        }),
+    })
+    const result = await runChanges(this, plannedTogether(plans.map(withAddress), nameOf, several), flags, {
       progress: `create ${what}`,
       planned: previewText,
       done: createdText,
       ...(allowDuplicate && {nameKey: 'vmid'}),
     })
+    if (nextCommand !== undefined && !several) this.note(`next: ${nextCommand}`)
+    return result
   }
 
   /** Prints the choices that were made for a guest. */
   private announce(preview: ExistingGuest | GuestPreview, several: boolean): void {
     const prefix = several ? `${nameOf(preview)}: ` : ''
-    const placement = 'placement' in preview ? placementLines(preview.placement) : []
-    for (const line of [...placement, ...(preview.notes ?? [])]) this.note(prefix + line)
+    const [reason, ...storages] = 'placement' in preview ? placementLines(preview.placement) : []
+    if (reason !== undefined) this.detail(prefix + reason)
+    for (const line of [...storages, ...(preview.notes ?? [])]) this.note(prefix + line)
   }
 
   /** Splits a batch, because some of its guests may exist and others not. */

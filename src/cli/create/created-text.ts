@@ -6,7 +6,7 @@ import type {ExistingGuest} from '../../services/create/existing.js'
 import type {GuestChange} from '../../services/lookup/guests.js'
 import {metConditions} from '../guest/wait-for-flag.js'
 
-/** Describes why the node was chosen, why others were excluded, and which storages were chosen. */
+/** The first line says why the node was chosen and others were excluded. Further lines name the chosen storages. */
 export function placementLines({node, reason, rejected, storages = []}: PlacementReport): string[] {
   const others = rejected.map((other) => `${other.node}: ${other.reason}`).join('; ')
   const known = others === '' || reason.includes(others)

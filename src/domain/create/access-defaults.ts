@@ -31,7 +31,7 @@ export function customFiles(config: Config): ReadonlyMap<string, string> {
 }
 
 /** True if cloud-init sets up a login. A custom user file cannot be read, so it is assumed to have one. */
-export function hasLogin(config: Config): boolean {
+function hasLogin(config: Config): boolean {
   return config['sshkeys'] !== undefined || config['cipassword'] !== undefined || customFiles(config).has('user')
 }
 

@@ -38,6 +38,8 @@ export interface Expected extends Pick<GuestCreateRequest, 'handover' | 'name' |
 
 /** The JSON output of `--if-not-exists` for a guest that exists, also with `--dry-run`. */
 export interface ExistingGuest extends StartedGuest {
+  /** IP address without a prefix length, if it is static or the guest has reported it. */
+  readonly address?: string
   /** True if an earlier command left the guest unfinished, and this one completes it. */
   readonly resumed?: true
   /** In a preview: the defaults that an unfinished guest gets. */

@@ -20,6 +20,8 @@ interface GuestFacts extends GuestOnNode {
 export interface CreatedGuest extends GuestFacts {
   readonly changed: true
   readonly status?: string
+  /** IP address without a prefix length, if it is static or the guest has reported it. */
+  readonly address?: string
   readonly task?: TaskReport
   readonly upid?: string
   /** The steps before and after the creation, in their order. */

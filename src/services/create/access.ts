@@ -1,0 +1,55 @@
+import {customFiles} from '../../domain/create/access-defaults.js'
+import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
+import {cardsOf, chooseAddresses, configuredInterfaces} from '../../domain/guest/address.js'
+import {reachableAddress} from '../../domain/guest/hosts.js'
+import type {WaitCondition} from '../../domain/guest/wait-condition.js'
+import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
+import type {Pve} from '../../repositories/pve.js'
+import {AddressService} from '../guest/addresses.js'
+import type {ExistingGuest} from './existing.js'
+import type {CreatedGuest} from './report.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+/** How to reach a guest after `vm create` or `lxc create`. */
+interface GuestAccess {
+  readonly address?: string | undefined
+  /** The subcommand to run next. */
+  readonly next?: 'console' | 'ssh' | 'start' | undefined
+}
+
+/** Conditions that a guest can meet before it has booted. */
+const BEFORE_BOOT: ReadonlySet<WaitCondition['kind']> = new Set(['lock-free', 'running'] as const)
+
+/**
+ * Finds the address of a finished guest, and the command to run next. Values that cannot be read are omitted.
+ * @param hasRootKey true if a container was given an SSH key, which its configuration does not show
+ */
+export async function accessTo(
+  pve: Pve,
+  guest: CreatedGuest | ExistingGuest,
+  waitFor: readonly WaitCondition[],
+  hasRootKey: boolean,
+): Promise<GuestAccess> {
+  const config = await pve.repository(GuestRepository).config(guest).unwrapOr<Config>({})
+  const cards = cardsOf(guest.type, config)
+  const isRunning = guest.status === 'running'
+  const canReport = cards.length > 0 && (guest.type === 'lxc' || hasAgent(config))
+  // Asking an agent that has not started yet would only delay the command.
+  const hasBooted = isRunning && (!guest.changed || waitFor.some(({kind}) => !BEFORE_BOOT.has(kind)))
+  const reported = canReport && hasBooted ? await pve.service(AddressService).ask(guest).unwrapOr([]) : []
+  const usesCloudInit = cloudInitDrive(config) !== undefined
+  const appliesConfig = guest.type === 'lxc' || (usesCloudInit && !customFiles(config).has('network'))
+  const interfaces = appliesConfig ? [...reported, ...configuredInterfaces(cards)] : reported
+  const address = reachableAddress(chooseAddresses(interfaces, cards, 'interfaces'))?.address
+  if (!isRunning) return {address, next: guest.status === 'stopped' ? 'start' : undefined}
+
+  // The container templates of most other distributions have no SSH server.
+  const hasSshServer = config['ostype'] === 'debian' || config['ostype'] === 'ubuntu'
+  const acceptsSsh =
+    guest.type === 'lxc' ? hasRootKey && hasSshServer : usesCloudInit && config['sshkeys'] !== undefined
+  if (acceptsSsh && (canReport || address !== undefined)) return {address, next: 'ssh'}
+  const hasConsole = guest.type === 'lxc' || config['serial0'] === 'socket'
+  return {address, next: hasConsole ? 'console' : undefined}
+}

@@ -116,7 +116,9 @@ export abstract class GuestCreateCommand extends BaseCommand {
       done: createdText,
       ...(allowDuplicate && {nameKey: 'vmid'}),
     })
-    if (nextCommand !== undefined && !several) this.note(`next: ${nextCommand}`)
+    if (nextCommand === undefined || several) return result
+    await this.printNow(result)
+    this.note(`next: ${nextCommand}`)
     return result
   }
 

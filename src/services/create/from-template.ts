@@ -88,9 +88,11 @@ export function remainingCloneSteps(
 ): Result<SetupSteps, Failure> {
   if (!mark.template.includes(clone.template.replace(/^vmid=/, ''))) return err(otherSource(guest, mark))
   const options = optionsIn(clone, resources)
+  const configure = (config: Config) =>
+    remainingOptions(clone.type, mark, config, (inherited) => options(guest.node, inherited))
   return clone.check().map(() => ({
-    configure: (config) => remainingOptions(clone.type, mark, config, (inherited) => options(guest.node, inherited)),
-    defaults: (config) => cloneDefaults(defaultKey, config, options(guest.node, config).unwrapOr({})),
+    configure,
+    defaults: (config) => cloneDefaults(defaultKey, config, configure(config).unwrapOr({})),
     ...defined({diskBytes: creationOn(guest.node, layers).diskBytes, bootDisk: mark.bootDisk}),
   }))
 }

@@ -10,7 +10,7 @@ import {pveFor, startCluster, type TestCluster} from '../helpers/cluster.js'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 const DEFAULTS = {ipconfig0: 'ip=dhcp', sshkeys: encodeURIComponent(KEY)}
 const CLONE = 'vm create web ubuntu-22.04 --vmid 700'
-const IMAGE = '--image ceph:base-9000-disk-0'
+const IMAGE = '--image nas:9000/base-9000-disk-0.qcow2'
 
 describe('usable new guests', () => {
   let cluster: TestCluster
@@ -63,8 +63,8 @@ describe('usable new guests', () => {
     ['40GiB', '40G'],
   ]) {
     it(`an image of ${size} gets a disk of ${expected}, without a warning about it`, async () => {
-      await run(`vm create source --empty --vmid 700 --storage ceph --disk-size ${size}`)
-      const {stderr} = await run('vm create web --vmid 701 --image ceph:vm-700-disk-0')
+      await run(`vm create source --empty --vmid 700 --storage local-lvm --disk-size ${size}`)
+      const {stderr} = await run('vm create web --vmid 701 --image local-lvm:vm-700-disk-0')
       expect(configOf(701)['scsi0']).to.contain(`size=${expected}`)
       expect(stderr).not.to.contain('cannot shrink')
     })
@@ -108,7 +108,7 @@ describe('usable new guests', () => {
     expect((await find(true)).isOk()).to.equal(true)
   })
 
-  for (const source of ['ubuntu-22.04', IMAGE, '--empty --user ops', '--empty --set ide2=ceph:cloudinit']) {
+  for (const source of ['ubuntu-22.04', IMAGE, '--empty --user ops', '--empty --set ide2=nas:cloudinit']) {
     it(`a VM from ${source} gets DHCP and the default key`, async () => {
       const {stderr} = await run(`vm create web ${source} --vmid 700`)
       expect(configOf(700)).to.include(DEFAULTS)
@@ -145,7 +145,9 @@ describe('usable new guests', () => {
 
   it('--if-not-exists sets the defaults of an unfinished clone', async () => {
     cluster.meddle = (request) =>
-      request.method !== 'GET' && request.path.endsWith('/700/config') ? {status: 500, message: 'broken'} : undefined
+      request.method !== 'GET' && request.path.endsWith('/700/config')
+        ? {answer: {status: 500, reason: 'broken', body: ''}}
+        : undefined
     await cluster.run(['proxmox', ...CLONE.split(' ')])
     cluster.meddle = undefined
     const {json, stderr} = await run(`${CLONE} --if-not-exists`)

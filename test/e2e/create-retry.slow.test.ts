@@ -176,7 +176,7 @@ describe('retrying a creation with --if-not-exists', () => {
     lab.cluster.meddle = (request) => (isConfigure(request) ? {answer: forbidden} : undefined)
     const {exitCode, json} = await run('vm create web ubuntu-22.04 --start')
     expect(exitCode).to.equal(0)
-    expect(json().warnings[0]).to.contain('VM.Config.Options')
+    expect(json().warnings.at(-1)).to.contain('VM.Config.Options')
   })
 
   it('lists the differences of a finished guest, and leaves it unchanged', async () => {
@@ -192,7 +192,7 @@ describe('retrying a creation with --if-not-exists', () => {
       {key: 'cores', requested: 4, actual: 2},
       {key: 'tags', requested: 'a'},
       {key: 'disk', requested: 'nas:5G'},
-      {key: 'net', requested: 'bridge=vmbr0,tag=9'},
+      {key: 'net', requested: 'bridge=vmbr0,tag=9,slot=net0'},
     ])
     expect(stderr).to.contain('cores is 2, not 4')
     expect(endState()).to.deep.equal(before)

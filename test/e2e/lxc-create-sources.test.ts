@@ -237,7 +237,7 @@ for (const pveVersion of NEWEST) {
         ['smaller than the boot disk of the template (8 GiB)', 2, ['thin', '--disk-size', '1GiB']],
         ['the feature keyctl', 4, ['thin', '--feature', 'keyctl']],
         ['the mount of /srv', 4, ['thin', '--mount', '/srv,mp=/srv']],
-        ['already', 2, ['thin', '--net', 'name=eth0,bridge=vmbr0,ip=dhcp']],
+        ['already', 2, ['thin', '--net', 'vmbr0', '--net', 'name=eth0,bridge=vmbr0,ip=dhcp']],
         ['needs a static address', 2, ['thin', '--gateway', '192.0.2.1']],
       ]
       for (const [message, code, argv] of refusals) {

@@ -132,7 +132,7 @@ for (const pveVersion of NEWEST) {
 
     it('fetches a template of the catalogue when asked to', async () => {
       await start()
-      const refused = await create('web', 'alpine-3.20', ...ON_LVM)
+      const refused = await create('web', 'alpine-3.20', ...ON_LVM, '--no-download')
       expect(refused.exitCode).to.equal(5)
       expect(refused.result.error.hint).to.contain('--download')
       expect(writes()).to.deep.equal([])

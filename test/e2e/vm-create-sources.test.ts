@@ -220,6 +220,7 @@ for (const pveVersion of NEWEST) {
       expect(json().steps).to.deep.equal([
         `download ${image} to local:import/debian-12.qcow2`,
         'create the VM with a copy of the image as its disk',
+        'grow the boot disk to 32 GiB',
       ])
       expect(json().parameters).to.include({
         name: 'web',
@@ -339,7 +340,7 @@ for (const pveVersion of NEWEST) {
       const made = await config(json().vmid)
       expect(made).to.include({cpu: 'host', onboot: true, ciuser: 'ops', balloon: 0, hotplug: 'disk'})
       expect(made.scsi1).to.match(/^nas:.*size=5G/)
-      expect(made.net1).to.match(/^virtio=.*bridge=vmbr0,tag=7/)
+      expect(made.net0).to.match(/^virtio=.*bridge=vmbr0,tag=7/)
     })
 
     it('reads a VM file, and flags override it', async () => {

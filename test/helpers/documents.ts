@@ -4,6 +4,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
+import {PUBLIC_KEY} from './autopilot/gate.js'
 import {forbidSsh} from './fake-ssh.js'
 import {HOMELAB} from './program.js'
 
@@ -71,7 +72,7 @@ export function describeDocsShard(shard: 1 | 2 | 3): void {
 }
 
 /**
- * Adds one test per document. The test runs the commands of all console blocks in order, in an empty home directory.
+ * Adds one test per document. The test runs the commands of all console blocks in order, in a home with only an SSH key.
  * Each command must exit with 0 and print the output that the document shows.
  */
 export function describeDocuments(documents: readonly string[]): void {
@@ -85,6 +86,8 @@ export function describeDocuments(documents: readonly string[]): void {
       const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-reader-'))
       const program = `#!/bin/sh\nexec ${HOMELAB} "$@"\n`
       fs.writeFileSync(path.join(home, 'homelab'), program, {mode: 0o755})
+      fs.mkdirSync(path.join(home, '.ssh'))
+      fs.writeFileSync(path.join(home, '.ssh/id_ed25519.pub'), PUBLIC_KEY)
       const forbidden = forbidSsh(home)
       fs.mkdirSync(path.join(home, 'node_modules'))
       fs.symlinkSync(root, path.join(home, 'node_modules/homelab'))

@@ -98,7 +98,7 @@ describe('the options of a new VM', () => {
   })
 
   it('a new VM can use UEFI with or without Secure Boot', () => {
-    expect(options({hardware: hardware({firmware: 'uefi', tpm: true})})).to.include({
+    expect(options({hardware: hardware({firmware: 'uefi', secureBoot: true, tpm: true})})).to.include({
       bios: 'ovmf',
       efidisk0: 'local-lvm:1,efitype=4m,pre-enrolled-keys=1',
       tpmstate0: 'local-lvm:1,version=v2.0',

@@ -6,6 +6,7 @@ import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
 import {dryRunFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
+import {offerContent} from '../storage/offer-content.js'
 import {contentOf, checksumFlags, checksumFrom, destinationFlags} from './flags.js'
 import {chosenStorageText, transferredText} from './table.js'
 
@@ -50,6 +51,7 @@ If you pass a checksum, a download that does not match is discarded. Without a c
     const parsed = await this.parse()
     const {source} = parsed.args as unknown as {source: string}
     const flags = parsed.flags as unknown as DownloadFlags
+    if (this.content === 'import') await offerContent(this, 'import', flags, flags.storage)
     const plan = await this.unwrap(this.plan(await this.use(FileDownloadService), source, flags))
     if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {

@@ -6,6 +6,7 @@ import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
 import {dryRunFlag, fileSizeFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
 import {uploadSource} from '../process/upload-source.js'
+import {offerContent} from '../storage/offer-content.js'
 import {contentOf, checksumFlags, checksumFrom, destinationFlags} from './flags.js'
 import {chosenStorageText, transferredText} from './table.js'
 
@@ -46,6 +47,7 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     const name = flags.name ?? own
     if (name === undefined) this.fail('usage', 'missing name for the data on stdin', {hint: 'Add --name NAME'})
     const checksum = await this.unwrap(checksumFrom(this.runtime, flags, [own, flags.name]))
+    if (this.content === 'import') await offerContent(this, 'import', flags, storage)
     const source = await this.unwrap(
       uploadSource(this.runtime, file, {
         sizeBytes: flags.size,

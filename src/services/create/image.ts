@@ -2,9 +2,9 @@ import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {ImageRef} from '../../domain/file/image.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {shellLine} from '../../domain/text/shell-words.js'
 import {formatSize} from '../../domain/text/size.js'
 import {choiceAmong, defaultFileStorage, type StorageChoice} from '../../domain/storage/choose.js'
+import {enableContentHint} from '../../domain/storage/enable-content.js'
 import {holdsFiles, type NodeStorage} from '../../domain/storage/storage.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {DownloadRepository} from '../../repositories/storage/files.js'
@@ -94,6 +94,7 @@ export function importStorage(
   const allowed = named === undefined ? suitable : suitable.filter((nodeStorage) => nodeStorage.storage === named)
   const chosen = defaultFileStorage(allowed)
   if (chosen !== undefined) return ok({...chosen, choice: choiceAmong(chosen, allowed, '--image-storage')})
+  const onNode = storages.filter((nodeStorage) => nodeStorage.node === node)
   const names = suitable.map((nodeStorage) => nodeStorage.storage)
   return fail(
     'refused',
@@ -101,17 +102,8 @@ export function importStorage(
       ? `no storage on ${node} accepts images to import`
       : `storage ${named} on ${node} does not accept images to import`,
     {
-      hint:
-        names.length > 0
-          ? `Suitable storages: ${names.join(', ')}`
-          : enableImport(storages.find((entry) => entry.node === node && entry.type === 'dir')),
+      hint: names.length > 0 ? `Suitable storages: ${names.join(', ')}` : enableContentHint(onNode, 'import'),
       details: {node},
     },
   )
-}
-
-function enableImport(directory: NodeStorage | undefined): string {
-  if (directory === undefined) return 'Add a directory storage with the content type "import"'
-  const content = [...directory.content, 'import'].join(',')
-  return `To enable it: ${shellLine(['homelab', 'proxmox', 'storage', 'set', directory.storage, '--content', content])}`
 }

@@ -1,0 +1,23 @@
+import {shellLine} from '../text/shell-words.js'
+import type {NodeStorage} from './storage.js'
+
+/** The storage to add a content type for files to: `local`, or else another directory storage. Active ones come first. */
+export function storageToExtend(storages: readonly NodeStorage[]): NodeStorage | undefined {
+  const directories = storages.filter(({type}) => type === 'dir' || type === 'btrfs')
+  const active = directories.filter(({available}) => available)
+  const candidates = active.length > 0 ? active : directories
+  return candidates.find(({storage}) => storage === 'local') ?? candidates[0]
+}
+
+/** A hint with the command that adds a content type to one of these storages, and keeps its other types. */
+export function enableContentHint(storages: readonly NodeStorage[], content: string): string {
+  const directory = storageToExtend(storages)
+  if (directory === undefined) return `Add a directory storage with the content type "${content}"`
+  const types = withContent(directory.content, content)
+  return `To enable it: ${shellLine(['homelab', 'proxmox', 'storage', 'set', directory.storage, '--content', types])}`
+}
+
+/** The value of the option `content` with one more type. Proxmox VE refuses `none` together with other types. */
+export function withContent(types: readonly string[], content: string): string {
+  return [...types.filter((type) => type !== 'none' && type !== content), content].join(',')
+}

@@ -37,6 +37,7 @@ export function waitOptionsFrom(
     onStep: ({text, fraction, detail}) => progress.update(text, fraction, detail),
     stepsOnly: !runtime.stderr.isTTY,
     onWarning,
+    onNote: (text) => progress.note(text),
     onAnswer: (wait, lost) => connection.notify(wait, lost),
     onTask(upid) {
       if (upid !== undefined) interruption.started(upid)

@@ -19,6 +19,8 @@ export type WaitCondition = {readonly text: string} & (
 export interface Verdict {
   readonly state: 'impossible' | 'met' | 'pending'
   readonly seen: string
+  /** True if the condition is pending, and the guest agent does not answer. */
+  readonly isAgentSilent?: boolean
 }
 
 const PLAIN = ['running', 'stopped', 'agent', 'ip4', 'ip6', 'cloud-init', 'lock-free'] as const

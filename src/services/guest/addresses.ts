@@ -137,8 +137,11 @@ function noAddress(guest: GuestRef, {net, cidr, family}: AddressFilter): Failure
     ...(cidr === undefined ? [] : [' in that network']),
   ].join('')
   const kind = family === undefined ? 'address' : `IPv${family} address`
+  const topic = guest.type === 'qemu' ? 'vm' : 'lxc'
+  const list = `homelab proxmox ${topic} ip ${guest.vmid} --all --link-local`
+  const wait = `homelab proxmox ${topic} wait ${guest.vmid} --for ip${family ?? 4}`
   return failure('not-found', `${guestLabel(guest)} has no ${kind}${requested} yet`, {
-    hint: 'The network may still be starting. To list all addresses: --all --link-local',
+    hint: requested === '' ? `If its network is still starting: ${wait}` : `To list all addresses: ${list}`,
     details: {reason: 'no-address'},
   })
 }

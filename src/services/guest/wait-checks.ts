@@ -65,7 +65,8 @@ function running(guest: GuestRef): Guest {
   return {status: 'running', template: false, tags: [], ...guest}
 }
 
-const PROBE_MS = 3000
+/** Time limit for one connection to a guest. */
+export const PROBE_MS = 3000
 
 /** Checks conditions that cannot be decided with a guest's status. */
 export class GuestChecks extends Service {
@@ -83,6 +84,8 @@ export class GuestChecks extends Service {
     let addresses: Promise<Result<readonly GuestAddress[], Failure>> | undefined
     const found = (): Promise<Result<readonly GuestAddress[], Failure>> =>
       (addresses ??= this.limit.run(guest.node, () => this.finder.addresses(guest, request)))
+    const lacksAgentReply = (all: readonly GuestAddress[]): boolean =>
+      now.agentEnabled === true && all.some(({source}) => source === 'config')
     return {
       judge: async (condition) => {
         switch (condition.kind) {
@@ -104,7 +107,8 @@ export class GuestChecks extends Service {
             return (await found()).match((all) => {
               // Static addresses of the configuration do not count, because only the guest knows whether it really uses them.
               const [first] = all.filter((entry) => entry.family === family && entry.source !== 'config')
-              return first === undefined ? pending('it has no such address') : met(first.address)
+              if (first !== undefined) return met(first.address)
+              return {...pending('it has no such address'), isAgentSilent: lacksAgentReply(all)}
             }, unseen)
           }
 
@@ -153,7 +157,14 @@ function unseen(why: Failure): Failure | Verdict {
   // The requested NIC does not exist; the failure lists the existing ones.
   if (FATAL.has(why.kind) || why.details?.['cards'] !== undefined) return why
   if (reason === 'agent-not-configured') return NO_AGENT
-  return pending(reason === 'agent-not-answering' ? 'the guest agent does not answer' : why.message)
+  return isAgentSilent(why)
+    ? {...pending('the guest agent does not answer'), isAgentSilent: true}
+    : pending(why.message)
+}
+
+/** True if a request failed because the guest agent is enabled, but does not answer. */
+export function isAgentSilent({details}: Failure): boolean {
+  return details?.['reason'] === 'agent-not-answering' || details?.['reason'] === 'agent-fell-silent'
 }
 
 /** Ends the wait if `cloud-init` is not installed in the guest. */

@@ -12,6 +12,7 @@ import {
   type WaitCondition,
 } from '../../domain/guest/wait-condition.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
+import {SilentAgentNote} from './silent-agent.js'
 import {FATAL, GuestChecks} from './wait-checks.js'
 import type {GuestChange} from '../lookup/guests.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -57,6 +58,7 @@ interface Wait {
   readonly request: WaitRequest
   readonly waitOptions: WaitOptions
   readonly begun: number
+  readonly agentNote: SilentAgentNote
   /** The guest on its current node, which can change. */
   guest: GuestRef
   status: string
@@ -127,6 +129,7 @@ export class WaitService extends Service {
       request,
       waitOptions,
       begun: this.clock.now(),
+      agentNote: new SilentAgentNote(guest, this.clock, waitOptions),
       guest,
       status: 'unknown',
       held: new Map(),
@@ -178,6 +181,7 @@ export class WaitService extends Service {
     if (wait.request.any ? verdicts.some(isMet) : verdicts.every(isMet)) return ok(this.report(wait))
     const hopeless = whyImpossible(wait.request, verdicts)
     if (hopeless !== undefined) return err(this.failed(wait, hopeless))
+    wait.agentNote.record(verdicts.some(({isAgentSilent}) => isAgentSilent === true))
     return undefined
   }
 

@@ -34,6 +34,8 @@ export interface WaitOptions {
   readonly onTask?: (upid: string | undefined) => void
   /** Called with the warnings of successful tasks. */
   readonly onWarning?: (text: string) => void
+  /** Called with advice that the user needs while the wait continues. */
+  readonly onNote?: ((text: string) => void) | undefined
   /** Called after each poll; with the failure if the server could not be reached. `wait` identifies the operation. */
   readonly onAnswer?: (wait: string, lost: Failure | undefined) => void
 }

@@ -204,7 +204,7 @@ export function withRemedy(failed: Failure, vm: Pick<Guest, 'name' | 'vmid'>): F
     case 'agent-fell-silent':
       return {
         ...failed,
-        hint: `The VM may be booting or paused: homelab proxmox vm show ${shellWord(name)}. Otherwise qemu-guest-agent is not installed in the guest, does not run or hangs: log in (homelab proxmox vm console ${shellWord(name)}) and start it with "systemctl restart qemu-guest-agent"`,
+        hint: `If the VM is still booting: homelab proxmox vm wait ${shellWord(name)} --for agent. Otherwise it is paused, or qemu-guest-agent is not installed in the guest, does not run or hangs: log in (homelab proxmox vm console ${shellWord(name)}) and start it with "systemctl restart qemu-guest-agent"`,
       }
 
     default:

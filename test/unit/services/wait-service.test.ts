@@ -99,6 +99,36 @@ function notify(story: Story) {
 }
 
 describe('WaitService', () => {
+  const noAgent = {states: [RUNNING], pings: [silent], addresses: [silent], cloudInit: [silent]}
+  const notesOf = async (story: Story, condition: string, minutes: number): Promise<string[]> => {
+    const world = notify(story)
+    const notes: string[] = []
+    await world.wait(
+      [condition],
+      {},
+      {deadline: world.clock.now() + minutes * MINUTE, onNote: (text) => notes.push(text)},
+    )
+    return notes
+  }
+
+  for (const condition of ['agent', 'ip4', 'tcp:22', 'cloud-init']) {
+    it(`a wait for ${condition} says once, after two minutes, that the agent may not be installed`, async () => {
+      expect(await notesOf(noAgent, condition, 1.9)).to.deep.equal([])
+      const notes = await notesOf(noAgent, condition, 2.5)
+      expect(notes).to.have.length(1)
+      expect(notes[0]).to.include('Install qemu-guest-agent').and.include('template build')
+    })
+  }
+
+  it('a static address does not hide a missing agent', async () => {
+    expect(await notesOf({...noAgent, addresses: [[{...ADDRESS, source: 'config'}]]}, 'ip4', 3)).to.have.length(1)
+  })
+
+  it('a wait does not blame the agent for a stopped VM or a missing lease', async () => {
+    expect(await notesOf({states: [STOPPED]}, 'agent', 3)).to.deep.equal([])
+    expect(await notesOf({states: [RUNNING], addresses: [[]]}, 'ip4', 3)).to.deep.equal([])
+  })
+
   it('polls once if the condition already holds', async () => {
     const world = notify({states: [RUNNING]})
     const report = (await world.wait(['running', 'lock-free']))._unsafeUnwrap()

@@ -33,6 +33,7 @@ export function fakeSsh(): FakeSsh {
   program(
     'ssh',
     `${writeDown('ssh.log')}
+[ "$1" != -G ] || exit 0
 more=1
 options() { while [ $# -gt 0 ]; do case "$1" in --) more=; shift; break;; -[oLRlpi]) shift 2;; -*) shift;; *) break;; esac; done; left=$#; }
 options "$@"; shift $(($# - left)); shift

@@ -1,5 +1,6 @@
 import {Flags, type Interfaces} from '@oclif/core'
 import {ok} from 'neverthrow'
+import {loadConfiguration} from '../../config/load-configuration.js'
 import {EXIT_CODES, fail} from '../../domain/failure.js'
 import {isUserName} from '../../domain/guest/hosts.js'
 import {HostService, type HostList} from '../../services/guest/hosts.js'
@@ -34,7 +35,7 @@ export const hostFlags = (suffix: string) => ({
   user: userFlag({
     char: 'u',
     description:
-      "User for all hosts, or '' to set none. Default: the cloud-init user of a VM, and root for a container.",
+      "User for all hosts, or '' to set none. Default: the cloud-init user of a VM or the default user of its image, and root for a container.",
   }),
   suffix: suffixFlag({description: 'Text to append to every host name.', ...(suffix !== '' && {default: suffix})}),
   timeout: durationFlag({description: 'Maximum time to wait for each guest agent. Default: 15s.'}),
@@ -47,6 +48,7 @@ export abstract class HostsCommand extends BaseCommand {
   /** Prints the warnings, and sets the exit code 9 if hosts may be missing. */
   protected async findHosts(flags: HostFlags, host?: string): Promise<HostList> {
     const service = await this.use(HostService)
+    const {images} = await this.unwrap(loadConfiguration(this.environment))
     const list = await this.unwrap(
       service.list({
         selectors: flags.selector ?? [],
@@ -54,6 +56,7 @@ export abstract class HostsCommand extends BaseCommand {
         filter: requestFrom(flags),
         suffix: flags.suffix ?? '',
         user: flags.user,
+        images,
         timeoutMs: flags.timeout ?? TIMEOUT_MS,
         signal: this.signal,
       }),

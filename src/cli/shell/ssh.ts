@@ -1,7 +1,13 @@
 import {errAsync, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {notSimulated} from '../../domain/shell/simulation.js'
-import {sshArguments, type SshOptions, type SshTarget} from '../../domain/shell/ssh-command.js'
+import {
+  directEndpoint,
+  sshArguments,
+  type SshEndpoint,
+  type SshOptions,
+  type SshTarget,
+} from '../../domain/shell/ssh-command.js'
 import type {Pve} from '../../repositories/pve.js'
 import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 import {runProcess, type ProcessEnd, type ProcessPlan} from '../process/run.js'
@@ -33,6 +39,14 @@ export class Ssh {
   settingsOf(host: string): ResultAsync<ProcessEnd, Failure> {
     if (this.pve.simulatesHosts) return errAsync(notSimulated(`connect to ${host} with SSH`))
     return this.start(['-G', host], {stdin: 'none', stdout: 'keep', stderr: 'keep'})
+  }
+
+  /** Where `run` would connect, given the user's SSH configuration; undefined with a proxy, or if ssh fails. */
+  async endpointOf(target: SshTarget, options: SshOptions): Promise<SshEndpoint | undefined> {
+    if (this.pve.simulatesHosts) return {host: target.host, port: 22}
+    return this.start(['-G', ...sshArguments(target, options)], {stdin: 'none', stdout: 'keep', stderr: 'keep'})
+      .map(({stdout}) => directEndpoint(new TextDecoder().decode(stdout)))
+      .unwrapOr(undefined)
   }
 
   private start(args: readonly string[], {signal, stderr, stdin, stdout}: SshRun): ResultAsync<ProcessEnd, Failure> {

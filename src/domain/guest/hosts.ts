@@ -74,12 +74,6 @@ export function reachableAddress(addresses: readonly GuestAddress[]): GuestAddre
   })
 }
 
-/** The user that Proxmox VE installs SSH keys for: cloud-init's user in a VM, and root in a container. It is not validated. */
-export function configuredUser(type: GuestType, config: Readonly<Record<string, unknown>>): string | undefined {
-  if (type === 'lxc') return 'root'
-  return typeof config['ciuser'] === 'string' ? config['ciuser'] : undefined
-}
-
 /** Omits a user, node, pool or tag that has unsafe characters. */
 export function hostOf(guest: Guest, name: string, {address, source}: GuestAddress, user: string | undefined): Host {
   const {node, pool, status, tags, type, vmid} = guest

@@ -53,6 +53,35 @@ export function sshArguments(
   ]
 }
 
+/** An option of ssh that takes a value, possibly after options without one, as in `-vp22`. From ssh(1). */
+const OPTION_WITH_VALUE = /^-[46AaCfGgKkMNnqsTtVvXxYy]*([BbcDEeFIiJLlmOoPpQRSWw])(.*)$/s
+
+/** True if arguments for ssh set the user. Options end at the remote command, so `ls -l` does not count. */
+export function setsUser(words: readonly string[]): boolean {
+  const remaining = [...words]
+  while (/^-[^-]/.test(remaining[0] ?? '')) {
+    const [, option, attached] = OPTION_WITH_VALUE.exec(remaining.shift() ?? '') ?? []
+    const value = attached === '' ? remaining.shift() : attached
+    if (option === 'l' || (option === 'o' && /^\s*User\b/i.test(value ?? ''))) return true
+  }
+
+  return false
+}
+
+/** The host and TCP port that ssh connects to. */
+export interface SshEndpoint {
+  readonly host: string
+  readonly port: number
+}
+
+/** Reads the endpoint from the output of `ssh -G`; undefined if it has none, or if ssh connects through a proxy. */
+export function directEndpoint(settings: string): SshEndpoint | undefined {
+  const host = /^hostname (\S+)/m.exec(settings)?.[1]
+  const port = /^port (\d+)/m.exec(settings)?.[1]
+  if (host === undefined || port === undefined || /^proxy(?:jump|command) /m.test(settings)) return undefined
+  return {host, port: Number(port)}
+}
+
 /** `root@192.0.2.11`, for messages. */
 export function sshLabel({host, user}: SshTarget): string {
   return user === undefined ? host : `${user}@${host}`

@@ -11,7 +11,9 @@ import {
   type GuestAddress,
 } from '../../domain/guest/address.js'
 import {selectorOf} from '../../domain/guest/choose.js'
-import {configuredUser, hostNames, hostOf, reachableAddress, type Host} from '../../domain/guest/hosts.js'
+import {hostNames, hostOf, reachableAddress, type Host} from '../../domain/guest/hosts.js'
+import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import {loginUser} from '../../domain/template/login-user.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {AddressRepository} from '../../repositories/guest/agent.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -32,6 +34,8 @@ export interface HostRequest {
   readonly suffix: string
   /** Replaces the users of the guests' configurations. If empty, hosts have no user. */
   readonly user?: string | undefined
+  /** The user's own images, for their default users. */
+  readonly images?: Readonly<Record<string, CloudImage>> | undefined
   /** Time limit for each request about a guest. */
   readonly timeoutMs: number
   readonly signal: AbortSignal
@@ -67,6 +71,11 @@ export class HostService extends Service {
    */
   list(request: HostRequest): ResultAsync<HostList, Failure> {
     return safeTry(() => this.find(request))
+  }
+
+  /** The user that `list` would choose for a guest, before validation. Passes on the failures of API requests. */
+  userOf(guest: Guest, images: HostRequest['images']): ResultAsync<string | undefined, Failure> {
+    return this.guests.config(guest, {current: true}).map((config) => loginUser(guest.type, config, images))
   }
 
   private async *find(request: HostRequest): AsyncGenerator<Err<never, Failure>, Result<HostList, Failure>> {
@@ -116,7 +125,7 @@ export class HostService extends Service {
       (config) =>
         this.addressOf(guest, cardsOf(guest.type, config), request).map((address): Lookup => {
           if (typeof address === 'string') return {remark: address}
-          const user = request.user ?? configuredUser(guest.type, config)
+          const user = request.user ?? loginUser(guest.type, config, request.images)
           const host = hostOf(guest, name, address, user)
           return user && host.user === undefined ? {host, remark: 'ignored its invalid cloud-init user'} : {host}
         }),

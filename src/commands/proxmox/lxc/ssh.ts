@@ -7,7 +7,7 @@ export default class LxcSsh extends GuestSshCommand {
 The exit code is the remote command's exit code, or 255 if ssh fails.`
   static override hiddenAliases = ['proxmox:ct:ssh']
   static override examples = [
-    '<%= config.bin %> <%= command.id %> dns --user root',
+    '<%= config.bin %> <%= command.id %> dns',
     '<%= config.bin %> <%= command.id %> dns -- uptime',
   ]
 }

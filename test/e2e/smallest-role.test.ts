@@ -34,6 +34,38 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     })
     after(() => cluster.stop())
 
+    it('the roles for cloning and for a build without the agent cannot delete files', async () => {
+      const {stderr, stdout} = await cluster.run(['auth', 'role', 'vm create', 'template build --no-agent'])
+      expect(stdout)
+        .to.include('VM.Clone')
+        .and.not.match(/Datastore\.Allocate\b|VM\.Console/)
+      expect(stderr).to.include('add "template build"').and.not.include('backups')
+    })
+
+    for (const [index, command] of ['template build', 'vm create --user-data'].entries()) {
+      it(`the role for "${command}" can delete files on one storage only, and warns about its backups`, async () => {
+        const flags = ['--seed-storage', 'nas', '--name', `seed${index}`, '--token', TOKEN, '--json']
+        const role = await cluster.run(['auth', 'role', command, ...flags])
+        expect(role.stderr).to.include('delete all backups and other volumes on the storage nas')
+        for (const line of role.json<{commands: string[]}>().commands) await cluster.run(splitCommand(line)!.slice(1))
+
+        const held = async (path: string) => {
+          const reply = await cluster.run(['proxmox', 'api', 'get', '/access/permissions', '-d', `path=${path}`], {env})
+          return reply.json<Record<string, object>>()[path]
+        }
+        expect(await held('/storage/nas')).to.include.keys(
+          'Datastore.Allocate',
+          'Datastore.AllocateSpace',
+          'Datastore.AllocateTemplate',
+        )
+        expect(await held('/storage/local')).not.to.have.property('Datastore.Allocate')
+        expect(await held('/vms')).to.include.keys(
+          'VM.Console',
+          pveVersion === '9.2' ? 'VM.GuestAgent.Unrestricted' : 'VM.Monitor',
+        )
+      })
+    }
+
     for (const [index, command] of COMMANDS.entries()) {
       it(`the smallest role is enough for "${command}", but not with one privilege less`, async () => {
         const name = `role${index}`

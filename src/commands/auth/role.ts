@@ -4,6 +4,7 @@ import {PrivilegeCommand} from '../../cli/access/privilege-command.js'
 import {textFlag} from '../../cli/flags.js'
 import type {PathPrivileges} from '../../domain/access/command-privileges.js'
 import {grantCommands} from '../../domain/access/grant-commands.js'
+import {DEFAULT_SEED_STORAGE, usesSeed} from '../../domain/access/seed-privileges.js'
 import {CommandAccess} from '../../services/access/command-access.js'
 
 interface SmallestRole {
@@ -17,12 +18,14 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
   static override description = [
     'Prints the privileges that the given commands need. The output includes the commands that create and grant a role with the required privileges. Nothing on the cluster is changed.',
     'Write each command with the flags that you plan to use, because some flags need extra privileges. For `vm create` and `lxc create`, the required privileges also depend on the guest file (-f), the machine class and your configured defaults.',
+    '"vm create" covers cloning an existing template. To allow building templates or passing user data, add "template build" or "vm create --user-data".',
     'Grant the role to a dedicated user or API token. In Proxmox VE, a role granted on a path overrides the roles inherited from parent paths.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> "vm create" "backup run"',
     '<%= config.bin %> <%= command.id %> "vm create --start" --name ci --token automation@pve!ci',
     '<%= config.bin %> <%= command.id %> "vm create -f web.yaml --start"',
+    '<%= config.bin %> <%= command.id %> "vm create --user-data" "template build" --seed-storage seeds',
     `<%= config.bin %> <%= command.id %> "vm start" --jq '.commands[]'`,
   ]
 
@@ -35,6 +38,10 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
   }
   static override flags = {
     name: textFlag('Name of the role. Default: homelab.', 'ROLE'),
+    'seed-storage': textFlag(
+      'ISO storage on which "template build" and --user-data may upload and delete cloud-init seed images. Default: local.',
+      'STORAGE',
+    ),
     user: {
       ...textFlag('User to grant the role to. Default: the current login.', 'USER@REALM'),
       exclusive: ['token', 'group'],
@@ -49,11 +56,26 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     // Without quotes, all words are one command.
     const quoted = typed.some((word) => word.includes(' ')) ? typed : [typed.join(' ')]
     const lines = await Promise.all(quoted.map((line) => this.commandLine(line)))
-    const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines))
+    const seedStorage = flags['seed-storage'] ?? DEFAULT_SEED_STORAGE
+    if (!/^[a-z][\w.-]*$/i.test(seedStorage))
+      this.fail('usage', `invalid storage name "${seedStorage}"`, {
+        hint: 'To list storages: homelab proxmox storage list',
+      })
+    const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines, seedStorage))
     const grantee = await this.grantee(flags)
     const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee)
     if (grantee.kind === 'token')
       this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
+    if (lines.some(usesSeed)) {
+      await this.warning(
+        `deleting a seed image needs Datastore.Allocate, which can also delete all backups and other volumes on the storage ${seedStorage}. Use a storage that holds only ISO images for --seed-storage`,
+      )
+    } else if (lines.some(({command}) => command === 'proxmox vm create')) {
+      this.note(
+        'to also allow building templates or passing user data, add "template build" or "vm create --user-data"',
+      )
+    }
+
     const text = [...privileges.map(({path, privileges}) => `${path}: ${privileges.join(', ')}`), '', ...commands]
     return this.present(
       {privileges, commands},

@@ -19,8 +19,22 @@ export const grantFlag = ({id, kind}: Grantee): string => `--${kind} ${shellWord
 export const grantRole = (path: string, role: string, grantee: Grantee): string =>
   `homelab proxmox acl add ${shellWord(path)} ${grantFlag(grantee)} --role ${shellWord(role)}`
 
-/** Commands that create a role with these privileges, and grant it on the paths where they are needed. */
+/**
+ * Commands that create a role with these privileges, and grant it on the paths where they are needed. Privileges on a
+ * single storage get a role of their own, so that they do not apply to other storages.
+ */
 export function grantCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly string[] {
+  const storages = needed.filter(({path}) => path.startsWith('/storage/'))
+  const general = needed.filter((need) => !storages.includes(need))
+  // A role on a storage replaces the inherited one.
+  const inherited = general.find(({path}) => path === '/storage')?.privileges ?? []
+  const storageCommands = storages.flatMap(({path, privileges}) =>
+    roleCommands([{path, privileges: [...inherited, ...privileges]}], `${role}-${path.split('/')[2]}`, grantee),
+  )
+  return [...roleCommands(general, role, grantee), ...storageCommands]
+}
+
+function roleCommands(needed: readonly PathPrivileges[], role: string, grantee: Grantee): readonly string[] {
   const paths = needed.map(({path}) => path)
   const privileges = byPath(needed.flatMap((need) => need.privileges.map((privilege) => `/ ${privilege}`)))
   return privileges.flatMap((all) => [

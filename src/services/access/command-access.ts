@@ -10,6 +10,7 @@ import {
 import type {CommandLine} from '../../domain/access/command-line.js'
 import {creationGrants} from '../../domain/access/creation-privileges.js'
 import {grantFlag, grantOf, type Grantee} from '../../domain/access/grant-commands.js'
+import {DEFAULT_SEED_STORAGE, seedGrants, usesSeed} from '../../domain/access/seed-privileges.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {findGuestsByName} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
@@ -29,13 +30,17 @@ export class CommandAccess extends Service {
   private readonly access = this.pve.repository(AccessRepository)
 
   /** The smallest set of privileges that is enough for all of these commands. */
-  needed(lines: readonly CommandLine[]): ResultAsync<readonly PathPrivileges[], Failure> {
+  needed(
+    lines: readonly CommandLine[],
+    seedStorage = DEFAULT_SEED_STORAGE,
+  ): ResultAsync<readonly PathPrivileges[], Failure> {
     return this.pve
       .service(ReleaseGate)
       .release()
       .andThen((release): Result<readonly PathPrivileges[], Failure> => {
         const grants: string[] = []
         for (const line of lines) {
+          if (usesSeed(line)) grants.push(...seedGrants(seedStorage, release))
           if (line.newGuests !== undefined) {
             const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
             grants.push(...line.newGuests.flatMap((settings) => creationGrants(type, settings, release)))
@@ -69,7 +74,8 @@ export class CommandAccess extends Service {
    * @param paths ACL paths to check, e.g. `/storage/nas`. Default: the guests in the command line, or else all paths
    */
   check(line: CommandLine, paths: readonly string[]): ResultAsync<readonly CheckedPrivilege[], Failure> {
-    return this.needed([line]).andThen((needed) =>
+    const seedStorage = paths.find((path) => path.startsWith('/storage/'))?.split('/')[2]
+    return this.needed([line], seedStorage).andThen((needed) =>
       this.guestPaths(line).andThen((guests) => {
         const placed = needed.flatMap(({path: top, privileges}) => {
           const chosen = paths.filter((path) => path.startsWith(`${top}/`))

@@ -1,4 +1,3 @@
-import {stripVTControlCharacters} from 'node:util'
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -9,16 +8,14 @@ import {INIT_STATE_SCRIPT, parseInitState} from '../../domain/restore-test/init-
 import {parseFailedUnits, SKIP_NETWORK_WAIT} from '../../domain/restore-test/units.js'
 import {watchVm, type VmWatchOptions, type WatchedVm} from '../../domain/restore-test/vm-watch.js'
 import {FAILED_UNITS_IF_SYSTEMD} from '../../domain/shell/node-commands.js'
-import {trimmedLines} from '../../domain/text/lines.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
 import {PowerService} from '../guest/power.js'
 import {Service} from '../service.js'
 import {AgentService} from '../shell/agent.js'
-import {ConsoleService} from '../shell/console.js'
+import {ConsoleTail, lastConsoleLines} from '../shell/console-tail.js'
 import {PROBE_MS} from './scripts.js'
 
-const CONSOLE_LINES = 20
 /** A known init system shows itself within seconds, so waiting longer than this for one is pointless. */
 const UNKNOWN_INIT_MS = 60_000
 /** How long the entry point of a container must run. A program that cannot read its data exits sooner. */
@@ -111,7 +108,7 @@ export class BootService extends Service {
     const seen = await watchBoot(watched, this.clock, signal, limitMs)
     return {
       evidence: seen.andThen((found) => (found === undefined ? noEvidence(guest, limitMs, obstacle) : ok(found))),
-      consoleText: lastLines(initState.slice(-CONSOLE_LENGTH)),
+      consoleText: lastConsoleLines(initState.slice(-CONSOLE_LENGTH)).join('\n'),
       isInitStuck: seen.isOk() && isInitBusy,
       wasAsked,
       wasPressed: false,
@@ -119,9 +116,7 @@ export class BootService extends Service {
   }
 
   private async watchVm(guest: Guest, {limitMs, powerButton, signal}: BootOptions): Promise<Boot> {
-    const end = new AbortController()
-    const screen = {text: '', press: async (_key: Uint8Array): Promise<void> => {}}
-    const session = this.read(guest, screen, end.signal)
+    const screen = new ConsoleTail(this.pve, guest)
     let wasAsked = true
     let wasPressed = false
     let obstacle: Obstacle | undefined
@@ -159,14 +154,13 @@ export class BootService extends Service {
       const cause = (): Obstacle | undefined => obstacle ?? (wasPressed ? IGNORES_BUTTON : undefined)
       return {
         evidence: seen.andThen((found) => (found === undefined ? noEvidence(guest, limitMs, cause()) : ok(found))),
-        consoleText: lastLines(screen.text),
+        consoleText: lastConsoleLines(screen.text).join('\n'),
         isInitStuck: false,
         wasAsked,
         wasPressed,
       }
     } finally {
-      end.abort()
-      await session
+      await screen.close()
     }
   }
 
@@ -192,38 +186,6 @@ export class BootService extends Service {
   private async hasStopped(guest: Guest): Promise<boolean> {
     return (await this.guests.status(guest).unwrapOr('running')) === 'stopped'
   }
-
-  /**
-   * Collects the output of a VM's serial console. Collects nothing if the VM has no serial port, or if Proxmox VE does
-   * not let the API token open the console.
-   */
-  private async read(
-    vm: Guest,
-    screen: {text: string; press: (key: Uint8Array) => Promise<void>},
-    signal: AbortSignal,
-  ): Promise<void> {
-    const consoles = this.pve.service(ConsoleService)
-    const nothing = (): void => {}
-    await consoles.openGuest(vm).andThen((waiting) =>
-      consoles.attach(
-        waiting,
-        {
-          begin: () => nothing,
-          onResize: () => nothing,
-          size: () => undefined,
-          onInput(take) {
-            screen.press = take
-            return nothing
-          },
-          write(bytes) {
-            screen.text = (screen.text + Buffer.from(bytes).toString('latin1')).slice(-CONSOLE_LENGTH)
-            return undefined
-          },
-        },
-        {escape: undefined, lingerMs: 0, signal},
-      ),
-    )
-  }
 }
 
 /** Returns the output of `INIT_STATE_SCRIPT`. Tells a systemd that is still starting not to wait for the network. */
@@ -231,10 +193,6 @@ async function askInit(execute: BootOptions['execute']): Promise<Result<string, 
   const answer = await execute(INIT_STATE_SCRIPT)
   if (answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING) await execute(SKIP_NETWORK_WAIT)
   return answer
-}
-
-function lastLines(text: string): string {
-  return trimmedLines(stripVTControlCharacters(text)).slice(-CONSOLE_LINES).join('\n')
 }
 
 function noEvidence({type}: Guest, limitMs: number, obstacle: Obstacle | undefined): Result<never, Failure> {

@@ -19,6 +19,16 @@ import type {Typed} from '../ask-missing.js'
 import type {Answers, Question} from '../terminal/questions.js'
 import type {CreationFlags} from './guest-options.js'
 import type {GuestCreateInput, GuestCreateRequests} from './read.js'
+import {keyWithUserData} from '../../domain/create/access-defaults.js'
+import type {Failure} from '../../domain/failure.js'
+
+interface CreateOptions<R> {
+  readonly isRepeated?: boolean
+  /** Makes a missing source available, or ends the command. A preview of that step becomes the command's result. */
+  readonly provideSource?:
+    | ((notFound: Failure, batches: readonly GuestBatch<R>[]) => Promise<object | undefined>)
+    | undefined
+}
 
 /** Base of commands that create guests. Their `run` reads the requests, and `create` carries them out. */
 export abstract class GuestCreateCommand extends BaseCommand {
@@ -66,13 +76,18 @@ export abstract class GuestCreateCommand extends BaseCommand {
     kind: GuestKind<R>,
     {orders, several}: GuestCreateRequests<R>,
     flags: CreationFlags,
-    isRepeated = false,
+    {isRepeated = false, provideSource}: CreateOptions<R> = {},
   ): Promise<object> {
     const allowDuplicate = flags['allow-duplicate']
     const defaultKey = flags['no-ssh-key'] ? 'declined' : await readDefaultKey(this.environment.home)
     const requested = orders.map((order) => ({
       ...order,
-      request: {...order.request, allowDuplicate, defaultKey, detach: !flags.wait},
+      request: {
+        ...order.request,
+        allowDuplicate,
+        defaultKey: keyWithUserData(defaultKey, order.request.firstBoot?.userData),
+        detach: !flags.wait,
+      },
     }))
     const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
     const existing = flags['if-not-exists'] ? await this.existing(kind, batches, flags) : []
@@ -80,7 +95,12 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const checked = missing.length === 0 ? ok([]) : await planGuests(await this.pve(), kind, missing)
     // Another client may have created one of the guests since `existing` has checked.
     const isLate = checked.isErr() && checked.error.kind === 'already-exists' && flags['if-not-exists']
-    if (isLate && !isRepeated) return this.create(kind, {orders, several}, flags, true)
+    if (isLate && !isRepeated) return this.create(kind, {orders, several}, flags, {isRepeated: true, provideSource})
+    if (checked.isErr() && checked.error.kind === 'not-found' && provideSource !== undefined) {
+      const preview = await provideSource(checked.error, missing)
+      return preview ?? this.create(kind, {orders, several}, flags, {provideSource})
+    }
+
     const planned = this.unwrap(checked)
     const guests = await this.use(ExistingGuests)
     const orExisting = (plan: GuestCreatePlan, {request}: GuestBatch<R>) => ({

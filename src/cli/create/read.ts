@@ -14,6 +14,7 @@ import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import type {PlacementFlags} from '../placement-flags.js'
 import type {AccessFlags, AccessInput} from './access-flags.js'
 import type {GuestFileOptions} from './description.js'
+import type {UserDataFlags} from './user-data-flag.js'
 
 /** Sources that a command reads the request from. */
 export interface GuestCreateInput extends AccessInput {
@@ -28,7 +29,8 @@ export interface GuestCreateRequests<R> {
 }
 
 /** Flags that are not options of the guest. */
-export interface ReadFlags extends AccessFlags, PlacementFlags {
+export interface ReadFlags extends AccessFlags, PlacementFlags, UserDataFlags {
+  readonly timeout?: number | undefined
   readonly file?: string | undefined
   readonly overcommit?: boolean
   readonly wait?: boolean
@@ -86,7 +88,13 @@ export function readOrders<A extends GuestFileOptions, M, R>(
 
 /** Refuses to use stdin for two flags, before anything is read. */
 function checkStdin({file, ...flags}: AskReader<unknown>['flags']): Result<void, Failure> {
-  return file === '-' && (flags['password-stdin'] || (flags['ssh-key'] ?? []).includes('-'))
+  const readsLogin = flags['password-stdin'] === true || (flags['ssh-key'] ?? []).includes('-')
+  if (flags['user-data'] === '-' && (file === '-' || readsLogin))
+    return fail('usage', 'stdin can only be used once', {
+      hint: 'Use a file: --user-data FILE',
+      details: {field: '--user-data'},
+    })
+  return file === '-' && readsLogin
     ? fail('usage', 'stdin can only be used once', {
         hint: 'Use a file: -f FILE',
         details: {field: '--file'},

@@ -4,7 +4,7 @@ import * as z from 'zod/mini'
 import {balloonValue, machineValue, OS_TYPES, SCSI_CONTROLLERS} from '../../domain/create/vm-hardware.js'
 import {openChoiceFlag} from '../open-choices.js'
 import {DISK_FORMATS} from '../../domain/device/disk-spec.js'
-import {textsFlag} from '../flags.js'
+import {textFlag, textsFlag} from '../flags.js'
 import {keyOption} from './access-flags.js'
 import {cloudInitFlags, cloudInitOptions} from './cloud-init-flags.js'
 import {specField} from './description-file.js'
@@ -111,6 +111,18 @@ export const cloudInitKeys = {...cloudInitOptions, ...keyOption}
 export const vmFlags = {
   ...flagsOf(vmOptions),
   set: textsFlag('Set any other Proxmox VE option, e.g. hotplug=disk,network; repeatable.', 'KEY=VALUE', 'HARDWARE'),
+  download: Flags.boolean({
+    allowNo: true,
+    default: true,
+    description: 'Build a missing template from the cloud image with the same name.',
+    helpGroup: 'SOURCE',
+  }),
+  // A guest file has no such key, so that it cannot send a local file to the server.
+  'user-data': textFlag(
+    'Start the VM with this cloud-config file or script, or - for stdin, and wait for cloud-init.',
+    'FILE',
+    'CLOUD-INIT',
+  ),
   ...cloudInitFlags,
   ...creationFlags,
 }

@@ -21,6 +21,7 @@ import type {ContextSettings, MachineClass} from '../../config/configuration.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import type {VmCreateRequest, VmSourceRequest} from '../../services/create/request.js'
+import {readUserData, withUserData} from './user-data-flag.js'
 
 /** Values of a request that are not options of the VM. */
 export interface VmInputEnvironment extends InputEnvironment {
@@ -118,7 +119,8 @@ function hardwareOf(ask: VmOptions, set: Readonly<Record<string, string>>): Resu
   }))
 }
 
-function firstNicOf({mac, nicModel, vlan}: VmOptions): Result<NetSpec | undefined, Failure> {
+/** The settings of `--mac`, `--nic-model` and `--vlan`. Fails with `usage` for an invalid value. */
+export function firstNicOf({mac, nicModel, vlan}: VmOptions): Result<NetSpec | undefined, Failure> {
   const parts = Object.entries(defined({model: nicModel, mac, vlan}))
   return parts.length === 0 ? ok(undefined) : parseNetSpec(formatPropertyString(parts), 'qemu')
 }
@@ -163,8 +165,13 @@ export function readVmCreate(
   return readOrders(
     {typed, schema: vmSpec, merge: mergeVmOptions, flags},
     input,
-    () => ResultAsync.combine([readCloudInit(flags, input), readPairs(flags.set ?? [], input.runtime)]),
-    ({ask, machineClass}, [{password, spec}, options]) =>
+    () =>
+      ResultAsync.combine([
+        readCloudInit(flags, input),
+        readPairs(flags.set ?? [], input.runtime),
+        readUserData(flags, input.runtime),
+      ]),
+    ({ask, machineClass}, [{password, spec}, options, userData]) =>
       keysOfFile(ask.cloudInit?.sshKeys, 'cloudInit.sshKeys')
         .andThen((sshKeys) =>
           vmRequest(ask, {
@@ -175,6 +182,7 @@ export function readVmCreate(
             ...defined({machineClass, password}),
           }),
         )
+        .andThen((request) => withUserData(request, userData, flags.timeout))
         .map((request) => ({...withNumberedNets(request), minDiskBytes: IMAGE_DISK_BYTES, fieldOf})),
   )
 }

@@ -2,6 +2,7 @@ import {cloudInitDrive, encodeSshKeys} from '../guest-config/cloud-init.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import {cardsOf} from '../guest/address.js'
 import {parsePropertyString} from '../text/property-string.js'
+import type {UserData} from '../guest-config/user-data.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -33,6 +34,13 @@ export function customFiles(config: Config): ReadonlyMap<string, string> {
 /** True if cloud-init sets up a login. A custom user file cannot be read, so it is assumed to have one. */
 function hasLogin(config: Config): boolean {
   return config['sshkeys'] !== undefined || config['cipassword'] !== undefined || customFiles(config).has('user')
+}
+
+/** The default key for a VM with this user data, which may replace the key, or set up a login itself. */
+export function keyWithUserData(key: DefaultKey, userData: UserData | undefined): DefaultKey {
+  if (userData?.format === 'other') return 'declined'
+  const setsLogin = /authorized.keys|ssh.import.id|passw/.test(userData?.content.reveal() ?? '')
+  return key === 'missing' && setsLogin ? 'declined' : key
 }
 
 /** The defaults of a guest without a login. Its options are those of a container. */

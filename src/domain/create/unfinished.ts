@@ -1,7 +1,7 @@
-import type {Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import {defined} from '../defined.js'
 import {bootDisk} from '../device/disks.js'
-import {failure, type Failure} from '../failure.js'
+import {fail, failure, type Failure} from '../failure.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {Unfinished} from '../guest-config/origin.js'
@@ -54,6 +54,29 @@ export function allocatesVolume(type: GuestType, options: GuestOptions): boolean
 export function finishHint(guest: GuestOnNode): string {
   const removal = `homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid} --yes`
   return `To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
+}
+
+/** Tells the user how to start over with a VM whose first boot has failed. */
+export function recreateHint({vmid}: GuestOnNode): string {
+  return `cloud-init runs only once, so delete the VM before you try again: homelab proxmox vm delete ${vmid} --force`
+}
+
+/** Fails with `conflict` if finishing a VM would hide that its user data was not applied. */
+export function checkUserDataResumable(
+  guest: GuestOnNode,
+  {firstBoot}: Unfinished,
+  hasUserData: boolean,
+): Result<void, Failure> {
+  const refuse = (reason: string, hint: string) =>
+    fail('conflict', `cannot finish ${guestLabel(guest)} on ${guest.node}: ${reason}`, {
+      hint,
+      details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
+    })
+  if (firstBoot === 'failed') return refuse('cloud-init failed at its first boot', recreateHint(guest))
+  if (firstBoot === undefined && hasUserData) return refuse('it was created without --user-data', recreateHint(guest))
+  if (firstBoot !== undefined && !hasUserData)
+    return refuse('it was created with --user-data', 'Add the same --user-data')
+  return ok()
 }
 
 /**

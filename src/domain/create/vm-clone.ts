@@ -1,11 +1,11 @@
 import {err, ok, type Result} from 'neverthrow'
-import {bootDisk, readDisk, storageOf} from '../device/disks.js'
+import {bootDisk, storageOf} from '../device/disks.js'
 import {DEFAULT_BRIDGE, type NetSpec} from '../device/net-spec.js'
 import {netOptions} from '../device/nics.js'
-import {isDiskKey} from '../guest-config/keys.js'
+import {attachedSeed} from '../guest-config/seed-volume.js'
 import {bootOrder, cloudInitSlot, placeDisks, placeNets} from '../device/slots.js'
 import {fail, type Failure} from '../failure.js'
-import {cloudInitValues, type CloudInitSpec} from '../guest-config/cloud-init.js'
+import {cloudInitDrive, cloudInitValues, type CloudInitSpec} from '../guest-config/cloud-init.js'
 import {plainOptions} from './memory.js'
 import type {VmHardware} from './vm-hardware.js'
 
@@ -19,6 +19,7 @@ export interface CloneChanges {
   readonly creation: CreationDefaults
   readonly cloudInit: CloudInitSpec
   readonly password?: Secret
+  readonly hasUserData?: boolean
 }
 
 export function wantsCloudInit(spec: CloudInitSpec, password: Secret | undefined): boolean {
@@ -70,7 +71,8 @@ export function cloneOptions(
 
   const values = cloudInitValues(cloudInit, config)
   if (values.isErr()) return err(values.error)
-  if (wantsCloudInit(cloudInit, password) && !(hardware.hasCloudInitDrive ?? hasCloudInitDrive(config))) {
+  const needsDrive = changes.hasUserData === true || wantsCloudInit(cloudInit, password)
+  if (needsDrive && !(hardware.hasCloudInitDrive ?? hasCloudInitDrive(config))) {
     const slot = cloudInitSlot({...config, ...hardware.options, ...devices})
     if (slot.isErr()) return err(slot.error)
     add({[slot.value]: `${storage}:cloudinit`})
@@ -111,8 +113,7 @@ function changedNics(
   )
 }
 
-function hasCloudInitDrive(config: Readonly<Record<string, unknown>>): boolean {
-  return Object.entries(config).some(
-    ([key, value]) => isDiskKey('qemu', key) && readDisk('qemu', key, String(value)).kind === 'cloudinit',
-  )
+/** True if the VM has a cloud-init drive, or a seed image in its place. */
+export function hasCloudInitDrive(config: Readonly<Record<string, unknown>>): boolean {
+  return cloudInitDrive(config) !== undefined || attachedSeed(config) !== undefined
 }

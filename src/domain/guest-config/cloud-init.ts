@@ -65,6 +65,11 @@ export function cloudInitValues(
   ]).map((parts) => Object.assign({}, ...parts) as Record<string, string>)
 }
 
+/** The requested addresses in CIDR notation, without their NIC and gateway. */
+export function staticAddresses({ip = [], ip6 = []}: CloudInitSpec): string[] {
+  return [...ip, ...ip6].flatMap((text) => text.split(/[,=]/)).filter((part) => part.includes('/'))
+}
+
 /** Characters that are not allowed in YAML. */
 const UNPRINTABLE = /[\p{Cc}\p{Cs}\uFEFF\uFFFE\uFFFF]/gu
 

@@ -1,3 +1,5 @@
+import {defined} from '../defined.js'
+
 /**
  * Marks guests that homelab has created: `<!-- homelab: 104 created 2026-12-20T22:50:00.000Z -->`. The web interface does not
  * show comments. A clone inherits the notes, but has another VMID.
@@ -20,6 +22,22 @@ export interface Unfinished {
   readonly bootDisk?: string
   /** True if `apply --empty-disks` has created the guest. */
   readonly isBlank?: boolean
+  /** The state of the boot from a seed image, if the VM has one. */
+  readonly firstBoot?: (typeof FIRST_BOOT_STATES)[number] | undefined
+  /** Present if the VM is being made into a template. */
+  readonly build?: BuildLease | undefined
+}
+
+const FIRST_BOOT_STATES = ['pending', 'done', 'failed'] as const
+
+/** Tells other clients whether a template is still being built. */
+export interface BuildLease {
+  /** Identifies the process. Contains only letters, digits and `_.-`. */
+  readonly builder: string
+  /** When that process gives up at the latest, in ms since 1970 by the server's clock. */
+  readonly expiresMs: number
+  /** True if that process has downloaded the image, and would have deleted it. */
+  readonly ownsImage: boolean
 }
 
 /** The contents of the mark. */
@@ -58,8 +76,14 @@ export function createdAt(notes: unknown, vmid: number): number | undefined {
   return readOrigin(notes, vmid)?.createdMs
 }
 
-function unfinishedText({bootDisk, devices, isBlank, template}: Unfinished): string {
-  const fields = Object.entries({template, devices, boot: bootDisk === undefined ? [] : [bootDisk]})
+function unfinishedText({bootDisk, build, devices, firstBoot, isBlank, template}: Unfinished): string {
+  const fields = Object.entries({
+    template,
+    devices,
+    boot: bootDisk === undefined ? [] : [bootDisk],
+    seed: firstBoot === undefined ? [] : [firstBoot],
+    build: build === undefined ? [] : [build.builder, String(build.expiresMs), String(build.ownsImage)],
+  })
     // These words come from the server, and must not end the comment.
     .map(([name, words]) => `${name}=${words.filter((word) => /^[\w.-]+$/.test(word)).join(',')}`)
     .filter((field) => !field.endsWith('='))
@@ -70,10 +94,14 @@ function parseUnfinished(text: string): Unfinished {
   const fields = new Map(text.split(' ').map((field) => field.split('=') as [string, string | undefined]))
   const words = (name: string): string[] => fields.get(name)?.split(',') ?? []
   const [bootDisk] = words('boot')
+  const firstBoot = FIRST_BOOT_STATES.find((state) => state === fields.get('seed'))
+  const [builder, expires, ownsImage] = words('build')
+  const build =
+    builder === undefined ? undefined : {builder, expiresMs: Number(expires), ownsImage: ownsImage === 'true'}
   return {
     template: words('template'),
     devices: words('devices'),
-    ...(bootDisk !== undefined && {bootDisk}),
+    ...defined({bootDisk, firstBoot, build}),
     ...(fields.get('disks') === 'empty' && {isBlank: true}),
   }
 }

@@ -33,3 +33,14 @@ export interface ByteSource {
   /** Reads the data from the start. Each piece is valid only until the next one is read. */
   pieces(): AsyncIterable<Uint8Array>
 }
+
+/** A source for data that is already in memory. */
+export function bytesSource(bytes: Uint8Array): ByteSource {
+  return {
+    sizeBytes: bytes.length,
+    repeatable: true,
+    async *pieces() {
+      yield bytes
+    },
+  }
+}

@@ -1,5 +1,5 @@
 import {customFiles} from '../../domain/create/access-defaults.js'
-import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
+import {hasCloudInitDrive} from '../../domain/create/vm-clone.js'
 import {cardsOf, chooseAddresses, configuredInterfaces} from '../../domain/guest/address.js'
 import {reachableAddress} from '../../domain/guest/hosts.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
@@ -37,9 +37,10 @@ export async function accessTo(
   const isRunning = guest.status === 'running'
   const canReport = cards.length > 0 && (guest.type === 'lxc' || hasAgent(config))
   // Asking an agent that has not started yet would only delay the command.
-  const hasBooted = isRunning && (!guest.changed || waitFor.some(({kind}) => !BEFORE_BOOT.has(kind)))
+  const ranCloudInit = guest.steps?.some(({step}) => step === 'cloud-init') === true
+  const hasBooted = isRunning && (!guest.changed || ranCloudInit || waitFor.some(({kind}) => !BEFORE_BOOT.has(kind)))
   const reported = canReport && hasBooted ? await pve.service(AddressService).ask(guest).unwrapOr([]) : []
-  const usesCloudInit = cloudInitDrive(config) !== undefined
+  const usesCloudInit = hasCloudInitDrive(config)
   const appliesConfig = guest.type === 'lxc' || (usesCloudInit && !customFiles(config).has('network'))
   const interfaces = appliesConfig ? [...reported, ...configuredInterfaces(cards)] : reported
   const address = reachableAddress(chooseAddresses(interfaces, cards, 'interfaces'))?.address

@@ -15,11 +15,13 @@ import {PoolRepository} from '../../repositories/cluster/pools.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../lookup/inventory.js'
 import type {ApplyOptions} from '../operation/plan.js'
-import type {GuestKind, PlacedGuest} from './kind.js'
+import type {GuestKind, NumberedGuest, PlacedGuest} from './kind.js'
 import {OptionCheck} from './option-check.js'
 import {laterSteps} from './report.js'
 import type {GuestBatch, GuestCreateRequest} from './request.js'
 import {TakenCheck} from './taken.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
+import {checkFirstBoot} from './first-boot-checks.js'
 
 /** A batch with the names of all its guests. */
 export interface NamedBatch<R> extends GuestBatch<R> {
@@ -142,6 +144,22 @@ export function checkParameters(
 
   const planned = {type, existing: creation.kind === 'clone', options: parameters}
   return new ResultAsync(pve.service(OptionCheck).check(planned, request.fieldOf))
+}
+
+/** Refuses a VM that cannot boot from its seed image. Fails like `checkFirstBoot`. */
+export function checkSeed(pve: Pve, guest: NumberedGuest, resources: ClusterResources): ResultAsync<void, Failure> {
+  const {creation, firstVmid, node, parameters, request} = guest
+  return safeTry(async function* () {
+    if (request.firstBoot === undefined) return ok()
+    const inherited = creation.kind === 'clone' ? yield* pve.repository(GuestRepository).config(creation.source) : {}
+    const {pool} = creationOn(node, request.layers)
+    return checkFirstBoot(
+      pve,
+      request.firstBoot,
+      {vmid: firstVmid, node, pool, config: {...inherited, ...parameters}},
+      resources,
+    )
+  })
 }
 
 /** Refuses `--no-wait` if the creation task is not the only step. */

@@ -11,7 +11,15 @@ import {usesLocalStorage} from '../../repositories/failure.js'
 import type {Pve} from '../../repositories/pve.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {isTaskStillRunning} from '../operation/wait-options.js'
-import {checkAvailable, checkNoWait, checkParameters, checkRequests, withGuestName, type NamedBatch} from './checks.js'
+import {
+  checkAvailable,
+  checkNoWait,
+  checkParameters,
+  checkRequests,
+  checkSeed,
+  withGuestName,
+  type NamedBatch,
+} from './checks.js'
 import {GuestFinishService, hasSteps, type FinishStep, type FreshGuest, type Setup} from './finish.js'
 import {VmidPicker} from './free-vmid.js'
 import {findTemplateSource} from './from-template.js'
@@ -63,6 +71,7 @@ export function planGuests<R extends GuestCreateRequest>(
     }
 
     const guests = yield* allocateVmids(pve, placed, resources)
+    for (const guest of guests) yield* checkSeed(pve, guest, resources)
 
     const apply = (guest: NumberedGuest, options: ApplyOptions) =>
       safeTry(async function* () {
@@ -161,7 +170,8 @@ export function cloneOrCreate(
   const {handover} = request
   // With `--no-wait`, no step follows that could remove the marker.
   const isMarked = handover !== undefined || (needsMarker(guest) && options.detach !== true)
-  const unfinished = isMarked ? guest.marker : undefined
+  const firstBoot = request.firstBoot && ('pending' as const)
+  const unfinished = isMarked && guest.marker !== undefined ? {...guest.marker, firstBoot} : undefined
   const common = {name, firstVmid, handover, unfinished, ...defined({vmid}), ...vmidsFor(request)}
   const task =
     creation.kind === 'clone'
@@ -201,6 +211,7 @@ function configure(pve: Pve, {fresh, guest}: MadeGuest, options: ApplyOptions): 
   const finish = {
     ...guest.setup,
     start: guest.request.start,
+    firstBoot: guest.request.firstBoot,
     waitFor,
     removeOnFailure,
     sharesName: allowDuplicate,
@@ -222,13 +233,14 @@ function start(pve: Pve, made: MadeGuest, setup: Setup): ResultAsync<CreatedGues
     })
 }
 
-/** True if an interrupted command would leave steps for `--if-not-exists` to finish. A failed template is removed. */
+/** True if an interrupted command would leave steps undone. */
 function needsMarker({marker, request, setup}: PlacedGuest): boolean {
-  return marker !== undefined && request.becomesTemplate !== true && (hasSteps(setup) || request.start)
+  return marker !== undefined && (hasSteps(setup) || request.start)
 }
 
 function freshGuest({creation, name, node, type}: PlacedGuest, vmid: number): FreshGuest {
-  return {vmid, name, type, node, made: creation.kind}
+  const smbios = creation.kind === 'create' ? creation.parameters['smbios1']?.toString() : undefined
+  return {vmid, name, type, node, made: creation.kind, ...defined({smbios})}
 }
 
 /** Runs a step. With `--rm-on-failure`, the guest is removed if the step ends while its task is still running. */

@@ -5,7 +5,7 @@ import {
   type RequestedSettings,
   type SettingDifference,
 } from '../../domain/create/differences.js'
-import {finishHint, otherSource} from '../../domain/create/unfinished.js'
+import {checkUserDataResumable, finishHint, otherSource} from '../../domain/create/unfinished.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {readConfigValue, sameConfigValue} from '../../domain/guest-config/config.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
@@ -29,7 +29,7 @@ import type {GuestCreateRequest} from './request.js'
 type Config = Readonly<Record<string, unknown>>
 
 /** What a command with `--if-not-exists` expects of an existing guest. */
-export interface Expected extends Pick<GuestCreateRequest, 'handover' | 'name' | 'start' | 'waitFor'> {
+export interface Expected extends Pick<GuestCreateRequest, 'firstBoot' | 'handover' | 'name' | 'start' | 'waitFor'> {
   /** Absent: the settings are not compared. */
   readonly settings?: RequestedSettings | undefined
   /** Returns the steps that complete an unfinished guest. Absent if the command cannot resume a creation. */
@@ -55,7 +55,7 @@ export type ExistingPlan = Plan<ExistingGuest, ExistingGuest>
 
 /** What the request of `vm create` or `lxc create` expects of a guest that already has its name. */
 export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, request: R): Expected {
-  const {handover, layers, name, node, start, vmid, waitFor} = request
+  const {firstBoot, handover, layers, name, node, start, vmid, waitFor} = request
   // Compare without the defaults, which only apply to new guests. Also skip the disk size and storage of a machine
   // class, which do not apply to every source.
   const {diskBytes: _size, storage: _storage, ...ofClass} = layers.machineClass ?? {}
@@ -68,7 +68,7 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
       ? err(otherSource(guest, mark))
       : ok(kind.remainingSteps?.(request, unfinished) ?? {})
   }
-  return {handover, name, start, waitFor, settings, resume}
+  return {firstBoot, handover, name, start, waitFor, settings, resume}
 }
 
 /** Finds the existing guests of commands with `--if-not-exists`, and completes or starts them if necessary. */
@@ -138,7 +138,7 @@ export class ExistingGuests extends Service {
    * @param current the guest's configuration, for notes about the defaults that it gets
    */
   resume(guest: Guest, mark: Unfinished, expected: Expected, current: Config = {}): ResultAsync<ExistingPlan, Failure> {
-    const {resume, start, waitFor} = expected
+    const {firstBoot, resume, start, waitFor} = expected
     if (resume === undefined) {
       return failAsync('conflict', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
         hint: finishHint(guest),
@@ -146,8 +146,8 @@ export class ExistingGuests extends Service {
       })
     }
 
-    return this.cluster
-      .resources()
+    return checkUserDataResumable(guest, mark, firstBoot !== undefined)
+      .asyncAndThen(() => this.cluster.resources())
       .andThen((resources) => resume({guest, mark, resources}))
       .map((setup) => {
         const finish: Finish = {
@@ -157,6 +157,7 @@ export class ExistingGuests extends Service {
               changedOptions(guest, all, config),
             ),
           start,
+          firstBoot,
           waitFor,
           isMarked: expected.handover === undefined,
           isRunning: guest.status === 'running',

@@ -1,6 +1,6 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defaultsCommand, type AccessDefaults} from '../../domain/create/access-defaults.js'
-import {allocatesVolume, finishHint} from '../../domain/create/unfinished.js'
+import {allocatesVolume, finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {bootDisk, proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin, withOrigin, withoutOrigin} from '../../domain/guest-config/origin.js'
@@ -18,12 +18,17 @@ import {Service} from '../service.js'
 import {WaitService} from '../guest/wait.js'
 import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
+import {SeedImages} from '../guest/seed-images.js'
+import type {FirstBoot} from './cloud-init-wait.js'
+import {attachSeed, completeFirstBoot} from './first-boot.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
   readonly name: string
   /** How the guest was created; default: `clone`. */
   readonly made?: 'clone' | 'create'
+  /** The VM's `smbios1` option. A VM with another value is never removed. */
+  readonly smbios?: string
 }
 
 /** The steps between the creation of a guest and its start. Each can be repeated after a failure. */
@@ -42,7 +47,7 @@ export interface SetupSteps {
   readonly bootDisk?: string | undefined
   /** The last step, before the guest is started. */
   readonly last?: {
-    readonly step: 'template' | 'verify'
+    readonly step: 'clean' | 'template' | 'verify'
     readonly run: (guest: FreshGuest, waitOptions: WaitOptions) => Promise<Result<TaskReport | undefined, Failure>>
   }
 }
@@ -55,12 +60,25 @@ export interface Finish extends SetupSteps {
   /** True if the guest is already running, so that it need not be started before the wait. */
   readonly isRunning?: boolean
   readonly start: boolean
+  readonly firstBoot?: FirstBoot | undefined
   readonly waitFor?: readonly WaitCondition[]
   readonly removeOnFailure: boolean
 }
 
 export interface FinishStep {
-  readonly step: 'configure' | 'download' | 'fetch' | 'finish' | 'resize' | 'start' | 'template' | 'verify' | 'wait'
+  readonly step:
+    | 'clean'
+    | 'cloud-init'
+    | 'configure'
+    | 'download'
+    | 'fetch'
+    | 'finish'
+    | 'resize'
+    | 'seed'
+    | 'start'
+    | 'template'
+    | 'verify'
+    | 'wait'
   readonly task?: TaskReport
 }
 
@@ -214,9 +232,10 @@ export class GuestFinishService extends Service {
       const removed = await this.guests.config(guest).andThen((config) => {
         const origin = readOrigin(config['description'], guest.vmid)
         if (origin?.unfinished === undefined) return okAsync(undefined)
-        // A guest rebuilt from an export gets its exact notes back, unless it needs the marker of its file set.
+        // Templates and guests rebuilt from an export get their exact notes, unless they need the marker of a file set.
+        const {build, isBlank} = origin.unfinished
         const description =
-          origin.unfinished.isBlank === true && origin.set === undefined
+          (isBlank === true || build !== undefined) && origin.set === undefined
             ? withoutOrigin(config['description'])
             : withOrigin(config['description'], guest.vmid, {...origin, unfinished: undefined})
         const notes = description === '' ? {delete: 'description'} : {description}
@@ -261,8 +280,15 @@ export class GuestFinishService extends Service {
   /** Returns the status of the guest. */
   private async startAndWait(setup: Setup): Promise<Result<string, Failure>> {
     const {finish, guest, options} = setup
-    const {isRunning = false, waitFor = []} = finish
+    const {firstBoot, isRunning = false, waitFor = []} = finish
     if (!finish.start) return ok(isRunning ? 'running' : 'stopped')
+    if (firstBoot !== undefined && !isRunning) {
+      setup.at = 'seed'
+      const attached = await attachSeed(this.pve, guest, firstBoot, options)
+      if (attached.isErr()) return err(attached.error)
+      completeStep(setup)
+    }
+
     if (!isRunning) {
       setup.at = 'start'
       const started = await this.follow(() => this.guests.start(guest), `start of ${guestLabel(guest)}`, options)
@@ -273,6 +299,14 @@ export class GuestFinishService extends Service {
       }
 
       completeStep(setup, started.unwrapOr(undefined))
+    }
+
+    if (firstBoot !== undefined) {
+      setup.at = 'cloud-init'
+      const booted = await completeFirstBoot(this.pve, guest, firstBoot, options)
+      if (booted.isErr()) return err(booted.error)
+      setup.warnings.push(...booted.value)
+      completeStep(setup)
     }
 
     // A successful task does not prove that the guest runs (docs/proxmox/tasks.md, "Results").
@@ -302,14 +336,10 @@ export class GuestFinishService extends Service {
     const {made = 'clone'} = guest
     const done = [made, ...steps.map(({step}) => step)]
     if (finish.removeOnFailure) return this.undo(guest, {at, done, cause}, options)
-    const next =
-      finish.isMarked === true && finish.sharesName !== true
-        ? finishHint(guest)
-        : `Finish the remaining steps yourself, or remove it: ${removal(guest)}`
     return {
       ...cause,
       message: `${label} exists on ${guest.node}, but the step "${at}" did not finish: ${cause.message}`,
-      hint: [cause.hint, next].filter(Boolean).join('. '),
+      hint: [cause.hint, nextStep(guest, finish, cause)].filter(Boolean).join('. '),
       details: detailsOf(guest, {at, done, cause}),
     }
   }
@@ -325,7 +355,9 @@ export class GuestFinishService extends Service {
     const {hint: _, upid: __, ...stopped} = cause
     if (removed.isOk()) {
       const message = `${label} was removed because the step "${at}" failed: ${cause.message}`
-      return {...(isTaskStillRunning(cause) ? stopped : cause), kind: kindOr('rolled-back'), message, details}
+      // A hint about the stopped task, or about the guest's log, no longer works.
+      const isHintStale = (isTaskStillRunning(cause) && at !== 'cloud-init') || cause.details?.['logFile'] !== undefined
+      return {...(isHintStale ? stopped : cause), kind: kindOr('rolled-back'), message, details}
     }
 
     return {
@@ -352,12 +384,18 @@ export class GuestFinishService extends Service {
     if (status.isErr() && isGuestNotOnNode(status.error)) return ok(undefined)
     // Proxmox VE removes the guest of a failed creation itself, so the VMID may now belong to another client's guest.
     const isOurs = done.length > 0 || (stopped?.isOk() === true && /^(?:ok|warnings)$/.test(stopped.value.state))
-    if (!isOurs) return fail('conflict', `VMID ${guest.vmid} is in use, maybe by another guest`)
+    const config = await this.guests.config(guest).unwrapOr<Record<string, unknown>>({})
+    // While this machine was asleep, another client may have removed an expired template build and reused its VMID.
+    const isReplaced = guest.smbios !== undefined && config['smbios1'] !== guest.smbios
+    if (!isOurs || isReplaced) return fail('conflict', `VMID ${guest.vmid} is in use, maybe by another guest`)
     if (status.isOk() && status.value !== 'stopped') {
       const stoppedFailure = await this.follow(() => this.guests.stop(guest), `stop of ${label}`, waitOptions)
       if (stoppedFailure.isErr()) return stoppedFailure
     }
 
+    const seeds = this.pve.service(SeedImages)
+    const deleted = await seeds.delete(guest.node, await seeds.find(guest, config), waitOptions)
+    if (deleted.isErr()) return deleted
     return this.follow(() => this.guests.delete(guest, {purge: true}), `removal of ${label}`, waitOptions)
   }
 }
@@ -369,6 +407,12 @@ interface BrokenCreation {
   /** The completed steps. If the list is empty, the guest itself may not exist. */
   readonly done: readonly string[]
   readonly cause: Failure
+}
+
+function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, cause: Failure): string {
+  if (cause.details?.['reason'] === 'first-boot-failed') return recreateHint(guest)
+  if (isMarked === true && sharesName !== true) return finishHint(guest)
+  return `Finish the remaining steps yourself, or remove it: ${removal(guest)}`
 }
 
 function completeStep({at, steps}: Setup, task?: TaskReport): void {

@@ -343,7 +343,10 @@ function checkStorage({layers}: GuestCreateRequest, linked: boolean): Result<voi
  * Refuses a `--disk-size` below the template's boot disk, because disks can only grow. The guest list already has that
  * size.
  */
-function checkDiskSize({layers}: GuestCreateRequest, copies: readonly Guest[]): Result<void, Failure> {
+export function checkDiskSize(
+  {layers}: GuestCreateRequest,
+  copies: readonly Pick<Guest, 'diskBytes'>[],
+): Result<void, Failure> {
   const minimum = Math.max(...copies.map((copy) => copy.diskBytes ?? 0))
   const {diskBytes} = layers.requested
   if (diskBytes === undefined || diskBytes >= minimum) return ok(undefined)

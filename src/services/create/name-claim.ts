@@ -16,10 +16,15 @@ export class NameClaim extends Service {
   /**
    * Makes sure that no other guest got the name of a new guest in the meantime. Otherwise the new guest is removed.
    * @param options.keep only renames the new guest
+   * @param options.conflicts returns false for a guest that may share the name
    * @returns `already-exists` if another guest has the name
    */
-  async settle(guest: FreshGuest, waitOptions: WaitOptions, {keep = false} = {}): Promise<Result<void, Failure>> {
-    const other = await this.namesakes.owner(guest, waitOptions.signal)
+  async settle(
+    guest: FreshGuest,
+    waitOptions: WaitOptions,
+    {conflicts, keep = false}: {conflicts?: ((other: Guest) => boolean) | undefined; keep?: boolean} = {},
+  ): Promise<Result<void, Failure>> {
+    const other = await this.namesakes.owner(guest, waitOptions.signal, conflicts)
     return other === undefined ? ok(undefined) : err(await this.releaseName(guest, other, keep, waitOptions))
   }
 

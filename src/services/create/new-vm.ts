@@ -101,9 +101,15 @@ export function findVmFiles(
   })
 }
 
-function accessDefaults({defaultKey, hardware, source}: VmCreateRequest, cloudInit: GuestOptions): AccessDefaults {
+function accessDefaults(
+  {defaultKey, firstBoot, hardware, source}: VmCreateRequest,
+  cloudInit: GuestOptions,
+): AccessDefaults {
   const usesCloudInit =
-    source.kind === 'image' || Object.keys(cloudInit).length > 0 || cloudInitDrive(hardware.options) !== undefined
+    source.kind === 'image' ||
+    firstBoot !== undefined ||
+    Object.keys(cloudInit).length > 0 ||
+    cloudInitDrive(hardware.options) !== undefined
   if (defaultKey === undefined || !usesCloudInit) return NO_DEFAULTS
   const nics = hardware.netless === true ? {} : {net0: ''}
   return cloudInitDefaults(defaultKey, nics, {...hardware.options, ...cloudInit})
@@ -125,7 +131,7 @@ function placeVm(
       request,
       {
         name,
-        memoryBytes: request.becomesTemplate === true ? 0 : memoryFor(request, 'qemu', usualMemory),
+        memoryBytes: request.becomesTemplate === true && !request.start ? 0 : memoryFor(request, 'qemu', usualMemory),
         storagesOn: (node) => needsOn(vms, node, resources),
         devices: (creation) => ({bridges: newVmBridges({creation, hardware: request.hardware}), devices, snippets}),
         refused,

@@ -42,9 +42,16 @@ export function laterSteps({after, request, setup}: PlacedGuest): string[] {
   return [
     ...after,
     ...(setup.diskBytes === undefined ? [] : [`grow the boot disk to ${formatSize(setup.diskBytes)}`]),
-    ...(request.start ? ['start'] : []),
+    ...startSteps(request),
     ...request.waitFor.map(({text}) => `wait for ${text}`),
   ]
+}
+
+function startSteps({firstBoot, start}: PlacedGuest['request']): string[] {
+  if (firstBoot === undefined) return start ? ['start'] : []
+  const steps = ['upload a cloud-init seed image', 'start']
+  if (!firstBoot.installsAgent) return steps
+  return [...steps, 'install the guest agent if it is missing', 'wait for cloud-init, and delete the seed image']
 }
 
 export function previewOf(guest: NumberedGuest): GuestPreview {

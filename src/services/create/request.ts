@@ -12,6 +12,7 @@ import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {ContainerSource, FetchOptions} from './container-source.js'
+import type {FirstBoot} from './cloud-init-wait.js'
 
 /** A request for one or more new guests. */
 export interface GuestCreateRequest {
@@ -31,13 +32,15 @@ export interface GuestCreateRequest {
   /** Turns on the defaults for the login and for DHCP. Absent if the guest must be exactly as described. */
   readonly defaultKey?: DefaultKey
   readonly start: boolean
+  /** Boot a VM from a seed image. Requires `start`. */
+  readonly firstBoot?: FirstBoot | undefined
   readonly waitFor: readonly WaitCondition[]
   readonly removeOnFailure: boolean
   /** True with `--no-wait`. Defaults that need a step after the creation task become warnings. */
   readonly detach?: boolean
   /** Allow a name or static address that another guest has, and numeric names. */
   readonly allowDuplicate?: boolean
-  /** True if the guest becomes a template. Then it needs no memory, and can have the same name as templates on other nodes. */
+  /** True if the guest becomes a template. Then it needs memory only for a start, and can have the same name as templates on other nodes. */
   readonly becomesTemplate?: boolean
   /** Present if the caller completes the guest. The guest then stays marked as unfinished. */
   readonly handover?: Handover | undefined

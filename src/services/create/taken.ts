@@ -1,6 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
-import {finishHint} from '../../domain/create/unfinished.js'
+import {finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
@@ -41,11 +41,12 @@ export class TakenCheck extends Service {
     const explained = async (): Promise<Result<never, Failure>> => {
       for (const guest of guests.filter(({vmid}) => vmids.includes(vmid))) {
         const config = (await this.guests.config(guest)).unwrapOr(undefined)
-        if (readOrigin(config?.['description'], guest.vmid)?.unfinished === undefined) continue
+        const mark = readOrigin(config?.['description'], guest.vmid)?.unfinished
+        if (mark === undefined) continue
         return err({
           ...taken,
           message: `${taken.message}, but the creation of ${guestLabel(guest)} has not finished`,
-          hint: finishHint(guest),
+          hint: mark.firstBoot === 'failed' ? recreateHint(guest) : finishHint(guest),
           details: {...taken.details, reason: 'unfinished'},
         })
       }
@@ -59,10 +60,7 @@ export class TakenCheck extends Service {
    * Refuses static addresses that other guests have. They are only in the configurations, so this sends a request for each guest,
    * but none without static addresses.
    */
-  private async addresses(
-    addresses: readonly string[],
-    {guests, nodes}: ClusterResources,
-  ): Promise<Result<void, Failure>> {
+  async addresses(addresses: readonly string[], {guests, nodes}: ClusterResources): Promise<Result<void, Failure>> {
     if (addresses.length === 0) return ok(undefined)
     const desired = new Map(addresses.map((address) => [comparable(address), address]))
     const online = new Set(nodes.filter(({status}) => status === 'online').map(({node}) => node))
@@ -71,7 +69,9 @@ export class TakenCheck extends Service {
       ({vmid}) => String(vmid),
       async (guest) => {
         // Configurations that cannot be read are ignored.
-        const config = (await this.guests.config(guest)).unwrapOr({})
+        const config = (await this.guests.config(guest)).unwrapOr<Record<string, unknown>>({})
+        // A template build only borrows an address, and a repeated command must be able to clean up after it.
+        if (readOrigin(config['description'], guest.vmid)?.unfinished?.build !== undefined) return ok(undefined)
         const used = cardsOf(guest.type, config).flatMap(({addresses: fixed, mac}) => [...fixed, mac ?? []].flat())
         const shared = used.map((address) => desired.get(comparable(address))).find((address) => address !== undefined)
         if (shared === undefined) return ok(undefined)

@@ -6,7 +6,7 @@ import {checkClone, cloneOptions} from '../../domain/create/vm-clone.js'
 import {checkHardware} from '../../domain/create/vm-hardware.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
+import {cloudInitValues, staticAddresses} from '../../domain/guest-config/cloud-init.js'
 import {checkConditionByStatus} from '../../domain/guest/wait-condition.js'
 import {namedNeeds} from '../../domain/placement/needs.js'
 import {ReleaseGate} from '../access/release.js'
@@ -24,7 +24,7 @@ export const VMS: GuestKind<VmCreateRequest> = {
       ? okAsync(undefined)
       : pve.service(ReleaseGate).require('--upgrade', '8.0', 'Omit the option, or use a file with --cicustom'),
   addresses: ({cloudInit, hardware}) => [
-    ...[...(cloudInit.ip ?? []), ...(cloudInit.ip6 ?? [])].filter((address) => address.includes('/')),
+    ...staticAddresses(cloudInit),
     ...[hardware.firstNic, ...hardware.nets].flatMap((net) => net?.get('macaddr') ?? []),
   ],
   storages: ({hardware, source}) => [
@@ -45,7 +45,14 @@ export const VMS: GuestKind<VmCreateRequest> = {
   settings: ({cloudInit, hardware}) => vmSettings(hardware, cloudInit),
 }
 
-function templateOf({cloudInit, hardware, layers, password, source}: VmCreateRequest): TemplateClone | undefined {
+function templateOf({
+  cloudInit,
+  firstBoot,
+  hardware,
+  layers,
+  password,
+  source,
+}: VmCreateRequest): TemplateClone | undefined {
   if (source.kind !== 'template') return undefined
   // The description is sent with the clone request itself.
   const {description, ...options} = hardware.options
@@ -53,6 +60,7 @@ function templateOf({cloudInit, hardware, layers, password, source}: VmCreateReq
     hardware: {...hardware, options},
     creation: creationOn(node, layers),
     cloudInit,
+    hasUserData: firstBoot !== undefined,
     ...defined({password}),
   })
   return {
@@ -68,7 +76,8 @@ function templateOf({cloudInit, hardware, layers, password, source}: VmCreateReq
 }
 
 /** Refuses to wait for a condition that needs the guest agent, if the VM will not have one. */
-function checkAgent({hardware, source, waitFor}: VmCreateRequest): Result<void, Failure> {
+function checkAgent({firstBoot, hardware, source, waitFor}: VmCreateRequest): Result<void, Failure> {
+  if (firstBoot?.installsAgent === true) return ok(undefined)
   const {agent = source.kind === 'template' ? undefined : '0'} = hardware.options
   // The template may have enabled the agent.
   const agentEnabled = agent === undefined ? undefined : !/^(?:enabled=)?0/.test(String(agent))

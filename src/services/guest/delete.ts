@@ -25,6 +25,8 @@ import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {until} from '../../domain/time/until.js'
 import {hasGuestVolumes} from '../../domain/storage/content.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {SeedImages} from './seed-images.js'
 
 const BACKUP_POLL_MS = 1000
 
@@ -55,6 +57,7 @@ export class DeleteService extends Service {
   private readonly jobs = this.pve.repository(JobRepository)
   private readonly storages = this.pve.repository(NodeStorageRepository)
   private readonly volumeUse = this.pve.service(VolumeUseService)
+  private readonly seeds = this.pve.service(SeedImages)
   private readonly tasks = this.pve.service(TaskService)
   private readonly power = this.pve.service(PowerService)
 
@@ -86,19 +89,27 @@ export class DeleteService extends Service {
         const refusal = refusalOf(facts, options)
         if (refusal !== undefined) return err(refusal)
         const unreferenced = options.unreferencedDisks ? await this.unreferenced(guest, disks) : []
-        const exclusive = await this.requireExclusive(guest, status, [...disks, ...unreferenced])
+        const seeds = await this.seeds.find(guest, config)
+        const volumes = [...disks, ...unreferenced, ...seeds.map((volume) => ({volume}))]
+        const exclusive = await this.requireExclusive(guest, status, volumes)
         if (exclusive.isErr()) return err(exclusive.error)
         return ok(
           makePlan({
             preview: {
-              disks: [...disks, ...unreferenced],
+              disks: volumes,
               ...jobs,
               ...(guest.haState !== undefined && {haState: guest.haState}),
             },
             destructive: true,
             warnings: [...deletionWarnings(facts, options), ...exclusive.value],
-            commands: nativeLines(guest, options),
-            apply: (waitOptions) => new ResultAsync(this.delete(guest, options, waitOptions)),
+            commands: nativeLines(guest, options, seeds),
+            apply: (waitOptions) =>
+              new ResultAsync(this.delete(guest, options, waitOptions)).andThrough(() =>
+                this.seeds.delete(guest.node, seeds, waitOptions).mapErr((failed) => ({
+                  ...failed,
+                  message: `${guestLabel(guest)} was deleted, but ${failed.message}`,
+                })),
+              ),
           }),
         )
       }
@@ -244,10 +255,15 @@ export class DeleteService extends Service {
   }
 }
 
-function nativeLines({node, type, vmid}: Guest, {purge, stopFirst, unreferencedDisks}: DeletionOptions): NativeLine[] {
+function nativeLines(
+  {node, type, vmid}: Guest,
+  {purge, stopFirst, unreferencedDisks}: DeletionOptions,
+  seeds: readonly string[],
+): NativeLine[] {
   const options = {...(purge && {purge}), ...(unreferencedDisks && {'destroy-unreferenced-disks': true})}
   return [
     ...(stopFirst ? [{node, command: guestCommand(type, 'stop', [vmid])}] : []),
     {node, command: guestCommand(type, 'delete', [vmid], options)},
+    ...seeds.map((volume) => ({node, command: `pvesm free ${shellWord(volume)}`})),
   ]
 }

@@ -61,7 +61,7 @@ export class GuestProbe extends Service {
 }
 
 /** Treats the guest as running, because only running guests are queried. */
-function running(guest: GuestRef): Guest {
+export function running(guest: GuestRef): Guest {
   return {status: 'running', template: false, tags: [], ...guest}
 }
 

@@ -12,11 +12,18 @@ const RENAME_WAIT_MS = 10_000
  * checks again after naming its guest, and the last one sees the conflict.
  */
 export class NameConflicts extends Service {
-  /** Returns the other guest that wins a name conflict; undefined if this guest can keep its name. */
-  async owner(guest: Pick<Guest, 'name' | 'vmid'>, signal?: AbortSignal): Promise<Guest | undefined> {
+  /**
+   * Returns the other guest that wins a name conflict; undefined if this guest can keep its name.
+   * @param conflicts returns false for a guest that may share the name
+   */
+  async owner(
+    guest: Pick<Guest, 'name' | 'vmid'>,
+    signal?: AbortSignal,
+    conflicts: (other: Guest) => boolean = () => true,
+  ): Promise<Guest | undefined> {
     let other: Guest | undefined
     const poll = async (): Promise<Result<Guest | undefined, never> | undefined> => {
-      other = await this.other(guest)
+      other = await this.other(guest, conflicts)
       // If both clients detect the conflict, the guest with the lower VMID keeps the name.
       return other === undefined || other.vmid < guest.vmid ? ok(other) : undefined
     }
@@ -26,9 +33,12 @@ export class NameConflicts extends Service {
     return other
   }
 
-  private async other({name, vmid}: Pick<Guest, 'name' | 'vmid'>): Promise<Guest | undefined> {
+  private async other(
+    {name, vmid}: Pick<Guest, 'name' | 'vmid'>,
+    conflicts: (other: Guest) => boolean,
+  ): Promise<Guest | undefined> {
     const current = await this.cluster.current({})
-    const guests = current.map((resources) => resources.guests).unwrapOr([])
+    const guests = current.map((resources) => resources.guests.filter(conflicts)).unwrapOr([])
     const [other] = guests.filter((candidate) => candidate.name === name && candidate.vmid !== vmid).sort(byVmid)
     if (other === undefined) return undefined
     // If a node did not respond, the list may contain old names of its guests.

@@ -1,0 +1,50 @@
+import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import {parseUserData, type UserData} from '../../domain/guest-config/user-data.js'
+import {readStdin, readTextFile} from '../process/read-file.js'
+import type {Runtime} from '../process/runtime.js'
+import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+import type {VmCreateRequest} from '../../services/create/request.js'
+
+export interface UserDataFlags {
+  readonly 'user-data'?: string | undefined
+  readonly 'print-native'?: boolean
+}
+
+/** Reads the file of `--user-data`, or stdin for `-`. Fails with `usage` if it is unreadable or invalid. */
+export function readUserData(flags: UserDataFlags, runtime: Runtime): ResultAsync<UserData | undefined, Failure> {
+  const path = flags['user-data']
+  if (path === undefined) return okAsync(undefined)
+  if (flags['print-native'] === true)
+    return failAsync('usage', '--user-data has no native command', {hint: 'Use --dry-run instead of --print-native'})
+  // The error for a missing file would print the text, with its secrets.
+  if (path.includes('\n'))
+    return failAsync('usage', '--user-data takes a file, not its content', {hint: 'Use a path, or - for stdin'})
+  const [read, source] = path === '-' ? [readStdin(runtime), 'stdin'] : [readTextFile(path), path]
+  return read.andThen((text) => new ResultAsync(parseUserData(text, source)))
+}
+
+/**
+ * Makes a VM start with the user's file. Fails with `usage` if that file would replace a requested login.
+ * @param agentTimeoutMs the value of `--timeout`
+ */
+export function withUserData(
+  request: VmCreateRequest,
+  file: UserData | undefined,
+  agentTimeoutMs: number | undefined,
+): Result<VmCreateRequest, Failure> {
+  if (file === undefined) return ok(request)
+  const {cloudInit, hardware, password, source} = request
+  // An installer reads the file itself, and the system that it installs starts much later.
+  const isUnchanged = file.format === 'other' || source.kind === 'iso' || source.kind === 'empty'
+  if (isUnchanged && (cloudInit.user ?? cloudInit.sshKeys ?? password) !== undefined) {
+    return fail('usage', '--user-data is passed on unchanged, so a user, SSH key or password would have no effect', {
+      hint: 'Set the login in the file. Only cloud-config files and scripts for a template or an image are merged',
+      details: {field: 'user-data'},
+    })
+  }
+
+  const userData: UserData = isUnchanged ? {...file, format: 'other'} : file
+  const installsAgent = !isUnchanged && hasAgent({agent: '1', ...hardware.options})
+  return ok({...request, start: true, firstBoot: {agentTimeoutMs, installsAgent, isTemplate: false, userData}})
+}

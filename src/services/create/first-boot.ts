@@ -1,0 +1,136 @@
+import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {bootDisk, storageOf} from '../../domain/device/disks.js'
+import {cloudInitSlot} from '../../domain/device/slots.js'
+import {fail, type Failure} from '../../domain/failure.js'
+import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
+import type {GuestOptions} from '../../domain/guest-config/options.js'
+import {readOrigin, withOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
+import {attachedSeed, seedFileName} from '../../domain/guest-config/seed-volume.js'
+import {seedImage} from '../../domain/guest-config/seed.js'
+import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
+import {bytesSource} from '../../domain/text/bytes.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {ConfigRepository} from '../../repositories/guest/config.js'
+import {GuestRepository} from '../../repositories/guest/guests.js'
+import type {Pve} from '../../repositories/pve.js'
+import {FileUploadService} from '../file/upload.js'
+import {seedDeleteCommand, SeedImages} from '../guest/seed-images.js'
+import {Inventory} from '../lookup/inventory.js'
+import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
+import type {WaitOptions} from '../operation/wait-options.js'
+import {TaskService} from '../task/tasks.js'
+import {waitForCloudInit, type FirstBoot} from './cloud-init-wait.js'
+import {seedStorage} from './first-boot-checks.js'
+import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+
+type Config = Readonly<Record<string, unknown>>
+
+const LOG_FILE = '/var/log/cloud-init-output.log'
+/** cloud-init runs only once, so `--if-not-exists` cannot repair a failure with these details. */
+const CANNOT_RESUME = {reason: 'first-boot-failed'}
+
+/**
+ * Uploads the seed image of a stopped VM, and puts it in the place of the cloud-init drive. The VM must be fully
+ * configured, because the image contains its settings. Fails like `seedStorage`, or with the failure of a request.
+ */
+export function attachSeed(
+  pve: Pve,
+  vm: GuestOnNode,
+  boot: FirstBoot,
+  options: WaitOptions,
+): ResultAsync<void, Failure> {
+  return safeTry(async function* () {
+    const config: Config = yield* pve.repository(GuestRepository).config(vm)
+    if (stateOf(vm, config) === 'done') return ok()
+    const configs = pve.repository(ConfigRepository)
+    const image = seedImage(boot, {
+      user: yield* configs.dump(vm, 'user'),
+      network: yield* configs.dump(vm, 'network'),
+      meta: yield* configs.dump(vm, 'meta'),
+    })
+    const upload = yield* await pve.service(FileUploadService).plan({
+      content: 'iso',
+      name: seedFileName(vm.vmid, config),
+      source: bytesSource(image),
+      node: vm.node,
+      storage: yield* seedStorage(pve, boot, vm.node, yield* pve.repository(Inventory).resources()),
+      verify: true,
+      overwrite: true,
+      ignoreSpace: true,
+    })
+    const {volume} = yield* upload.apply(options)
+    const slot = attachedSeed(config)?.key ?? cloudInitDrive(config) ?? (yield* cloudInitSlot(config))
+    const agent = boot.installsAgent && !hasAgent(config) ? {agent: '1'} : {}
+    yield* setOptions(pve, vm, {[slot]: `${volume},media=cdrom`, ...agent}, options)
+    // Proxmox VE appends a drive with an ISO image to the boot order.
+    return config['boot'] === undefined ? ok() : setOptions(pve, vm, {boot: String(config['boot'])}, options)
+  })
+}
+
+/**
+ * Waits for cloud-init in a VM that has started with its seed image. Then restores the cloud-init drive and deletes the
+ * image. Fails like `waitForCloudInit`, with `check-failed` if cloud-init reports errors, and with `conflict` if the VM
+ * was started without the image.
+ * @returns a warning if the image stays attached, because the end of the boot cannot be seen
+ */
+export function completeFirstBoot(
+  pve: Pve,
+  vm: GuestOnNode,
+  boot: FirstBoot,
+  options: WaitOptions,
+): ResultAsync<string[], Failure> {
+  return safeTry(async function* () {
+    const guests = pve.repository(GuestRepository)
+    const seeds = pve.service(SeedImages)
+    const config: Config = yield* guests.config(vm)
+    if (stateOf(vm, config) === 'done')
+      return seeds.delete(vm.node, await seeds.find(vm, config), options).map(() => [])
+    const seed = attachedSeed(config)
+    if (seed === undefined)
+      return fail('conflict', 'the VM was started without its user data', {details: CANNOT_RESUME})
+
+    const end = boot.installsAgent ? yield* await waitForCloudInit(pve, vm, boot, options) : 'unknown'
+    const drive = `${storageOf(String(config[bootDisk(config) ?? ''])) ?? 'STORAGE'}:cloudinit`
+    if (end === 'unknown' && boot.isTemplate) {
+      return fail('not-supported', "the image's guest agent forbids commands, so the VM cannot be cleaned", {
+        hint: 'Build it without a boot: omit --user-data, and set hasAgent for the image in your config file',
+      })
+    }
+
+    if (end === 'unknown') {
+      const eject = `homelab proxmox vm config set ${vm.vmid} ${shellWord(`${seed.key}=${drive}`)}`
+      return ok([
+        `the end of the first boot cannot be seen, so the seed image ${seed.volume} stays attached until "vm delete". ` +
+          `To remove it earlier: ${eject} && ${seedDeleteCommand(vm.node, seed.volume)}`,
+      ])
+    }
+
+    // cloud-init forgets its errors at the next boot, so the request that ejects the image also records the outcome.
+    const notes = notesWithState(vm, yield* guests.config(vm), end.length === 0 ? 'done' : 'failed')
+    yield* setOptions(pve, vm, {[seed.key]: drive, ...notes}, options)
+    yield* seeds.delete(vm.node, [seed.volume], options)
+    if (end.length === 0) return ok([])
+    return fail('check-failed', `cloud-init failed: ${end.join('; ')}`, {
+      hint: `See its log: homelab proxmox vm exec ${vm.vmid} -- tail -n 50 ${LOG_FILE}`,
+      details: {...CANNOT_RESUME, cloudInitErrors: end, logFile: LOG_FILE},
+    })
+  })
+}
+
+function stateOf({vmid}: GuestOnNode, {description}: Config): Unfinished['firstBoot'] {
+  return readOrigin(description, vmid)?.unfinished?.firstBoot
+}
+
+function notesWithState({vmid}: GuestOnNode, {description}: Config, firstBoot: 'done' | 'failed'): GuestOptions {
+  const origin = readOrigin(description, vmid)
+  if (origin?.unfinished === undefined) return {}
+  return {description: withOrigin(description, vmid, {...origin, unfinished: {...origin.unfinished, firstBoot}})}
+}
+
+function setOptions(pve: Pve, vm: GuestOnNode, values: GuestOptions, options: WaitOptions): ResultAsync<void, Failure> {
+  const drive = `the cloud-init drive of ${guestLabel(vm)}`
+  const send = () => pve.repository(ConfigRepository).change(vm, `change ${drive}`, values)
+  const wait = (upid: string | undefined) =>
+    upid === undefined ? okAsync() : pve.service(TaskService).waitOk(upid, `change of ${drive}`, options)
+  return retryIfLocked<unknown>(() => retryIfLost(send).andThen(wait)).map(() => undefined)
+}

@@ -42,7 +42,16 @@ for (const pveVersion of RELEASES) {
       expect(built).to.include({target: 'pve3', ok: true, name: 'lab-1', node: 'pve3', template: true})
       expect(built.image).to.deep.equal({name: 'lab-1', url: web.url, checksum: `sha256:${web.sha256}`})
       expect(built.serves).to.deep.equal(['pve3'])
-      expect(built.steps.map(({step}: {step: string}) => step)).to.deep.equal(['download', 'configure', 'template'])
+      expect(built.steps.map(({step}: {step: string}) => step)).to.deep.equal([
+        'download',
+        'resize',
+        'seed',
+        'start',
+        'cloud-init',
+        'clean',
+        'configure',
+        'template',
+      ])
       expect(stderr).to.contain('was read over plain HTTP')
       const made = await config(built.vmid)
       expect(made).to.include({template: true, agent: '1', serial0: 'socket', vga: 'serial0', ostype: 'l26'})
@@ -111,6 +120,12 @@ for (const pveVersion of RELEASES) {
         `download ${web.url} to local:import/${web.file}`,
         'create the VM with a copy of the image as its disk',
         'grow the boot disk to 8 GiB',
+        'upload a cloud-init seed image',
+        'start',
+        'install the guest agent if it is missing',
+        'wait for cloud-init, and delete the seed image',
+        'remove the machine ID and the SSH host keys',
+        'shut down',
         'convert to a template',
         `delete local:import/${web.file}`,
       ])
@@ -121,8 +136,8 @@ for (const pveVersion of RELEASES) {
       )
       const lines = native.stdout.trim().split('\n')
       expect(lines.map((line) => line.split(' ').slice(0, 2).join(' '))).to.deep.equal([
-        ...['# on', 'pvesh create', 'qm create', 'qm set', ''],
-        ...[lines[5]?.split(' ').slice(0, 2).join(' '), 'qm template', 'pvesm free'],
+        ...['# on', 'pvesh create', 'qm create', 'qm disk', '# Not', 'qm set', ''],
+        ...[lines[7]?.split(' ').slice(0, 2).join(' '), 'qm template', 'pvesm free'],
       ])
       expect(lines[1]).to.contain(`--checksum ${web.sha256}`)
       expect(writes()).to.deep.equal([])

@@ -1,11 +1,11 @@
 #!/bin/sh
 # Creates a VM, takes a snapshot, runs a test in it, backs it up and deletes it.
-# You can run it again after a failed or cancelled run. The defaults fit the simulator.
+# You can run it again after a failed or cancelled run.
 set -eu
 
 name=${VM_NAME:-ci-test} # a VM with this name is deleted
 template=${VM_TEMPLATE:-ubuntu-22.04}
-storage=${BACKUP_STORAGE:-nas}
+storage=${BACKUP_STORAGE:-} # chosen automatically if empty
 
 trap 'homelab proxmox vm delete "$name" --if-exists --force --yes' EXIT
 
@@ -16,5 +16,5 @@ homelab proxmox snapshot create "$name" clean --if-not-exists
 # Replace this with your tests. `exec` passes standard input to the guest, and waits for its end.
 homelab proxmox vm exec "$name" -- hostname </dev/null
 
-task=$(homelab proxmox backup run "$name" --storage "$storage" --no-wait)
+task=$(homelab proxmox backup run "$name" ${storage:+--storage "$storage"} --no-wait)
 homelab proxmox task wait "$task"

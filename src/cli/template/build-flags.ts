@@ -1,14 +1,23 @@
 import {defined} from '../../domain/defined.js'
 import {Flags} from '@oclif/core'
-import {ok, type Result} from 'neverthrow'
+import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseChecksum} from '../../domain/file/image.js'
 import {countFlag, diskSizeFlag, memoryFlag, parsedBy, textFlag as text, textsFlag as texts} from '../flags.js'
 
 import type {ContextSettings} from '../../config/configuration.js'
 import type {CloudImage} from '../../domain/template/image-catalogue.js'
-import type {TemplateBuildRequest} from '../../services/template/build.js'
+import {templateLayers, type TemplateBuildRequest} from '../../services/template/build.js'
 import type {FlagValues} from '../list-command.js'
+import type {VmHardware} from '../../domain/create/vm-hardware.js'
+import {numberedNets, parseNetSpec} from '../../domain/device/net-spec.js'
+import type {TemplateBoot} from '../../services/template/boot.js'
+import {cloudInitOptions} from '../create/cloud-init-flags.js'
+import {flagsOf, inGroup, typedOptions} from '../create/options.js'
+import {readUserData} from '../create/user-data-flag.js'
+import {firstNicOf} from '../create/vm.js'
+import type {Runtime} from '../process/runtime.js'
+import {localBuilder} from './builder.js'
 
 /** Flags that decide whether the downloaded file is kept. */
 export const imageFileFlags = {
@@ -23,6 +32,30 @@ export const imageFileFlags = {
       'Keep the downloaded cloud image after building the template. A template build never deletes a cloud image that was already on the storage.',
   }),
 }
+
+const addressOptions = inGroup('NETWORK', {
+  ip: cloudInitOptions.ip,
+  gateway: cloudInitOptions.gateway,
+  ip6: cloudInitOptions.ip6,
+  gateway6: cloudInitOptions.gateway6,
+  dns: cloudInitOptions.dns,
+  search: cloudInitOptions.search,
+})
+
+/** Flags of the boot that installs the guest agent. */
+export const templateBootFlags = {
+  agent: Flags.boolean({
+    allowNo: true,
+    default: true,
+    description: 'Boot the image once to install the QEMU guest agent, unless it has one.',
+  }),
+  bridge: text('Bridge of the network interface.', 'BRIDGE', 'NETWORK'),
+  vlan: text('VLAN tag of the network interface.', 'TAG', 'NETWORK'),
+  net: texts('Define a network interface, e.g. bridge=vmbr0,vlan=20,mtu=1400; repeatable.', 'NET', 'NETWORK'),
+  ...flagsOf(addressOptions),
+}
+
+type BootFlags = FlagValues<typeof templateBootFlags> & {readonly timeout?: number | undefined}
 
 /** `all`, or names of nodes with commas. */
 const nodesFlag = Flags.custom<'all' | readonly string[]>({
@@ -52,47 +85,71 @@ export const templateBuildFlags = {
     "Verify the image against this checksum instead of the publisher's, e.g. sha256:9f86d0….",
     'ALGORITHM:DIGEST',
   ),
-  'disk-size': diskSizeFlag({description: 'Size of the disk, e.g. 10GiB. Default: the size of the image.'}),
+  'disk-size': diskSizeFlag({
+    description: 'Size of the disk, e.g. 20GiB. Default: 10GiB, or the size of a larger image.',
+  }),
   cores: countFlag({description: 'Number of CPU cores. Default: 2.', max: 128}),
   memory: memoryFlag({description: 'Amount of memory, e.g. 4GiB. Default: 2GiB.'}),
-  bridge: text("Bridge for the template's network interface.", 'BRIDGE'),
   pool: text('Add the template to this resource pool.', 'POOL'),
   tag: texts('Add a tag to the template, which its clones inherit; repeatable.', 'TAG'),
-  agent: Flags.boolean({
-    allowNo: true,
-    default: true,
-    description:
-      'Enable the QEMU guest agent. If the cloud image does not include the QEMU guest agent, you must install it yourself, e.g. with cloud-init.',
-  }),
+  'user-data': text('Apply this cloud-config file or script to the template, or - for stdin.', 'FILE'),
+  ...templateBootFlags,
 }
 
-/**
- * Builds the request. Flags override the defaults of the configuration. The default disk size is not used, because it
- * would enlarge the image's disk. Fails with `usage` for an invalid checksum.
- */
+/** Reads the flags of the boot; undefined for `--no-agent`. Fails with `usage` for an invalid network interface. */
+export function readTemplateBoot(flags: BootFlags): Result<TemplateBoot | undefined, Failure> {
+  const cloudInit = typedOptions(addressOptions, flags)
+  return readNics(flags).map((nics) => {
+    const network = {bridge: flags.bridge, cloudInit, hardware: {...nics, options: {}}}
+    return flags.agent ? {network, agentTimeoutMs: flags.timeout} : undefined
+  })
+}
+
+function readNics({net = [], vlan}: BootFlags): Result<Pick<VmHardware, 'firstNic' | 'nets'>, Failure> {
+  return safeTry(function* () {
+    const nets = yield* Result.combine(net.map((spec) => parseNetSpec(spec, 'qemu')))
+    return ok({nets: numberedNets(nets), ...defined({firstNic: yield* firstNicOf({vlan})})})
+  })
+}
+
+/** Builds the request. Flags override the defaults of the configuration. Fails with `usage` for an invalid flag or file. */
 export function readTemplateBuild(
   image: CloudImage,
-  flags: FlagValues<typeof templateBuildFlags>,
+  flags: BootFlags & FlagValues<typeof templateBuildFlags>,
   {defaults, nodes}: Pick<ContextSettings, 'defaults' | 'nodes'>,
-): Result<TemplateBuildRequest, Failure> {
-  const {agent, bridge, cores, memory, pool, storage, tag} = flags
-  const digest = flags.checksum === undefined ? ok(undefined) : parseChecksum(flags.checksum)
-  return digest.map((checksum) => ({
-    image,
-    agent,
-    name: flags.name ?? image.name,
-    keepImage: flags['keep-image'],
-    ...defined({checksum, nodes: flags.nodes, imageStorage: flags['image-storage']}),
-    layers: {
-      requested: {
-        ...defined({bridge, cores, memoryBytes: memory, pool, storage, tags: tag, diskBytes: flags['disk-size']}),
-      },
-      defaults: withoutDisk(defaults),
-      nodeDefaults: Object.fromEntries(Object.entries(nodes).map(([node, own]) => [node, withoutDisk(own)])),
-    },
-  }))
-}
+  runtime: Runtime,
+): ResultAsync<TemplateBuildRequest, Failure> {
+  const {bridge, cores, memory, pool, storage, tag} = flags
+  const requested = defined({
+    bridge,
+    cores,
+    memoryBytes: memory,
+    pool,
+    storage,
+    tags: tag,
+    diskBytes: flags['disk-size'],
+  })
+  return safeTry(async function* () {
+    const checksum = flags.checksum === undefined ? undefined : yield* parseChecksum(flags.checksum)
+    const boot = yield* readTemplateBoot(flags)
+    const userData = yield* readUserData(flags, runtime)
+    if (userData !== undefined && boot === undefined)
+      return fail('usage', '--user-data needs the boot that --no-agent skips', {hint: 'Omit one of the two flags'})
+    if (userData?.format === 'other') {
+      return fail('usage', '--user-data: a template takes only a cloud-config file or a script', {
+        hint: 'Start the file with #cloud-config or #!, or pass it to "vm create"',
+      })
+    }
 
-function withoutDisk({diskBytes: _, ...rest}: ContextSettings['defaults']): ContextSettings['defaults'] {
-  return rest
+    return ok({
+      image,
+      name: flags.name ?? image.name,
+      boot: boot && {...boot, userData},
+      builder: localBuilder(),
+      nics: yield* readNics(flags),
+      keepImage: flags['keep-image'],
+      layers: templateLayers(requested, defaults, nodes),
+      ...defined({checksum, nodes: flags.nodes, imageStorage: flags['image-storage']}),
+    })
+  })
 }

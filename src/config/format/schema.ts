@@ -132,6 +132,10 @@ const image = {
   title: optional(text, 'Display name of the image. Default: the name of the image.'),
   user: optional(text, 'Name of the default user that cloud-init creates in the image.'),
   osType: optional(z.enum(OS_TYPES), 'Proxmox guest OS type. The OS type `l26` means Linux.', 'l26'),
+  hasAgent: optional(
+    z.boolean(),
+    'Whether the image includes the QEMU guest agent. Otherwise a build boots the image to install it.',
+  ),
   cpu: optional(text, 'CPU type of the template, for images that do not run on the default CPU type.'),
   firmware: optional(
     z.enum(['bios', 'uefi']),

@@ -44,7 +44,7 @@ function imageOf(name: string, raw: RawImage): CloudImage {
     url: raw.url,
     checksum: digest.isOk() ? {kind: 'value', checksum: digest.value} : {kind: 'list', url: raw.checksumUrl ?? ''},
     osType: raw.osType ?? 'l26',
-    ...defined({user: raw.user, cpu: raw.cpu, firmware: raw.firmware}),
+    ...defined({user: raw.user, cpu: raw.cpu, firmware: raw.firmware, hasAgent: raw.hasAgent}),
   }
 }
 

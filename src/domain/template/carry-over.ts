@@ -101,6 +101,6 @@ function bootOrder(old: Config, next: Config): string | undefined {
 }
 
 /** Removes the MAC address from `virtio=BC:24:11:00:00:01,bridge=vmbr0`, so that Proxmox VE generates a new one. */
-function withoutMac(net: string): string {
+export function withoutMac(net: string): string {
   return net.replace(/^(\w+)=[\dA-Fa-f]{2}(?::[\dA-Fa-f]{2}){5}/, '$1').replace(/(?:^|,)macaddr=[^,]*/, '')
 }

@@ -3,6 +3,7 @@ import {dictionary} from '../dictionary.js'
 import type {Checksum} from '../file/image.js'
 import {fail, type Failure} from '../failure.js'
 import {closest} from '../text/suggest.js'
+import {defined} from '../defined.js'
 
 /** Where the checksum of an image comes from. */
 export type PublishedChecksum =
@@ -23,6 +24,8 @@ export interface CloudImage {
   /** CPU type, if the image does not support the default one. */
   readonly cpu?: string
   readonly firmware?: 'bios' | 'uefi'
+  /** True if the image includes the guest agent, so that a build need not boot it. */
+  readonly hasAgent?: boolean
 }
 
 interface Source {
@@ -32,6 +35,7 @@ interface Source {
   /** File with the checksums, in the same folder. */
   readonly sums: string
   readonly user: string
+  readonly hasAgent?: boolean
   readonly cpu?: string
 }
 
@@ -86,6 +90,7 @@ function fedora(version: string, compose: string): Source {
     file: `Fedora-Cloud-Base-Generic-${version}-${compose}.x86_64.qcow2`,
     sums: `Fedora-Cloud-${version}-${compose}-x86_64-CHECKSUM`,
     user: 'fedora',
+    hasAgent: true,
   }
 }
 
@@ -97,6 +102,7 @@ function rocky(version: string): Source {
     file,
     sums: `${file}.CHECKSUM`,
     user: 'rocky',
+    hasAgent: true,
   }
 }
 
@@ -107,6 +113,7 @@ function alma(version: string): Source {
     file: `AlmaLinux-${version}-GenericCloud-latest.x86_64.qcow2`,
     sums: 'CHECKSUM',
     user: 'almalinux',
+    hasAgent: true,
   }
 }
 
@@ -134,14 +141,14 @@ function leap(version: string, prefix: string): Source {
 
 /** The built-in images. */
 export function officialImages(): CloudImage[] {
-  return Object.entries(SOURCES).map(([name, {cpu, file, folder, sums, title, user}]) => ({
+  return Object.entries(SOURCES).map(([name, {cpu, file, folder, hasAgent, sums, title, user}]) => ({
     name,
     title,
     url: `${folder}/${file}`,
     checksum: {kind: 'list', url: `${folder}/${sums}`},
     osType: 'l26',
     user,
-    ...(cpu !== undefined && {cpu}),
+    ...defined({cpu, hasAgent}),
   }))
 }
 

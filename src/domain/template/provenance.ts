@@ -1,3 +1,5 @@
+import {defined} from '../defined.js'
+
 /** The image that a template was built from. Stored in the template's notes. */
 export interface Provenance {
   /** Name of the image in the catalogue: `ubuntu-24.04`. */
@@ -11,6 +13,8 @@ export interface Provenance {
   readonly url: string
   /** When a newer template took over the name, ISO 8601 UTC. */
   readonly replacedAt?: string
+  /** Set if the build has applied a file, which a rebuild would not have. */
+  readonly hasUserData?: true | undefined
 }
 
 const MARK = 'homelab-template:'
@@ -22,6 +26,7 @@ const WORDS = {
   replaced: 'replacedAt',
   checksum: 'checksum',
   url: 'url',
+  userdata: 'hasUserData',
 } as const
 
 /** Formats the line for the notes: `homelab-template: image=ubuntu-24.04 vmid=9000 built=… checksum=… url=…`. */
@@ -52,7 +57,8 @@ export function readProvenance(notes: string | undefined): Provenance | undefine
   const replacedAt = words.get('replaced')
   const isWhole = image && builtAt && checksum && url && Number.isInteger(vmid) && !Number.isNaN(Date.parse(builtAt))
   if (!isWhole) return undefined
-  return {image, vmid, builtAt, checksum, url, ...(replacedAt !== undefined && {replacedAt})}
+  const hasUserData = words.has('userdata') || undefined
+  return {image, vmid, builtAt, checksum, url, ...defined({replacedAt, hasUserData})}
 }
 
 /** Replaces the line in the notes, and keeps all other text. */

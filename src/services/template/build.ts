@@ -1,8 +1,8 @@
-import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {Checksum} from '../../domain/file/image.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
-import type {CreationLayers} from '../../domain/create/defaults.js'
-import type {Failure} from '../../domain/failure.js'
+import type {CreationDefaults, CreationLayers} from '../../domain/create/defaults.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {checkGuestName} from '../../domain/guest/name.js'
 import type {CloudImage} from '../../domain/template/image-catalogue.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
@@ -13,20 +13,38 @@ import {previewOf} from '../create/report.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {checksumWarnings, PublishedChecksums} from './checksum.js'
 import {ReleaseGate} from '../access/release.js'
-import {imageOf, type MadeTemplate, type PlacedTemplate, TemplateMaker} from './make.js'
+import {
+  buildSteps,
+  imageOf,
+  type MadeTemplate,
+  type PlacedTemplate,
+  TemplateMaker,
+  type TemplateRequest,
+} from './make.js'
 import {nameTaken, servedBy, buildTargets, type BuildTarget} from './targets.js'
 import {Service} from '../service.js'
+import type {VmHardware} from '../../domain/create/vm-hardware.js'
+import {defined} from '../../domain/defined.js'
+import {staticAddresses} from '../../domain/guest-config/cloud-init.js'
+import {guestLabel, type Guest} from '../../domain/guest.js'
+import {GIB} from '../../domain/units.js'
+import {TakenCheck} from '../create/taken.js'
+import {unfinishedBuilds, type UnfinishedBuild} from './unfinished-builds.js'
 
-export interface TemplateBuildRequest {
+/** Cloud images have 2 to 3.5 GiB, which the first package upgrade can fill. */
+export const TEMPLATE_DISK_BYTES = 10 * GIB
+
+export interface TemplateBuildRequest extends Pick<TemplateRequest, 'boot' | 'builder' | 'node'> {
   readonly image: CloudImage
   /** Expected checksum, instead of the published one. */
   readonly checksum?: Checksum
   readonly name: string
-  /** Undefined: one template on the best node. */
+  /** Undefined: the only template with this name, on `node` or else on the best node. */
   readonly nodes?: 'all' | readonly string[]
   readonly imageStorage?: string
   readonly layers: CreationLayers
-  readonly agent: boolean
+  /** The NICs that the template keeps. */
+  readonly nics?: Pick<VmHardware, 'firstNic' | 'nets'>
   /** Leave the downloaded file on its storage. */
   readonly keepImage: boolean
 }
@@ -49,7 +67,7 @@ export interface TemplatePreview extends Pick<BuiltTemplate, 'image' | 'name' | 
 
 /** A planned template, and the nodes that can use its disks. */
 type ServingTemplate = PlacedTemplate & {readonly serves: readonly string[]}
-type TemplatePlan = Plan<TemplatePreview, BuiltTemplate>
+export type TemplatePlan = Plan<TemplatePreview, BuiltTemplate>
 
 /**
  * Fails with `not-supported` if the server is older than 8.4 and cannot build templates from images. Passes on the
@@ -71,27 +89,28 @@ export class TemplateBuildService extends Service {
 
   /** Returns one plan per template. Fails if any of the templates cannot be built. */
   plan(request: TemplateBuildRequest, signal?: AbortSignal): ResultAsync<TemplatePlan[], Failure> {
-    const {checksum, image, name, nodes} = request
-    return checkGuestName(name)
-      .asyncAndThen(() => requireImport(this.releases))
-      .andThen(() => this.cluster.current({}))
-      .andThen((resources) => {
-        const targets: Result<BuildTarget[] | undefined, Failure> =
-          nodes === undefined ? ok(undefined) : buildTargets({...request, nodes}, resources)
-        return targets
-          .andThen((found) => nameTaken(name, found, resources.guests).map(() => found))
-          .asyncAndThen((found) =>
-            (checksum === undefined ? new ResultAsync(this.checksums.of(image, signal)) : okAsync(checksum)).andThen(
-              (digest) => new ResultAsync(this.placeAll(request, digest, found, resources)),
-            ),
-          )
-      })
-      .map((placed) => placed.map((template) => this.planOf(template, request)))
+    const {boot, builder, image, name, nodes} = request
+    const {checksums, cluster, pve, releases} = this
+    const placeAll = this.placeAll.bind(this)
+    const placed = safeTry(async function* () {
+      yield* checkGuestName(name)
+      yield* requireImport(releases)
+      const resources = yield* cluster.current({})
+      const targets = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
+      const builds = await unfinishedBuilds(pve, name, builder, resources.guests)
+      yield* checkNoActiveBuild(builds, targets)
+      const guests = resources.guests.filter((guest) => !builds.some(({vm}) => vm === guest))
+      yield* nameTaken(name, targets, guests)
+      yield* await pve.service(TakenCheck).addresses(staticAddresses(boot?.network.cloudInit ?? {}), resources)
+      const checksum = request.checksum ?? (yield* await checksums.of(image, signal))
+      return placeAll(request, checksum, targets, resources)
+    })
+    return placed.map((templates) => templates.map((template) => this.planOf(template, request)))
   }
 
   private planOf({serves, ...template}: ServingTemplate, {checksum, keepImage}: TemplateBuildRequest): TemplatePlan {
     const {order, storage, vm} = template
-    const {node, parameters, placement, steps, vmid} = previewOf(vm)
+    const {node, parameters, placement, vmid} = previewOf(vm)
     const warnings = [...(checksum === undefined ? checksumWarnings(order.image) : []), ...vm.warnings]
     const image = imageOf(order)
     const builtAt = new Date(this.clock.now()).toISOString()
@@ -109,22 +128,25 @@ export class TemplateBuildService extends Service {
         image,
         placement,
         parameters,
-        steps: [...steps, 'convert to a template', ...deleted.map((volume) => `delete ${volume}`)],
+        steps: [...buildSteps(template), ...deleted.map((volume) => `delete ${volume}`)],
         ...(warnings.length > 0 && {warnings}),
       },
       warnings,
       commands: [
         ...vm.native(vmid),
+        ...(vm.request.firstBoot === undefined
+          ? []
+          : [{node, command: '# Not shown: the boot that installs the guest agent'}]),
         {node, command: guestCommand('qemu', 'set', [vmid], {description})},
         {node, command: guestCommand('qemu', 'template', [vmid])},
         ...deleted.map((volume) => ({node, command: `pvesm free ${shellWord(volume)}`})),
       ],
-      apply: (options) => new ResultAsync(this.maker.make(template, options)).map((made) => ({...made, serves})),
+      apply: (options) => this.maker.make(template, options).map((made) => ({...made, serves})),
     })
   }
 
   private async placeAll(
-    {agent, image, imageStorage, layers, name}: TemplateBuildRequest,
+    {boot, builder, image, imageStorage, layers, name, nics, node}: TemplateBuildRequest,
     checksum: Checksum,
     spots: readonly BuildTarget[] | undefined,
     resources: ClusterResources,
@@ -134,13 +156,17 @@ export class TemplateBuildService extends Service {
       image,
       checksum,
       layers,
-      hardware: {options: {agent: agent ? '1' : '0'}},
+      boot,
+      builder,
+      minDiskBytes: TEMPLATE_DISK_BYTES,
+      hardware: {...nics, options: {agent: boot === undefined ? '0' : '1'}},
       notes: notesOf(image),
-      ...(imageStorage !== undefined && {imageStorage}),
+      ...defined({imageStorage, node}),
     }
     const templates: ServingTemplate[] = []
     for (const spot of spots ?? [undefined]) {
-      const placed = await this.maker.prepare({...order, ...(spot !== undefined && {node: spot.node})})
+      const place = spot && {node: spot.node, conflicts: (other: Guest) => spot.serves.includes(other.node)}
+      const placed = await this.maker.prepare({...order, ...place})
       if (placed.isErr()) return err(placed.error)
       const {storage, vm} = placed.value
       templates.push({...placed.value, serves: spot?.serves ?? servedBy(vm.node, storage, resources)})
@@ -148,6 +174,33 @@ export class TemplateBuildService extends Service {
 
     return ok(templates)
   }
+}
+
+/** The settings of a template. The default disk size is for guests, and a template's disk cannot shrink in its clones. */
+export function templateLayers(
+  requested: CreationDefaults,
+  defaults: CreationDefaults,
+  nodeDefaults: CreationLayers['nodeDefaults'],
+): CreationLayers {
+  const withoutDisk = ({diskBytes: _, ...rest}: CreationDefaults) => rest
+  return {
+    requested,
+    defaults: withoutDisk(defaults),
+    nodeDefaults: Object.fromEntries(Object.entries(nodeDefaults).map(([node, own]) => [node, withoutDisk(own)])),
+  }
+}
+
+function checkNoActiveBuild(
+  builds: readonly UnfinishedBuild[],
+  targets: readonly BuildTarget[] | undefined,
+): Result<void, Failure> {
+  const isTarget = (node: string) => targets?.some(({serves}) => serves.includes(node)) ?? true
+  const active = builds.find(({isAbandoned, vm}) => !isAbandoned && isTarget(vm.node))?.vm
+  if (active === undefined) return ok()
+  return fail('already-exists', `another command is building ${guestLabel(active)} on ${active.node}`, {
+    hint: `Wait for it. If it no longer runs: homelab proxmox vm delete ${active.vmid} --force`,
+    details: {vmid: active.vmid, node: active.node},
+  })
 }
 
 function notesOf({title, user}: CloudImage): string {

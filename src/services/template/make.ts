@@ -1,10 +1,10 @@
-import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {bootDisk, storageOf} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseImage, type Checksum} from '../../domain/file/image.js'
 import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
-import {guestLabel} from '../../domain/guest.js'
+import {guestLabel, type Guest} from '../../domain/guest.js'
 import {readProvenance, withProvenance} from '../../domain/template/provenance.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {fileFrom, VolumeFileService} from '../file/files.js'
@@ -15,7 +15,7 @@ import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {CloudImage} from '../../domain/template/image-catalogue.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
-import {GuestFinishService, type FinishStep, type FreshGuest} from '../create/finish.js'
+import {GuestFinishService, type Finish, type FinishStep, type FreshGuest} from '../create/finish.js'
 import {Service} from '../service.js'
 import type {PlacementReport} from '../create/placement.js'
 import type {NumberedGuest} from '../create/kind.js'
@@ -24,8 +24,19 @@ import type {ApplyOptions} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {TemplateService} from './convert.js'
 import {VMS} from '../create/vm.js'
+import {readOrigin, withOrigin} from '../../domain/guest-config/origin.js'
+import {bootNetworkOptions, withNetworkOf} from '../../domain/template/boot-network.js'
+import {carriedOver} from '../../domain/template/carry-over.js'
+import type {Pve} from '../../repositories/pve.js'
+import {NameClaim} from '../create/name-claim.js'
+import {previewOf} from '../create/report.js'
+import {firstBootOf, resetIdentity, type TemplateBoot} from './boot.js'
+import {removeAbandonedBuilds, type Builder} from './unfinished-builds.js'
 
 type Config = Readonly<Record<string, unknown>>
+
+/** After its deadline, a build may still need this long to remove its VM. */
+const LEASE_MARGIN_MS = 5 * 60_000
 
 /** A request to build a template from an image. */
 export interface TemplateRequest {
@@ -39,8 +50,15 @@ export interface TemplateRequest {
   readonly hardware: Partial<VmHardware>
   /** Notes of the template, without the line about its source. */
   readonly notes: string
-  /** Returns further options to set, calculated from the new VM's configuration. */
-  readonly carry?: (config: Config) => GuestOptions
+  /** Configuration of the template to replace, whose settings are carried over. */
+  readonly previous?: Config
+  /** See `VmCreateRequest`. */
+  readonly minDiskBytes?: number
+  /** Undefined if the image must not be booted. */
+  readonly boot?: TemplateBoot | undefined
+  readonly builder: Builder
+  /** Returns false for a guest that may have the same name. Default: none may. */
+  readonly conflicts?: (other: Guest) => boolean
 }
 
 /** A template with a chosen node. Nothing has been changed yet. */
@@ -49,6 +67,8 @@ export interface PlacedTemplate {
   readonly vm: NumberedGuest
   /** Storage of the template's disk. */
   readonly storage: string
+  /** Network options that the VM has only while it is booted. */
+  readonly bootOptions: GuestOptions
 }
 
 /** The image that a template was built from. */
@@ -76,10 +96,12 @@ export interface MadeTemplate {
   readonly warnings?: readonly string[]
 }
 
-/** Builds templates from images: download, VM, cloud-init, conversion. If a step fails, everything is removed again. */
+/** Builds templates from images: download, VM, first boot, conversion. If a step fails, everything is removed again. */
 export class TemplateMaker extends Service {
-  /** Templates whose images may have been downloaded. */
-  readonly #begun: PlacedTemplate[] = []
+  /** VMs whose images were downloaded for a build. */
+  readonly #downloaded: NumberedGuest[] = []
+  /** Builds take turns if they would boot with the same static address. */
+  #turn: Promise<unknown> = Promise.resolve()
   private readonly finisher = this.pve.service(GuestFinishService)
   private readonly templates = this.pve.service(TemplateService)
   private readonly storages = this.pve.repository(NodeStorageRepository)
@@ -87,7 +109,8 @@ export class TemplateMaker extends Service {
 
   /** Validates a template build and chooses its node, with GET requests only. */
   prepare(order: TemplateRequest): ResultAsync<PlacedTemplate, Failure> {
-    const {checksum, hardware, image, imageStorage, layers, name, node} = order
+    const {boot, checksum, hardware, image, imageStorage, layers, minDiskBytes, name, node, previous} = order
+    const firstBoot = firstBootOf(image, boot)
     const {cpu, firmware, osType, user} = image
     return parseImage(image.url, checksum)
       .asyncAndThen((ref) =>
@@ -96,7 +119,7 @@ export class TemplateMaker extends Service {
             request: {
               name,
               layers,
-              ...defined({node}),
+              ...defined({node, minDiskBytes}),
               source: {kind: 'image', image: ref, ...defined({imageStorage})},
               hardware: {
                 disks: [],
@@ -107,9 +130,10 @@ export class TemplateMaker extends Service {
               },
               // This also adds the cloud-init drive.
               cloudInit: {...defined({user}), ip: ['dhcp']},
-              start: false,
+              start: firstBoot !== undefined,
+              firstBoot,
               waitFor: [],
-              removeOnFailure: false,
+              removeOnFailure: true,
               becomesTemplate: true,
               overcommit: true,
               rootLogin: false,
@@ -117,51 +141,79 @@ export class TemplateMaker extends Service {
           },
         ]),
       )
-      .map(([plan]) => {
+      .andThen(([plan]) => {
         const {guest: vm} = plan as GuestCreatePlan
-        const disk = bootDisk(vm.parameters) ?? ''
-        return {order, vm, storage: storageOf(String(vm.parameters[disk])) ?? ''}
+        const storage = storageOf(String(vm.parameters[bootDisk(vm.parameters) ?? ''])) ?? ''
+        const network = boot === undefined ? ok({}) : bootNetworkOptions(boot.network, vm.parameters, previous)
+        return network.map((bootOptions) => ({order, vm, storage, bootOptions}))
       })
   }
 
-  /** Builds the template, and checks the result. If a step fails, everything that was created before is removed. */
-  async make(placed: PlacedTemplate, options: ApplyOptions): Promise<Result<MadeTemplate, Failure>> {
+  /**
+   * Builds the template, and checks the result. If a step fails, everything that was created before is removed. Fails
+   * with `already-exists` if another client builds the same template at the same time.
+   */
+  make(placed: PlacedTemplate, options: ApplyOptions): ResultAsync<MadeTemplate, Failure> {
+    const hasStaticAddress = Object.values(placed.bootOptions).some((value) => /\bip6?=[^,]*\//.test(String(value)))
+    const build = () => this.build(placed, options)
+    return hasStaticAddress ? this.inTurn(build) : build()
+  }
+
+  private inTurn(build: () => ResultAsync<MadeTemplate, Failure>): ResultAsync<MadeTemplate, Failure> {
+    const built = this.#turn.then(build)
+    this.#turn = built
+    return new ResultAsync(built)
+  }
+
+  private build(placed: PlacedTemplate, options: ApplyOptions): ResultAsync<MadeTemplate, Failure> {
     const {order, storage, vm} = placed
-    this.#begun.push(placed)
-    const made = await cloneOrCreate(this.pve, vm, options).andThen((pending) =>
-      waitForTask(this.pve, pending, options),
-    )
-    if (made.isErr()) return err(made.error)
-    const {downloads, fresh, task} = made.value
-    const {node, vmid} = fresh
-    const facts = {vmid, name: order.name, type: 'qemu' as const, node}
-    const builtAt = new Date(this.clock.now()).toISOString()
-    const image = imageOf(order)
-    const description = withProvenance(order.notes, {...image, image: image.name, vmid, builtAt})
-    const finished = await this.finisher.finish(
-      fresh,
-      {
-        ...vm.setup,
-        start: false,
-        removeOnFailure: true,
-        configure: (config) => ok({...order.carry?.(config), description}),
-        last: {step: 'template', run: (there, patient) => this.convert(there, storage, patient)},
-      },
-      options,
-    )
-    return finished.map(({steps, warnings: later}) => {
-      const warnings = [...vm.warnings, ...later]
-      return {
-        ...facts,
+    const {builder, conflicts = () => true, name} = order
+    const {clock, finisher, pve} = this
+    const downloaded = this.#downloaded
+    const convert = (guest: FreshGuest, waitOptions: WaitOptions) => this.convert(guest, storage, waitOptions)
+    return safeTry(async function* () {
+      const removeAbandoned = () => removeAbandonedBuilds(pve, {builder, conflicts, name}, options)
+      const abandoned = yield* removeAbandoned()
+      const ownsImage =
+        (vm.source.kind === 'image' && vm.source.downloaded === true) || abandoned.some((lease) => lease.ownsImage)
+      if (ownsImage) downloaded.push(vm)
+      const expiresMs = Math.round(pve.serverClock.now() + options.deadline - clock.now() + LEASE_MARGIN_MS)
+      const marker = {template: [], devices: [], build: {builder: builder.id, expiresMs, ownsImage}}
+      const pending = yield* cloneOrCreate(pve, {...vm, marker}, options)
+      const {downloads, fresh, task} = yield* waitForTask(pve, pending, options)
+      // A VM gets its name when its creation task ends, so a killed build may have appeared only now.
+      await removeAbandoned().orTee(({message}) => options.onWarning?.(message))
+      const claimed = await pve.service(NameClaim).settle(fresh, options, {conflicts})
+      if (claimed.isErr()) return err({...claimed.error, hint: 'See: homelab proxmox template list'})
+
+      const builtAt = new Date(clock.now()).toISOString()
+      const last: Partial<Finish> = {
+        configure: (config) => ok(finalOptions(placed, {builtAt, vmid: fresh.vmid}, config)),
+        last: {step: 'template', run: convert},
+        isMarked: true,
+      }
+      const steps = [...downloads]
+      const warnings = [...vm.warnings]
+      for (const stage of [vm.setup, ...bootStages(pve, placed), last]) {
+        const finished = yield* finisher.finish(fresh, {start: false, removeOnFailure: true, ...stage}, options)
+        steps.push(...finished.steps)
+        warnings.push(...finished.warnings)
+      }
+
+      return ok<MadeTemplate>({
+        vmid: fresh.vmid,
+        name,
+        type: 'qemu',
+        node: fresh.node,
         template: true,
         storage,
-        image,
+        image: imageOf(order),
         builtAt,
         placement: vm.placement,
         task,
-        steps: [...downloads, ...steps],
+        steps,
         ...(warnings.length > 0 && {warnings}),
-      }
+      })
     })
   }
 
@@ -169,9 +221,8 @@ export class TemplateMaker extends Service {
   async deleteImages(options: WaitOptions): Promise<string[]> {
     const {files, storages} = this
     const warnings: string[] = []
-    for (const {vm} of this.#begun.splice(0)) {
-      const {node, source} = vm
-      if (source.kind !== 'image' || source.downloaded !== true || options.signal?.aborted === true) continue
+    for (const {node, source} of this.#downloaded.splice(0)) {
+      if (source.kind !== 'image' || options.signal?.aborted === true) continue
       const storage = storageOf(source.volume) ?? ''
       const deleted = await storages.volumes(node, storage, {content: 'import'}).andThen((volumes) => {
         const file = volumes.find(({volume}) => volume === source.volume)
@@ -224,6 +275,37 @@ export class TemplateMaker extends Service {
           details: {vmid: vm.vmid, node: vm.node, wrong},
         })
   }
+}
+
+/** Describes the steps of a build, up to the conversion. */
+export function buildSteps({vm}: PlacedTemplate): string[] {
+  const cleaning =
+    vm.request.firstBoot === undefined ? [] : ['remove the machine ID and the SSH host keys', 'shut down']
+  return [...previewOf(vm).steps, ...cleaning, 'convert to a template']
+}
+
+function bootStages(pve: Pve, {bootOptions, vm}: PlacedTemplate): Partial<Finish>[] {
+  const {firstBoot} = vm.request
+  if (firstBoot === undefined) return []
+  return [
+    {configure: () => ok(bootOptions), firstBoot, start: true},
+    {last: {step: 'clean', run: async (guest, options) => resetIdentity(pve, guest, options)}},
+  ]
+}
+
+/** The options that take back the network of the boot, and give the VM the settings and notes of the template. */
+function finalOptions(
+  {order, vm}: PlacedTemplate,
+  {builtAt, vmid}: Pick<MadeTemplate, 'builtAt' | 'vmid'>,
+  config: Config,
+): GuestOptions {
+  const image = imageOf(order)
+  const hasUserData = order.boot?.userData && true
+  const notes = withProvenance(order.notes, {...image, image: image.name, vmid, builtAt, hasUserData})
+  // The marker stays until the conversion has succeeded.
+  const origin = readOrigin(config['description'], vmid)
+  const description = origin === undefined ? notes : withOrigin(notes, vmid, origin)
+  return {...carriedOver(order.previous ?? withNetworkOf(vm.parameters, config), config), description}
 }
 
 export function imageOf({checksum, image}: Pick<TemplateRequest, 'checksum' | 'image'>): TemplateImage {

@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {bootDisk, readDisk, storageOf} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
-import {carriedOver, checkRebuildable} from '../../domain/template/carry-over.js'
+import {checkRebuildable} from '../../domain/template/carry-over.js'
 import {imageNamed, type CloudImage} from '../../domain/template/image-catalogue.js'
 import {readProvenance, type Provenance} from '../../domain/template/provenance.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
@@ -11,7 +11,15 @@ import {fanOut} from '../operation/fan-out.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {requireImport} from './build.js'
 import {checksumWarnings, PublishedChecksums} from './checksum.js'
-import {checksumText, imageOf, TemplateMaker, type PlacedTemplate, type MadeTemplate} from './make.js'
+import {
+  buildSteps,
+  checksumText,
+  imageOf,
+  TemplateMaker,
+  type TemplateRequest,
+  type PlacedTemplate,
+  type MadeTemplate,
+} from './make.js'
 
 import type {CreationDefaults} from '../../domain/create/defaults.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
@@ -19,14 +27,15 @@ import type {Checksum} from '../../domain/file/image.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {ReleaseGate} from '../access/release.js'
 import type {FinishStep} from '../create/finish.js'
-import {previewOf} from '../create/report.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {TemplateReplacement, type PreviousTemplate} from './replace.js'
 import {Service} from '../service.js'
+import {hasAgent} from '../../domain/restore-test/boot-watch.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 
 type Config = Readonly<Record<string, unknown>>
 
-export interface TemplateRefreshRequest {
+export interface TemplateRefreshRequest extends Pick<TemplateRequest, 'boot' | 'builder'> {
   /** Names or VMIDs of templates; if empty, all that `template build` has created. */
   readonly names: readonly string[]
   /** Also rebuild templates that are at least this old. */
@@ -128,8 +137,7 @@ export class TemplateRefreshService extends Service {
         return this.maker.prepare(this.orderOf(judged, request)).map((placed) => {
           const old = `VM ${judged.guest.vmid}`
           const steps = [
-            ...previewOf(placed.vm).steps,
-            'convert to a template',
+            ...buildSteps(placed),
             `rename to ${judged.guest.name}`,
             request.keepOld ? `rename ${old}` : `delete ${old}, or rename it if linked clones need it`,
           ]
@@ -174,7 +182,10 @@ export class TemplateRefreshService extends Service {
     })
   }
 
-  private orderOf({checksum, config, guest, image}: Judged, {imageStorage}: TemplateRefreshRequest) {
+  private orderOf(
+    {checksum, config, guest, image}: Judged,
+    {boot, builder, imageStorage}: TemplateRefreshRequest,
+  ): TemplateRequest {
     return {
       image,
       checksum,
@@ -183,7 +194,10 @@ export class TemplateRefreshService extends Service {
       layers: {requested: creationLike(guest, config), nodeDefaults: {}, defaults: {}},
       hardware: hardwareLike(config),
       notes: String(config['description'] ?? ''),
-      carry: (fresh: Config) => carriedOver(config, fresh),
+      previous: config,
+      boot: hasAgent(config) ? boot : undefined,
+      builder,
+      conflicts: (other) => other.node === guest.node && !other.template,
       ...defined({imageStorage}),
     }
   }
@@ -210,6 +224,17 @@ export class TemplateRefreshService extends Service {
         hint: 'To see running tasks: homelab proxmox task list',
         details: {vmid: guest.vmid, node: guest.node},
       })
+    }
+
+    if (provenance.hasUserData === true) {
+      return fail(
+        'refused',
+        `${guestLabel(guest)} cannot be rebuilt: it was built with --user-data, which is not stored`,
+        {
+          hint: `Build a new template: homelab proxmox template build ${shellWord(provenance.image)} --name NAME --user-data FILE`,
+          details: {reason: 'has-user-data', vmid: guest.vmid, node: guest.node},
+        },
+      )
     }
 
     return checkRebuildable(config)
@@ -285,7 +310,6 @@ function hardwareLike(config: Config): Partial<VmHardware> {
     firmware: config['bios'] === 'ovmf' ? 'uefi' : 'bios',
     ...(efi !== undefined && config['bios'] === 'ovmf' && {secureBoot: efi.get('pre-enrolled-keys') === '1'}),
     tpm: config['tpmstate0'] !== undefined,
-    ...(config['net0'] === undefined && {netless: true}),
   }
 }
 

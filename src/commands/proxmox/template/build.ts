@@ -7,10 +7,13 @@ import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {imageNamed} from '../../../domain/template/image-catalogue.js'
 import {TemplateBuildService} from '../../../services/template/build.js'
 import {runChanges, plannedTogether} from '../../../cli/change.js'
+import {offerContent} from '../../../cli/storage/offer-content.js'
 
 export default class TemplateBuild extends TemplateMakingCommand {
   static override summary = 'Build a VM template from an official cloud image.'
-  static override description = `The node downloads the cloud image and verifies the publisher's checksum. The command creates a VM from the downloaded cloud image and converts the VM to a template. A template built from a cloud image has a cloud-init drive, a serial console and the guest agent option enabled. A failed template build is cleaned up automatically.
+  static override description = `The node downloads the cloud image and verifies the publisher's checksum. If the image lacks the QEMU guest agent, it is booted once to install it, and its machine ID and SSH host keys are removed again. A failed build leaves nothing behind.
+
+That boot needs a network with access to the package mirror. The template keeps --bridge, --vlan and --net, but always uses DHCP: --ip, --gateway and --dns apply only to the boot. The agent has ten minutes to answer, unless you set --timeout.
 
 Use "template catalogue" to list the available images. Use "template refresh" to rebuild the template when a new image is released.
 
@@ -25,7 +28,11 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> ubuntu-24.04',
-    '<%= config.bin %> <%= command.id %> debian-13 --name debian --storage local-lvm --disk-size 10GiB',
+    '<%= config.bin %> <%= command.id %> debian-13 --name debian --storage local-lvm --disk-size 20GiB',
+    {
+      description: 'Build in a VLAN without DHCP',
+      command: '<%= config.bin %> <%= command.id %> debian-13 --vlan 20 --ip 192.0.2.99/24 --gateway 192.0.2.1',
+    },
     {
       description: 'Build the template on every node',
       command: '<%= config.bin %> <%= command.id %> ubuntu-24.04 --nodes all',
@@ -53,7 +60,8 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
   async run(): Promise<object> {
     const {args, flags} = await this.parse(TemplateBuild)
     const image = this.unwrap(imageNamed(await this.unwrap(knownImages(this.environment)), args.image))
-    const request = this.unwrap(readTemplateBuild(image, flags, await this.settings()))
+    const request = await this.unwrap(readTemplateBuild(image, flags, await this.settings(), this.runtime))
+    await offerContent(this, 'import', flags, request.imageStorage)
     const plans = await this.unwrap((await this.use(TemplateBuildService)).plan(request, this.signal))
     if (!flags['dry-run'] && !flags['print-native']) {
       for (const {preview} of plans) for (const line of targetLines(preview)) this.note(line)

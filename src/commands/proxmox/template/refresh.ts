@@ -1,12 +1,13 @@
 import {Args, Flags} from '@oclif/core'
 import {alwaysWaitFlags, dryRunFlag, durationFlag, parallelFlags, warningsFlag} from '../../../cli/flags.js'
-import {imageFileFlags} from '../../../cli/template/build-flags.js'
+import {imageFileFlags, readTemplateBoot, templateBootFlags} from '../../../cli/template/build-flags.js'
 import {knownImages} from '../../../cli/template/known-images.js'
 import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {refreshedText, refreshPreviewText} from '../../../cli/template/refreshed-text.js'
 import {defined} from '../../../domain/defined.js'
 import {TemplateRefreshService} from '../../../services/template/refresh.js'
 import {runChanges} from '../../../cli/change.js'
+import {localBuilder} from '../../../cli/template/builder.js'
 
 export default class TemplateRefresh extends TemplateMakingCommand {
   static override summary = 'Rebuild VM templates from the latest cloud images.'
@@ -14,7 +15,9 @@ export default class TemplateRefresh extends TemplateMakingCommand {
 
 A rebuilt template gets a new VMID. The name, node, storage, hardware, network, cloud-init settings, tags and notes are carried over from the old template. After a rebuild, the old template is deleted, or renamed if linked clones still depend on it. If rebuilding a template fails, the old template stays unchanged.
 
-A template cannot be rebuilt if it has extra disks or a cloud-init password, or if it was cloned from another template.`
+To install the guest agent, the new image is booted once in the template's network, with DHCP. The network flags apply only to that boot.
+
+A template cannot be rebuilt if it has extra disks or a cloud-init password, or if it was built with --user-data or cloned from another template.`
 
   static override strict = false
 
@@ -45,6 +48,7 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
       description: 'After a rebuild, keep the old template and add its build date to its name.',
     }),
     ...imageFileFlags,
+    ...templateBootFlags,
     ...alwaysWaitFlags,
     ...dryRunFlag,
     ...parallelFlags,
@@ -57,6 +61,8 @@ A template cannot be rebuilt if it has extra disks or a cloud-init password, or 
     const request = {
       names,
       catalogue: await this.unwrap(knownImages(this.environment)),
+      boot: this.unwrap(readTemplateBoot(flags)),
+      builder: localBuilder(),
       keepOld: flags['keep-old'],
       ...defined({olderThanMs: flags['older-than'], imageStorage: flags['image-storage']}),
     }

@@ -8,6 +8,8 @@ export default class VmCreate extends GuestCreateCommand {
   static override summary = 'Create a VM from a template, an ISO image or a cloud image.'
   static override description = `Choose one source for the VM: a TEMPLATE to clone, --iso for an installer, --image for a cloud image, or --empty for a blank disk. By default, the VM gets a free VMID and is placed on the node with the most free memory.
 
+If no template has the name, but "template catalogue" has an image with that name, the template is built first.
+
 A clone keeps the template's settings unless you override them. When you clone a template, --disk adds disks to those of the template. The first --net changes net0, the second changes or adds net1, and so on.
 
 A cloud-init VM without network settings uses DHCP. Without a key or password, it gets your default SSH public key.
@@ -44,6 +46,10 @@ The settings of a new guest come from these sources, highest priority first: fla
       description: 'Create three VMs from a machine class, spread across the nodes',
       command: '<%= config.bin %> <%= command.id %> worker --class worker --count 3 --start',
     },
+    {
+      description: 'Set up the VM with a cloud-config file, and wait until it is done',
+      command: '<%= config.bin %> <%= command.id %> runner debian-12 --user-data runner.yaml',
+    },
     '<%= config.bin %> <%= command.id %> -f web.yaml --memory 8GiB',
     '<%= config.bin %> <%= command.id %> pc --os-type win11 --iso local:iso/windows-11.iso --cores 4 --memory 8GiB',
     {
@@ -65,6 +71,18 @@ The settings of a new guest come from these sources, highest priority first: fla
   async run(): Promise<object> {
     const {args, flags} = await this.parse(VmCreate)
     const request = await this.unwrap(readVmCreate(args, flags, await this.settings(), this.input))
-    return this.create(VMS, request, flags)
+    for (const {source} of request.orders.map((order) => order.request)) {
+      if (source.kind !== 'image' || source.image.kind !== 'url') continue
+      const {offerContent} = await import('../../../cli/storage/offer-content.js')
+      await offerContent(this, 'import', flags, source.imageStorage)
+    }
+
+    const built = new Set<string>()
+    return this.create(VMS, request, flags, {
+      provideSource: async (notFound, batches) => {
+        const {buildMissingTemplate} = await import('../../../cli/template/on-demand.js')
+        return buildMissingTemplate(this, {batches, built, environment: this.environment, notFound}, flags)
+      },
+    })
   }
 }

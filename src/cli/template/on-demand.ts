@@ -1,0 +1,81 @@
+import {safeTry} from 'neverthrow'
+import type {AppEnvironment} from '../../config/locations.js'
+import type {Failure} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+import {VmidPicker} from '../../services/create/free-vmid.js'
+import type {GuestBatch, VmCreateRequest} from '../../services/create/request.js'
+import {TemplateMaker} from '../../services/template/make.js'
+import {confirmMissing, planMissingTemplate, waitForOtherBuild} from '../../services/template/on-demand.js'
+import type {BaseCommand} from '../base-command.js'
+import {runChange, type ChangeFlags} from '../change.js'
+import {offerContent} from '../storage/offer-content.js'
+import {localBuilder} from './builder.js'
+import {builtText, templatePreviewText} from './built-text.js'
+import {knownImages} from './known-images.js'
+
+interface FailedCreation {
+  readonly notFound: Failure
+  readonly batches: readonly GuestBatch<VmCreateRequest>[]
+  /** The templates that this command has already built. None is built twice. */
+  readonly built: Set<string>
+  readonly environment: AppEnvironment
+}
+
+/**
+ * Builds the template that `vm create` did not find, if the catalogue has an image with exactly that name. Otherwise
+ * ends the command with `notFound`.
+ * @returns the result of the command if it only shows the build; undefined when the template exists
+ */
+export async function buildMissingTemplate(
+  command: BaseCommand,
+  {batches, built, environment, notFound}: FailedCreation,
+  flags: ChangeFlags & {readonly download: boolean},
+): Promise<object | undefined> {
+  const name = String(notFound.details?.['template'])
+  const image = (await command.unwrap(knownImages(environment))).find((known) => known.name === name)
+  const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
+  if (image === undefined || batch === undefined || built.has(name)) return command.fail(notFound)
+  built.add(name)
+  const pve = await command.pve()
+  const missing = {image, batch, builder: localBuilder(), agentTimeoutMs: flags.timeout}
+  await command.unwrap(confirmMissing(pve, missing, notFound))
+  if (!flags.download || flags.wait === false)
+    command.fail({...notFound, hint: `Build it first: homelab proxmox template build ${shellWord(name)}`})
+
+  const plan = async () => {
+    await offerContent(command, 'import', flags)
+    pve.service(VmidPicker).reserve(batches.flatMap(requestedVmids))
+    return planMissingTemplate(pve, missing, command.signal)
+  }
+  if (flags['dry-run'] === true || flags['print-native'] === true) {
+    command.note(`template "${name}" not found, so it would be built first:`)
+    return runChange(command, await command.unwrap(plan()), flags, {planned: templatePreviewText, done: builtText})
+  }
+
+  const isBuiltElsewhere = async () => {
+    command.progress.start(`find ${name}`)
+    const exists = await command.unwrap(waitForOtherBuild(pve, missing, command.waitOptions(flags)))
+    command.progress.stop()
+    return exists
+  }
+  if (await isBuiltElsewhere()) return undefined
+  const made = await safeTry(async function* () {
+    const build = yield* await plan()
+    command.note(`template "${name}" not found, building it from its cloud image`)
+    for (const warning of build.warnings) await command.warning(warning)
+    command.progress.start(`build ${name}`)
+    return build.apply(command.waitOptions(flags))
+  })
+  // Another command may have won the race for the name. It uses the same image, so that is deleted only afterwards.
+  const mayHaveLost = made.isErr() && made.error.kind !== 'rollback-failed' && !command.signal.aborted
+  const hasLost = mayHaveLost && (await isBuiltElsewhere())
+  const leftImages = await pve.service(TemplateMaker).deleteImages(command.waitOptions(flags))
+  for (const warning of leftImages) await command.warning(warning)
+  command.progress.stop()
+  if (!hasLost) command.note(builtText(command.unwrap(made)))
+  return undefined
+}
+
+function requestedVmids({count = 1, request: {vmid}}: GuestBatch<VmCreateRequest>): number[] {
+  return vmid === undefined ? [] : Array.from({length: count}, (_, index) => vmid + index)
+}

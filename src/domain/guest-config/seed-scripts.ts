@@ -62,9 +62,14 @@ rm -f /etc/ssh/ssh_host_* /var/lib/dbus/machine-id /var/lib/systemd/credential.s
 rm -f /etc/netplan/50-cloud-init.yaml /etc/network/interfaces.d/50-cloud-init* /etc/systemd/network/10-cloud-init-*
 rm -f /etc/NetworkManager/system-connections/cloud-init-* /var/lib/NetworkManager/secret_key
 rm -f /var/lib/dhcp/*.leases /var/lib/dhcpcd/duid /var/lib/dhcpcd/secret /var/lib/dhcpcd/*.lease /var/lib/wicked/*.xml
-rm -rf /var/log/journal/*
+# Otherwise systemd writes the random seed and the journal again during the shutdown.
+systemctl stop systemd-random-seed 2> /dev/null || true
+journalctl --relinquish-var 2> /dev/null || true
+rm -rf /var/lib/systemd/random-seed /var/log/journal/*
 if [ -e /etc/machine-id ]; then : > /etc/machine-id; fi
-sync`,
+sync
+# Clones could read the deleted user data from free blocks. Not every storage can discard them.
+fstrim -a 2> /dev/null || fstrim / 2> /dev/null || true`,
 )
 
 /** The errors in the output of `CLOUD_INIT_RESULT`: none after a success, and undefined if the output is not a result. */

@@ -40,7 +40,7 @@ function mocha(args, {env = {}, isolated = false, jobs = JOBS} = {}) {
 }
 
 const installPrograms = (...options) => node(['scripts/test/install-programs.mjs', ...options])
-const buildBaseImage = () => spawnSync('scripts/test/base-image.sh', {cwd: ROOT, stdio: 'inherit'}).status === 0
+const buildImage = (script) => spawnSync(`scripts/test/${script}`, {cwd: ROOT, stdio: 'inherit'}).status === 0
 const containing = (text, files) =>
   files.filter((file) => fs.readFileSync(path.join(ROOT, file), 'utf8').includes(text))
 
@@ -64,7 +64,10 @@ const SUITES = {
     const scaled = containing('helpers/scale.js', [...filesOf('quick'), ...filesOf('integration')])
     return mocha(['--timeout=30m', ...filesOf('slow'), ...scaled], {env: {FULL_SCALE: '1'}})
   },
-  system: () => installPrograms('--cloud-kernel') && systemTests(['--timeout=30m', ...filesOf('system')]),
+  system: () =>
+    installPrograms('--cloud-kernel') &&
+    buildImage('cloud-image.sh') &&
+    systemTests(['--timeout=30m', ...filesOf('system')]),
   standalone() {
     const files = ['test/journeys/readme.test.ts', 'test/e2e/{demo,tutorials}*.test.ts', 'test/system/serve.test.ts']
     const env = {STANDALONE: path.join(ROOT, 'release/homelab')}
@@ -72,7 +75,7 @@ const SUITES = {
   },
   conformance: () =>
     node(['test/conformance/single-node.mjs']) && node(['--import=tsx', 'test/conformance/cluster.mjs']),
-  soak: () => installPrograms() && buildBaseImage() && systemTests(['--timeout=5h', ...filesOf('soak')]),
+  soak: () => installPrograms() && buildImage('base-image.sh') && systemTests(['--timeout=5h', ...filesOf('soak')]),
   // These tests measure response times, so nothing else may run beside them.
   load: () => mocha(filesOf('load'), {isolated: true, jobs: 1}),
 }

@@ -28,6 +28,7 @@ const FIRST = [
   'system/standalone',
   // A long file that starts late leaves a core idle at the end.
   'commands/transcripts',
+  'system/cloud-init/first-boot',
   'system/fire',
   'system/copies-restore',
   'system/copies',

@@ -1,0 +1,106 @@
+import {execFileSync} from 'node:child_process'
+import fs from 'node:fs'
+import path from 'node:path'
+import sinon from 'sinon'
+
+import {isoImage} from '../../../src/domain/text/iso9660.js'
+import {FileUploadService} from '../../../src/services/file/upload.js'
+import type {Interruption} from '../../../src/simulator/http/server.js'
+import type {GuestRecord} from '../../../src/simulator/kernel/state.js'
+import {dump} from '../../../src/simulator/qemu/cloudinit.js'
+import {parseNet} from '../../../src/simulator/qemu/config/network.js'
+import type {SentRequest, TestCluster} from '../../helpers/cluster.js'
+import {CLOUD_IMAGE, Machine} from './machine.js'
+
+const NO_AGENT = {status: 500, reason: 'QEMU guest agent is not running', body: '{"data":null}'}
+
+/** Boots a simulator's VMs in QEMU, one at a time, and runs their programs with the real guest agent. */
+export class RealGuests {
+  private machine: Machine | undefined
+  /** The disk that a new VM gets a copy of: that of the last cloned VM, or else the cloud image. */
+  private sourceDisk = `${CLOUD_IMAGE}/disk.raw`
+  /** The simulator does not keep the bytes of an upload. */
+  private readonly uploads = sinon.spy(FileUploadService.prototype, 'plan')
+  private readonly consoleLog: string
+
+  constructor(
+    private readonly cluster: TestCluster,
+    private readonly folder: string,
+    readonly sshPort: number,
+  ) {
+    this.consoleLog = path.join(folder, 'console.log')
+    fs.writeFileSync(this.consoleLog, '')
+    cluster.meddle = (request) => this.follow(request)
+    cluster.simulator.world.guestSystem = {
+      start: async (_vmid, command, input) => ({ended: this.machine!.run(command, input)}),
+      readFile: async () => 'Operation not supported',
+      writeFile: async () => 'Operation not supported',
+    }
+  }
+
+  /** The path of a VM's disk: one ext4 file system, without a partition table. */
+  diskOf(vmid: number): string {
+    return path.join(this.folder, `${vmid}.raw`)
+  }
+
+  /** The end of the last boot's console output. */
+  consoleTail(): string {
+    return fs.readFileSync(this.consoleLog, 'utf8').slice(-4000)
+  }
+
+  /** Waits for the agent of the running VM, and then for the end of a shell script. */
+  async runScript(script: string): Promise<void> {
+    await this.machine!.run(['/bin/sh', '-c', script])
+  }
+
+  /** Waits for QEMU to exit. The simulator reports the end of a shutdown earlier. */
+  async untilOff(): Promise<void> {
+    await this.machine?.exited
+  }
+
+  async close(): Promise<void> {
+    this.uploads.restore()
+    await this.powerOff()
+  }
+
+  private async powerOff(): Promise<void> {
+    this.machine?.powerOff()
+    await this.untilOff()
+  }
+
+  private follow(request: SentRequest): Interruption | undefined {
+    const [, vmid, action = ''] = /\/qemu\/(\d+)\/(.+)$/.exec(request.path) ?? []
+    if (action === 'clone') this.sourceDisk = this.diskOf(Number(vmid))
+    if (action === 'status/shutdown') this.machine?.shutDown()
+    if (action === 'status/start') return {holdRequest: () => this.boot(Number(vmid))}
+    if (action.startsWith('agent') && !this.machine?.hasAgent) return {answer: NO_AGENT}
+    return undefined
+  }
+
+  private async boot(vmid: number): Promise<void> {
+    await this.powerOff()
+    const guest = this.cluster.simulator.world.store.of('guests').get(vmid)!
+    const disk = this.diskOf(vmid)
+    if (!fs.existsSync(disk)) execFileSync('cp', [this.sourceDisk, disk])
+    const cdrom = path.join(this.folder, 'cdrom.iso')
+    await fs.promises.writeFile(cdrom, this.cdromOf(guest))
+    const mac = parseNet(String(guest.config['net0'])).mac!
+    this.machine = new Machine({disk, cdrom, mac, consoleLog: this.consoleLog, sshPort: this.sshPort})
+  }
+
+  /** The content of the uploaded image that is attached to a VM, or else that of its cloud-init drive. */
+  private cdromOf(guest: GuestRecord): AsyncIterable<Uint8Array> | Buffer {
+    const options = Object.values(guest.config).join('\n')
+    for (const [{name, source}] of this.uploads.args) {
+      if (options.includes(`:iso/${name},`)) return source.pieces()
+    }
+
+    if (!options.includes(`vm-${guest.vmid}-cloudinit`)) throw new Error(`VM ${guest.vmid} has no cloud-init drive`)
+    const {world} = this.cluster.simulator
+    return isoImage('cidata', {
+      'meta-data': dump(world, guest, 'meta'),
+      'network-config': dump(world, guest, 'network'),
+      'user-data': dump(world, guest, 'user'),
+    })
+  }
+}

@@ -386,7 +386,7 @@ export class GuestFinishService extends Service {
     const isOurs = done.length > 0 || (stopped?.isOk() === true && /^(?:ok|warnings)$/.test(stopped.value.state))
     const config = await this.guests.config(guest).unwrapOr<Record<string, unknown>>({})
     // While this machine was asleep, another client may have removed an expired template build and reused its VMID.
-    const isReplaced = guest.smbios !== undefined && config['smbios1'] !== guest.smbios
+    const isReplaced = guest.smbios !== undefined && (config['smbios1'] ?? guest.smbios) !== guest.smbios
     if (!isOurs || isReplaced) return fail('conflict', `VMID ${guest.vmid} is in use, maybe by another guest`)
     if (status.isOk() && status.value !== 'stopped') {
       const stoppedFailure = await this.follow(() => this.guests.stop(guest), `stop of ${label}`, waitOptions)

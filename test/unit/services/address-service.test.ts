@@ -49,7 +49,7 @@ describe('AddressService', () => {
   it("keeps the agent's failure when the configuration has no address either", async () => {
     const failed = (await service({agent: silent}).find(vm))._unsafeUnwrapErr()
     expect(failed).to.deep.include({kind: 'conflict', details: silent.details})
-    expect(failed.hint).to.contain('homelab proxmox vm show web')
+    expect(failed.hint).to.contain('homelab proxmox vm wait web --for agent')
   })
 
   it('explains how to start a stopped VM', async () => {

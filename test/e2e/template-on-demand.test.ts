@@ -9,6 +9,7 @@ import {readOrigin, withOrigin} from '../../src/domain/guest-config/origin.js'
 import {NewServer, withRoles} from '../helpers/new-server.js'
 import {PROGRAM, RUNTIME} from '../helpers/program.js'
 import {runProcess} from '../helpers/run-process.js'
+import {officialImages} from '../../src/domain/template/image-catalogue.js'
 
 const CREATE = 'vm create web debian-13'
 const NETWORK = '--vlan 20 --ip 192.0.2.5/24 --gateway 192.0.2.1 --dns 192.0.2.53'
@@ -70,6 +71,13 @@ describe('building a template with the guest agent', () => {
     expect(server.config('debian-13')['ipconfig0']).to.equal('ip=dhcp')
     expect((await server.run(`${CREATE} --start --wait-for agent`)).exitCode).to.equal(0)
   })
+
+  it('builds every image of the catalogue', async () => {
+    for (const {name} of officialImages()) {
+      const {exitCode, stderr} = await server.run(`template build ${name}`)
+      expect(exitCode, stderr).to.equal(0)
+    }
+  }).timeout(180_000)
 
   it('boots neither with --no-agent nor an image that has the agent', async () => {
     const starts = recordStarts()

@@ -266,7 +266,9 @@ const DISK_KEY = /^(?:ide[0-3]|sata[0-5]|scsi\d+|virtio\d+)$/
 
 function isDisk(config: Readonly<Record<string, unknown>>, key: string): boolean {
   const value = config[key]
-  return DISK_KEY.test(key) && typeof value === 'string' && !/(?:^none\b|media=cdrom|cloudinit)/.test(value)
+  if (!DISK_KEY.test(key) || typeof value !== 'string') return false
+  const {kind, volume} = readDisk('qemu', key, value)
+  return kind !== 'cdrom' && kind !== 'cloudinit' && volume !== 'none'
 }
 
 /**

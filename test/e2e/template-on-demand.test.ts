@@ -79,6 +79,15 @@ describe('building a template with the guest agent', () => {
     }
   }).timeout(180_000)
 
+  it('names similar images of the catalogue', async () => {
+    expect((await server.run('vm create web debian')).json().error.hint).to.contain('debian-12, debian-13')
+  })
+
+  it('still downloads a container template that has the name of a built VM template', async () => {
+    await server.run('template build debian-12')
+    expect((await server.run('lxc create dns debian-12')).exitCode).to.equal(0)
+  })
+
   it('boots neither with --no-agent nor an image that has the agent', async () => {
     const starts = recordStarts()
     await server.run('template build debian-13 --no-agent')

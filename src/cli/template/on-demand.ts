@@ -12,6 +12,8 @@ import {offerContent} from '../storage/offer-content.js'
 import {localBuilder} from './builder.js'
 import {builtText, templatePreviewText} from './built-text.js'
 import {knownImages} from './known-images.js'
+import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import {closest} from '../../domain/text/suggest.js'
 
 interface FailedCreation {
   readonly notFound: Failure
@@ -32,9 +34,11 @@ export async function buildMissingTemplate(
   flags: ChangeFlags & {readonly download: boolean},
 ): Promise<object | undefined> {
   const name = String(notFound.details?.['template'])
-  const image = (await command.unwrap(knownImages(environment))).find((known) => known.name === name)
   const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
-  if (image === undefined || batch === undefined || built.has(name)) return command.fail(notFound)
+  if (batch === undefined || built.has(name)) return command.fail(notFound)
+  const catalogue = await command.unwrap(knownImages(environment))
+  const image = catalogue.find((known) => known.name === name)
+  if (image === undefined) return command.fail(withSimilarImages(notFound, name, catalogue))
   built.add(name)
   const pve = await command.pve()
   const missing = {image, batch, builder: localBuilder(), agentTimeoutMs: flags.timeout}
@@ -74,6 +78,15 @@ export async function buildMissingTemplate(
   command.progress.stop()
   if (!hasLost) command.note(builtText(command.unwrap(made)))
   return undefined
+}
+
+function withSimilarImages(notFound: Failure, name: string, catalogue: readonly CloudImage[]): Failure {
+  const names = catalogue.map((image) => image.name)
+  const near = closest(name, names)
+  const similar = names.filter((known) => known === near || known.startsWith(name))
+  return similar.length === 0
+    ? notFound
+    : {...notFound, hint: `${notFound.hint}; built on first use: ${similar.join(', ')}`}
 }
 
 function requestedVmids({count = 1, request: {vmid}}: GuestBatch<VmCreateRequest>): number[] {

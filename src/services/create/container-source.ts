@@ -133,7 +133,8 @@ export class ContainerSourceService extends Service {
     const called = findGuestsByName(resources.guests, source.name)
     const container = called.find((guest) => guest.type === 'lxc')
     const template = called.find((guest) => guest.template)
-    if (container === undefined && template !== undefined) return err(ofVms(source, template))
+    if (container === undefined && template !== undefined)
+      return this.offered(source, resources, node, options, ofVms(source, template))
     if (container !== undefined) {
       return fail('not-found', `"${source.name}" is a container, not a container template file`, {
         hint: `Copy it with: homelab proxmox lxc clone ${shellWord(source.name)} NAME`,

@@ -54,6 +54,7 @@ describe('vm create --user-data', () => {
     ['--cores 1', '#cloud-config\na: [\n', 'invalid YAML'],
     ['--os-type win11', SETUP, 'Windows'],
     ['--user ops', 'version: v1alpha1\n', 'no effect'],
+    ['--user ops', '#cloud-config\nuser: ann\n', 'differs'],
     ['--password-stdin', SETUP, 'stdin'],
     ['--no-wait', SETUP, '--no-wait'],
   ] as const) {
@@ -88,6 +89,7 @@ describe('vm create --user-data', () => {
       const {json} = await server.run(`vm create web ${template} --user-data -`, file)
       expect(json().warnings.join()).to.contain('stays attached')
       expect(server.config('web')['scsi30']).to.contain(server.files()[0])
+      expect((await server.run('vm clone web copy')).json().error.message).to.contain('seed image')
       expect((await server.run('vm delete web --force --yes')).exitCode).to.equal(0)
       expect(server.files()).to.deep.equal([])
     })

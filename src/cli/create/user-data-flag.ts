@@ -1,10 +1,11 @@
 import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
-import {parseUserData, type UserData} from '../../domain/guest-config/user-data.js'
+import {defaultUserIn, parseUserData, type UserData} from '../../domain/guest-config/user-data.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
 import type {VmCreateRequest} from '../../services/create/request.js'
+import {defined} from '../../domain/defined.js'
 
 export interface UserDataFlags {
   readonly 'user-data'?: string | undefined
@@ -45,6 +46,14 @@ export function withUserData(
   }
 
   const userData: UserData = isUnchanged ? {...file, format: 'other'} : file
+  const user = defaultUserIn(userData)
+  if (user !== undefined && user !== (cloudInit.user ?? user))
+    return fail('usage', '--user differs from the key "user" of --user-data', {hint: 'Omit one of them'})
   const installsAgent = !isUnchanged && hasAgent({agent: '1', ...hardware.options})
-  return ok({...request, start: true, firstBoot: {agentTimeoutMs, installsAgent, isTemplate: false, userData}})
+  return ok({
+    ...request,
+    cloudInit: {...cloudInit, ...defined({user})},
+    start: true,
+    firstBoot: {agentTimeoutMs, installsAgent, isTemplate: false, userData},
+  })
 }

@@ -5,6 +5,7 @@ import {readDisk, type DiskLine} from '../device/disks.js'
 import {isDiskKey} from '../guest-config/keys.js'
 import {holdsDisksOf} from '../storage/storage.js'
 import {nodeNotFound} from '../node/node.js'
+import {attachedSeed} from '../guest-config/seed-volume.js'
 
 /** Everything that decides whether a clone is possible. */
 export interface CloneFacts {
@@ -29,6 +30,13 @@ export function cloneObstacle(question: CloneFacts, resources: ClusterResources)
 function cloneModeObstacle({config, linked, snapshot, source, storage}: CloneFacts): Failure | undefined {
   const label = guestLabel(source)
   const tool = topicOf(source.type)
+  const seed = attachedSeed(config)
+  if (seed !== undefined) {
+    return refused('has-seed', `${label} still has its seed image, so a clone would get its identity and secrets`, {
+      hint: `Restore its cloud-init drive first: homelab proxmox vm config set ${source.vmid} ${seed.key}=STORAGE:cloudinit`,
+    })
+  }
+
   if (linked && !source.template) {
     return refused('not-a-template', `linked clones need a template; ${label} is not one`, {
       hint: `Leave --linked out, or convert it to a template: homelab proxmox ${tool} template ${source.vmid}`,

@@ -10,8 +10,9 @@ export interface UserData {
   readonly content: Secret
 }
 
-/** Common cloud-config keys, which reveal a file whose header was forgotten. */
-const CLOUD_CONFIG_KEY = /^(?:bootcmd|package_update|packages|runcmd|ssh_authorized_keys|users|write_files):/m
+/** A misplaced header or a common key, which reveal a file that was meant as a cloud-config. */
+const CLOUD_CONFIG_KEY =
+  /^(?:#\s*cloud.config\s*$|(?:apt|bootcmd|package\w+|password|runcmd|ssh_\w+|timezone|users?|write_files):)/m
 const MIME_HEADER = /^(?:content-type|mime-version):/i
 
 /**
@@ -68,6 +69,13 @@ const WORD = /[^\s"'(),:;=[\\\]{}]{4,}/g
  */
 export function redactUserData(text: string, userData: UserData | undefined): string {
   const values = userData?.content.reveal().replaceAll(/^(?:#.*|\w+:)/gm, '')
-  const words = new Set(values?.match(WORD))
-  return text.replaceAll(WORD, (word) => (words.has(word) || words.has(word.replace(/\.$/, '')) ? REDACTED : word))
+  const words = [...new Set(values?.match(WORD))]
+  // A shell can join a value with other text, as in `-p$PASSWORD`. Short words would match almost anything.
+  const isFromFile = (shown: string) => words.some((word) => (word.length < 6 ? shown === word : shown.includes(word)))
+  return text.replaceAll(WORD, (shown) => (isFromFile(shown) ? REDACTED : shown))
+}
+
+/** The name in a cloud-config file's `user` key, which replaces the cloud-init user of Proxmox VE. */
+export function defaultUserIn({content, format}: UserData): string | undefined {
+  return format === 'cloud-config' ? /^user: +["']?([\w.-]+)/m.exec(content.reveal())?.[1] : undefined
 }

@@ -33,7 +33,8 @@ describe('user data', () => {
     ['#cloud-config\npassword: !hunter2\n', 'invalid YAML in line 2'],
     ['#cloud-config\npassword: *hunter2\n', 'invalid YAML'],
     ['#cloud-config\n- hunter2\n', 'not a YAML mapping'],
-    ['# cloud-config\nruncmd: [hunter2]\n', 'has no header'],
+    ['# cloud-config\nhostname: hunter2\n', 'has no header'],
+    ['runcmd: [hunter2]\n', 'has no header'],
   ] as const) {
     it(`refuses ${JSON.stringify(text)} without quoting it`, async () => {
       const failed = (await parseUserData(text, 'setup.yaml'))._unsafeUnwrapErr()
@@ -49,6 +50,7 @@ describe('user data', () => {
       userData,
     )
     expect(masked).to.contain("'runcmd'").and.contain('Failed to shellify').and.not.contain('tskey')
+    expect(redactUserData('+ mysql -ptskey-123', userData)).not.to.contain('tskey')
   })
 
   it("puts the user's file before the generated data, and keeps the instance ID", async () => {

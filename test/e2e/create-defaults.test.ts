@@ -167,6 +167,10 @@ describe('usable new guests', () => {
     expect(String(configOf(700)['description'])).not.to.contain('unfinished')
   })
 
+  it('a started VM without an agent or a static address gets a warning', async () => {
+    expect((await run(`vm create web ${IMAGE} --start`)).stderr).to.contain('cannot find its DHCP address')
+  })
+
   it('the result has a static address, also for an existing guest', async () => {
     expect((await run(`${CLONE} --ip 192.0.2.77/24`)).json().address).to.equal('192.0.2.77')
     expect((await run(`${CLONE} --if-not-exists`)).json().address).to.equal('192.0.2.77')
@@ -181,7 +185,7 @@ describe('usable new guests', () => {
   for (const [line, next] of [
     [CLONE, 'vm start web'],
     [`${CLONE} --start`, 'vm ssh web'],
-    [`vm create web ${IMAGE} --start`, 'vm console web'],
+    [`vm create web ${IMAGE} --start --no-ssh-key`, 'vm console web'],
     ['vm create web --empty --start', undefined],
     ['lxc create web debian-12 --start', 'lxc ssh web'],
   ] as const) {

@@ -22,6 +22,9 @@ import type {GuestCreateInput, GuestCreateRequests} from './read.js'
 import {keyWithUserData} from '../../domain/create/access-defaults.js'
 import type {Failure} from '../../domain/failure.js'
 
+const NO_ADDRESS =
+  'has no guest agent, so "vm ssh" cannot find its DHCP address. To avoid that, use --ip, --user-data, or a template from "template build"'
+
 interface CreateOptions<R> {
   readonly isRepeated?: boolean
   /** Makes a missing source available, or ends the command. A preview of that step becomes the command's result. */
@@ -123,7 +126,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
         plan.apply(options).map(async (guest) => {
           if (guest.changed && !flags.wait) return guest
           const hasRootKey = 'parameters' in plan.preview && 'ssh-public-keys' in plan.preview.parameters
-          const {address, next} = await accessTo(pve, guest, batches[0]?.request.waitFor ?? [], hasRootKey)
+          const {address, needsAgent, next} = await accessTo(pve, guest, batches[0]?.request.waitFor ?? [], hasRootKey)
+          if (guest.changed && needsAgent === true) options.onWarning?.(`${nameOf(guest)} ${NO_ADDRESS}`)
           const target = allowDuplicate ? guest.vmid : shellWord(nameOf(guest))
           if (guest.changed && next !== undefined)
             nextCommand ??= `homelab proxmox ${topicOf(guest.type)} ${next} ${target}`

@@ -51,8 +51,9 @@ export function allocatesVolume(type: GuestType, options: GuestOptions): boolean
 }
 
 /** Tells the user how to finish or remove an unfinished guest. */
-export function finishHint(guest: GuestOnNode): string {
-  const removal = `homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid} --yes`
+export function finishHint(guest: GuestOnNode & {readonly status?: string}): string {
+  const force = guest.status === 'running' ? ' --force' : ''
+  const removal = `homelab proxmox ${topicOf(guest.type)} delete ${guest.vmid}${force} --yes`
   return `To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 

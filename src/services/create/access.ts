@@ -15,6 +15,8 @@ type Config = Readonly<Record<string, unknown>>
 /** How to reach a guest after `vm create` or `lxc create`. */
 interface GuestAccess {
   readonly address?: string | undefined
+  /** True if the VM has an SSH key, but no way to report its address. */
+  readonly needsAgent?: boolean
   /** The subcommand to run next. */
   readonly next?: 'console' | 'ssh' | 'start' | undefined
 }
@@ -51,6 +53,7 @@ export async function accessTo(
   const acceptsSsh =
     guest.type === 'lxc' ? hasRootKey && hasSshServer : usesCloudInit && config['sshkeys'] !== undefined
   if (acceptsSsh && (canReport || address !== undefined)) return {address, next: 'ssh'}
+  if (acceptsSsh && cards.length > 0 && config['cipassword'] === undefined) return {needsAgent: true}
   const hasConsole = guest.type === 'lxc' || config['serial0'] === 'socket'
   return {address, next: hasConsole ? 'console' : undefined}
 }

@@ -336,10 +336,14 @@ export class GuestFinishService extends Service {
     const {made = 'clone'} = guest
     const done = [made, ...steps.map(({step}) => step)]
     if (finish.removeOnFailure) return this.undo(guest, {at, done, cause}, options)
+    const hasSeed = at === 'cloud-init' && isTaskStillRunning(cause)
+    const seedNote = hasSeed
+      ? 'Its seed image, with your user data, stays on the storage until you finish or remove the VM'
+      : ''
     return {
       ...cause,
       message: `${label} exists on ${guest.node}, but the step "${at}" did not finish: ${cause.message}`,
-      hint: [cause.hint, nextStep(guest, finish, cause)].filter(Boolean).join('. '),
+      hint: [cause.hint, seedNote, nextStep(guest, finish, at, cause)].filter(Boolean).join('. '),
       details: detailsOf(guest, {at, done, cause}),
     }
   }
@@ -409,9 +413,10 @@ interface BrokenCreation {
   readonly cause: Failure
 }
 
-function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, cause: Failure): string {
+function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['at'], cause: Failure): string {
   if (cause.details?.['reason'] === 'first-boot-failed') return recreateHint(guest)
-  if (isMarked === true && sharesName !== true) return finishHint(guest)
+  const status = at === 'cloud-init' || at === 'wait' ? 'running' : 'stopped'
+  if (isMarked === true && sharesName !== true) return finishHint({...guest, status})
   return `Finish the remaining steps yourself, or remove it: ${removal(guest)}`
 }
 

@@ -222,7 +222,14 @@ export class TemplateMaker extends Service {
     const {files, storages} = this
     const warnings: string[] = []
     for (const {node, source} of this.#downloaded.splice(0)) {
-      if (source.kind !== 'image' || options.signal?.aborted === true) continue
+      if (source.kind !== 'image') continue
+      if (options.signal?.aborted === true) {
+        warnings.push(
+          `${source.volume} may remain on ${node}, where the next build uses it. See: homelab proxmox image list`,
+        )
+        continue
+      }
+
       const storage = storageOf(source.volume) ?? ''
       const deleted = await storages.volumes(node, storage, {content: 'import'}).andThen((volumes) => {
         const file = volumes.find(({volume}) => volume === source.volume)

@@ -178,7 +178,7 @@ const selector = (helpGroup?: string) =>
   Flags.string({
     char: 'l',
     description:
-      'Select guests by name, vmid, type, tag, pool, node, status or template. Write each selector condition as key=value, key!=value or key~regex. Separate selector conditions with commas to require all of them, or repeat the flag to require any.',
+      'Select guests by name, vmid, type, tag, pool, node, status or template. Write each selector condition as key=value, key!=value or key~regex. In a value, * matches any text. Separate selector conditions with commas to require all of them, or repeat the flag to require any.',
     ...(helpGroup !== undefined && {helpGroup}),
     helpValue: 'key=value',
     multiple: true,

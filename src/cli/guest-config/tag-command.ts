@@ -51,7 +51,7 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
   protected override read(typed: readonly string[], flags: TagFlags) {
     if (this.#kind === 'rename') {
       const {from} = this.#fromTo(typed)
-      const selector = (flags.selector ?? ['']).map((text) => `${text === '' ? '' : `${text},`}tag=${from}`)
+      const selector = flags.selector?.map((text) => `${text},tag=${from}`) ?? [`tag=${from}`]
       return {names: [], words: typed, flags: {...flags, all: false, selector}}
     }
 

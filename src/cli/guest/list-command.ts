@@ -25,10 +25,12 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
 
   protected async fetch(flags: FlagValues<typeof listFlags>) {
     const found = await this.use(GuestService)
-    const listed = await found.listAmong(this.guestType, flags.selector).map(({all, guests}) => {
-      this.nameOf = (guest) => guestArgumentFor(guest, all)
-      return guests
-    })
+    const listed = await found
+      .listAmong(this.guestType, flags.selector, {allowsEmptyPattern: true})
+      .map(({all, guests}) => {
+        this.nameOf = (guest) => guestArgumentFor(guest, all)
+        return guests
+      })
     if (!flags.ips || listed.isErr()) return listed
     this.columns = addressColumns
     const {withAddresses} = await import('./addresses.js')

@@ -39,8 +39,10 @@ type SelectorKey = (typeof SELECTOR_KEYS)[number]
  */
 export type Selector = (guest: Guest) => boolean
 
-const TYPE_WORDS = dictionary<string>({vm: 'qemu', ct: 'lxc', container: 'lxc'})
-const BOOLEAN_WORDS = dictionary<string>({1: 'true', yes: 'true', 0: 'false', no: 'false'})
+const SYNONYMS: Partial<Record<SelectorKey, Readonly<Record<string, string | undefined>>>> = {
+  type: dictionary<string>({vm: 'qemu', ct: 'lxc', container: 'lxc'}),
+  template: dictionary<string>({1: 'true', yes: 'true', 0: 'false', no: 'false'}),
+}
 
 function valuesOf(guest: Guest, key: SelectorKey): readonly string[] {
   switch (key) {
@@ -95,44 +97,57 @@ function repeatsRepetition(pattern: string): boolean {
   return false
 }
 
-function parseTerm(term: string): Result<Selector, Failure> {
+function parseTerm(term: string, allowsEmptyPattern: boolean): Result<Selector, Failure> {
   const match = /^([a-z]+)(!=|=|~)(.*)$/s.exec(term.trim())
   if (match === null) return refuse(term, 'is not key=value, key!=value or key~regex')
   const [, word, operator, desired] = match as unknown as [string, string, string, string]
   const key = SELECTOR_KEYS.find((known) => known === word)
   if (key === undefined) return refuse(term, `unknown selector key "${word}"`)
-  if (operator === '~') {
-    return Result.fromThrowable(
-      () => new RegExp(desired),
-      () => undefined,
-    )().match(
-      (pattern) =>
-        repeatsRepetition(desired)
-          ? refuse(
-              term,
-              'a repeated group must not contain a repetition or an alternative, because matching could hang',
-            )
-          : ok((guest: Guest) => valuesOf(guest, key).some((value) => pattern.test(value.slice(0, MAX_MATCHED)))),
-      () => refuse(term, `"${desired}" is not a regular expression`),
-    )
-  }
-
-  if (key === 'status' && !GUEST_STATUSES.some((status) => status === desired))
+  if (key === 'status' && operator !== '~' && !GUEST_STATUSES.some((status) => status === desired))
     return refuse(term, `unknown status "${desired}"`, `A status is one of: ${GUEST_STATUSES.join(', ')}`)
 
-  const words = key === 'type' ? TYPE_WORDS : key === 'template' ? BOOLEAN_WORDS : {}
-  const value = words[desired] ?? desired
-  const has: Selector = (guest) => valuesOf(guest, key).includes(value)
-  return ok(operator === '=' ? has : (guest) => !has(guest))
+  const parsed = operator === '~' ? parseRegex(term, desired) : ok(wildcardPattern(key, desired))
+  return parsed.andThen((pattern) => {
+    if (!allowsEmptyPattern && matchesEmptyText(pattern)) {
+      const hint =
+        'Check for an empty shell variable. To select all guests, use --all instead, or no selector in a list'
+      return refuse(term, 'the pattern matches the empty string', hint)
+    }
+
+    const has: Selector = (guest) => valuesOf(guest, key).some((value) => pattern.test(value.slice(0, MAX_MATCHED)))
+    return ok<Selector>(operator === '!=' ? (guest) => !has(guest) : has)
+  })
+}
+
+function parseRegex(term: string, source: string): Result<RegExp, Failure> {
+  const compiled = Result.fromThrowable(() => new RegExp(source))()
+  if (compiled.isErr()) return refuse(term, `"${source}" is not a regular expression`)
+  if (repeatsRepetition(source))
+    return refuse(term, 'a repeated group must not contain a repetition or an alternative, because matching could hang')
+  return ok(compiled.value)
+}
+
+/** Matches a whole value, with `*` for any text. */
+function wildcardPattern(key: SelectorKey, text: string): RegExp {
+  const value = SYNONYMS[key]?.[text] ?? text
+  const source = value.replaceAll(/[$()+.?[\\\]^{|}]/g, String.raw`\$&`).replaceAll(/\*+/g, '.*')
+  // Proxmox VE stores tags in lower case, unless the cluster is set to keep their case.
+  return new RegExp(key === 'tag' ? `^(?:${source}|${source.toLowerCase()})$` : `^${source}$`)
+}
+
+/** Also tries a word, because `\b` matches the empty string only next to one. */
+function matchesEmptyText(pattern: RegExp): boolean {
+  return pattern.test('') || pattern.exec('a')?.[0] === ''
 }
 
 /**
- * Parses selectors. Fails with `usage` for an invalid term, key, status or regular expression.
+ * Parses selectors. Fails with `usage` for an invalid term, key, status or regular expression, and by default for a
+ * pattern that matches the empty string: with an empty variable, `name~^$PREFIX` or `tag!=$KEEP` selects every guest.
  * @param texts values of `-l`, each a comma-separated list of terms; at least one
  */
-export function parseSelector(texts: readonly string[]): Result<Selector, Failure> {
+export function parseSelector(texts: readonly string[], {allowsEmptyPattern = false} = {}): Result<Selector, Failure> {
   const alternatives = texts.map((text) =>
-    Result.combine(text.split(',').map((term) => parseTerm(term))).map(
+    Result.combine(text.split(',').map((term) => parseTerm(term, allowsEmptyPattern))).map(
       (terms): Selector =>
         (guest) =>
           terms.every((term) => term(guest)),
@@ -148,6 +163,6 @@ export function parseSelector(texts: readonly string[]): Result<Selector, Failur
 /**
  * Like `parseSelector`, but every guest matches if there is no selector. Fails with `usage` for an invalid selector.
  */
-export function selectorOf(texts: readonly string[]): Result<Selector, Failure> {
-  return texts.length === 0 ? ok(() => true) : parseSelector(texts)
+export function selectorOf(texts: readonly string[], {allowsEmptyPattern = false} = {}): Result<Selector, Failure> {
+  return texts.length === 0 ? ok(() => true) : parseSelector(texts, {allowsEmptyPattern})
 }

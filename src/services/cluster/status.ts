@@ -40,7 +40,7 @@ export class ClusterService extends Service {
 
   /** Templates of VMs and containers. */
   listTemplates(selectors: readonly string[] = []): ResultAsync<Guest[], Failure> {
-    return selectorOf(selectors).asyncAndThen((matches) =>
+    return selectorOf(selectors, {allowsEmptyPattern: true}).asyncAndThen((matches) =>
       (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({})).map(({guests}) =>
         guests.filter((guest) => guest.template && matches(guest)).sort(byVmid),
       ),

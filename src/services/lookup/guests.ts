@@ -61,8 +61,9 @@ export class GuestService extends Service {
   listAmong(
     type: GuestType | undefined,
     selectors: readonly string[] = [],
+    {allowsEmptyPattern = false} = {},
   ): ResultAsync<{readonly guests: Guest[]; readonly all: readonly Guest[]}, Failure> {
-    return selectorOf(selectors).asyncAndThen((matches) =>
+    return selectorOf(selectors, {allowsEmptyPattern}).asyncAndThen((matches) =>
       (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({})).map(({guests: all}) => ({
         guests: all.filter((guest) => isOf(guest, type) && matches(guest)).sort(byVmid),
         all,

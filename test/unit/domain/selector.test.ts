@@ -43,6 +43,24 @@ describe('selector', () => {
     expect(chosen('name~^d')).to.deep.equal(['db'])
   })
 
+  it('matches whole values, in which only * is special', () => {
+    expect(chosen('name=w*')).to.deep.equal(['web'])
+    expect(chosen('name!=*e*')).to.deep.equal(['db'])
+    expect(chosen('name=e*', 'name=*e', 'name=w.b', 'name=web|db', 'name=(')).to.deep.equal([])
+  })
+
+  it('finds a tag that the server has stored in lower case', () => {
+    expect(chosen('tag=Dev')).to.deep.equal(['web'])
+    expect(chosen('tag!=Dev')).to.deep.equal(['db'])
+  })
+
+  for (const text of ['name~', 'name~^', 'name~^.*$', 'name~db|', 'name~^\\b', 'name=*', 'name=', 'type=vm,tag!= ']) {
+    it(`refuses "${text}", which an empty variable leaves, unless the caller allows it`, () => {
+      expect(parseSelector(['name=db', text])._unsafeUnwrapErr().message).to.contain('matches the empty string')
+      expect(parseSelector([text], {allowsEmptyPattern: true}).isOk()).to.equal(true)
+    })
+  }
+
   it('an unknown VM state lists the valid ones', () => {
     for (const status of ['paused', 'prelaunch', 'io-error']) expect(chosen(`status=${status}`)).to.deep.equal([])
     for (const text of ['status=runing', 'status!=runing']) {
@@ -57,7 +75,7 @@ describe('selector', () => {
   it('refuses only patterns with catastrophic backtracking', () => {
     for (const bad of ['(a+)+$', '(a|a)*$', '((a*)b?)+', '(?:x+y){9}', '([)]+)*'])
       expect(parseSelector([`name~${bad}`]).isErr(), bad).to.equal(true)
-    for (const good of ['^(web|db)-[0-9]+$', '(ab)+c*', '[(a+)]+', '\\(a+\\)+', '(a+)?'])
+    for (const good of ['^(web|db)-[0-9]+$', '(ab)+c*', '[(a+)]+', '\\(a+\\)+', 'b(a+)?'])
       expect(parseSelector([`name~${good}`]).isOk(), good).to.equal(true)
   })
 

@@ -5,7 +5,7 @@ import {isMap, isSeq, type Document, type YAMLMap} from 'yaml'
 
 import {fail, failure, type Failure} from '../domain/failure.js'
 import {closest} from '../domain/text/suggest.js'
-import type {SecretSource} from './configuration.js'
+import type {ContextSettings, SecretSource} from './configuration.js'
 import {editConfiguration} from './edit-configuration.js'
 import {configFolder, secretsFolder, userFile, type AppEnvironment} from './locations.js'
 import {replaceFile} from './replace-file.js'
@@ -73,6 +73,37 @@ export function putContext(
     forgetTickets(context.name, environment)
     return stored
   })
+}
+
+/**
+ * Copies the secret of a context's token to its own file, if another login would overwrite it: Proxmox VE shows a secret
+ * only once. Returns that file, or undefined if nothing would be lost. Fails with `config-invalid` if the copy fails.
+ */
+export function keepTokenSecret(
+  environment: AppEnvironment,
+  {login, name}: ContextSettings,
+  replacement: NewLogin,
+): Result<string | undefined, Failure> {
+  if (login?.kind !== 'token') return ok(undefined)
+  if (replacement.kind === 'token' && replacement.id === login.id) return ok(undefined)
+  const {id, secret} = login
+  const file = secretFileOf(name, environment)
+  const isInFile = secret.kind === 'file' && path.resolve(secret.path) === path.resolve(file) && fs.existsSync(file)
+  if (!isInFile && secret.kind !== 'value') return ok(undefined)
+
+  // No context name contains a plus sign.
+  const copy = `${file}+${id.replaceAll(/[^\w.@-]/g, '+')}`
+  try {
+    const text = secret.kind === 'value' ? `${secret.value.reveal()}\n` : fs.readFileSync(file, 'utf8')
+    fs.mkdirSync(path.dirname(copy), {mode: 0o700, recursive: true})
+    replaceFile(copy, text, environment.unique())
+    return ok(copy)
+  } catch (error) {
+    const code = (error as NodeJS.ErrnoException).code ?? 'unknown error'
+    return fail('config-invalid', `cannot keep the secret of token ${id} in ${copy} (${code})`, {
+      hint: 'save the new login as another context: --name NAME',
+    })
+  }
 }
 
 /**

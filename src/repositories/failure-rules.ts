@@ -468,7 +468,7 @@ const RULES: readonly Rule[] = [
     pattern: /^value '[^']+![^']+' does not look like a valid user name/,
     kind: 'permission',
     reason: 'ticket-needed',
-    hint: 'API tokens cannot do this. Log in with a user name and password: homelab auth login URL --user NAME@REALM',
+    hint: 'API tokens cannot do this. Add a context with a password, and select it with -c: homelab auth login URL --user NAME@REALM --name password --no-create-token',
   },
   {
     pattern: /[Oo]nly root (?:can|may)\b/,

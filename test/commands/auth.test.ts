@@ -177,6 +177,24 @@ describe('logging in', () => {
     expect(folder.read()).to.equal('contexts: {lab: {endpoints: [other.lan]}}\n')
   })
 
+  for (const place of ['its own file', 'the config file']) {
+    it(`login keeps the secret of a replaced token that was in ${place}`, async () => {
+      const {tokenSecret} = cluster.simulator
+      await byToken()
+      expect((await byToken()).stderr).to.equal('')
+      if (place === 'the config file')
+        folder.write('config.yaml', folder.read().replace('secretFile: secrets/lab', `secret: ${tokenSecret}`))
+      const {exitCode, stderr} = await run(login('--fingerprint', pin(), '--user', 'root@pam', '--secret-stdin'), {
+        stdin: 'rootpw123\n',
+      })
+      expect(exitCode, stderr).to.equal(0)
+      expect(stderr).not.to.contain(tokenSecret)
+      const copy = /is kept in (\S+)/.exec(stderr)![1]!
+      expect(fs.readFileSync(copy, 'utf8')).to.equal(`${tokenSecret}\n`)
+      expect(fs.statSync(copy).mode & 0o777).to.equal(0o600)
+    })
+  }
+
   it('login rejects conflicting flags and invalid addresses before any request', async () => {
     const exit = async (argv: string[]) => (await run(argv)).exitCode
     expect(await exit(['auth', 'login', 'http://pve1.lan', '--user', 'a@pam'])).to.equal(2)

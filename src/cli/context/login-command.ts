@@ -2,8 +2,8 @@ import path from 'node:path'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {errAsync} from 'neverthrow'
 
-import type {TrustSetting} from '../../config/configuration.js'
-import {checkWritable, putContext, type NewLogin} from '../../config/contexts.js'
+import type {ContextSettings, TrustSetting} from '../../config/configuration.js'
+import {checkWritable, keepTokenSecret, putContext, type NewLogin} from '../../config/contexts.js'
 import type {Failure, FailureKind} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {AccessService} from '../../services/access/tokens.js'
@@ -44,7 +44,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     this.#checkFlags(flags)
     const endpoint = await this.unwrap(endpointOf(url))
     const name = flags.name ?? contextNameOf(endpoint)
-    const replace = await this.#mayReplace(name, endpoint)
+    const replaced = await this.#contextToReplace(name, endpoint)
     const trust = await this.#trust(endpoint, flags)
     const {prompt, runtime} = this
     const given = await this.unwrap(loginFrom(flags, {prompt, runtime}))
@@ -57,6 +57,9 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     }
 
     await this.#learn(connection)
+    const keptFile = replaced && this.unwrap(keepTokenSecret(this.environment, replaced, given))
+    if (keptFile !== undefined)
+      await this.warning(`this login replaces the API token of context ${name}; its secret is kept in ${keptFile}`)
     const token = given.kind === 'password' ? await this.#offerToken(given.username, access, flags) : undefined
     const login: NewLogin = token ?? withoutTypedPassword(given, flags)
     const stored = await this.unwrap(
@@ -69,7 +72,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
           ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
           ...(trust.kind === 'ca' && {caFile: trust.file}),
         },
-        {replace, use: flags.use ? 'always' : 'if-none'},
+        {replace: replaced !== undefined, use: flags.use ? 'always' : 'if-none'},
       ).orElse((failed) =>
         token === undefined
           ? errAsync(failed)
@@ -127,10 +130,10 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   }
 
   /** Existing contexts are only replaced if they belong to the same cluster. */
-  async #mayReplace(name: string, endpoint: string): Promise<boolean> {
+  async #contextToReplace(name: string, endpoint: string): Promise<ContextSettings | undefined> {
     const {contexts} = await this.unwrap(this.configuration())
     const existing = Object.hasOwn(contexts, name) ? contexts[name] : undefined
-    if (existing === undefined || existing.endpoints.includes(endpoint)) return existing !== undefined
+    if (existing === undefined || existing.endpoints.includes(endpoint)) return existing
     return this.fail(
       'already-exists',
       `context ${name} already exists for another cluster (${existing.endpoints.join(', ')})`,

@@ -13,7 +13,7 @@ export default class AuthLogin extends LoginCommand {
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> https://pve1.lan:8006',
-    '<%= config.bin %> <%= command.id %> https://pve1.lan:8006 --user root@pam --create-token --role PVEVMAdmin',
+    '<%= config.bin %> <%= command.id %> https://pve1.lan:8006 --user root@pam --create-token --role PVEAuditor',
     'pass show pve/homelab | <%= config.bin %> <%= command.id %> https://pve1.lan:8006 --fingerprint AA:BB:… --token-id automation@pve!homelab --secret-stdin',
   ]
   static override flags = {

@@ -65,7 +65,7 @@ export function checkRootOnly(
   const native = line(keys)
   const what = rootOnly.map(({key, why}) => `${key} (${why})`).join(' and ')
   return fail('permission', `only root@pam with a password can set ${what}`, {
-    hint: `Omit the option and run this on ${node}: ${native}; or log in as root@pam: homelab auth login URL --user root@pam`,
+    hint: `Omit the option and run this on ${node}: ${native}; or add a context for root@pam, and select it with -c: homelab auth login URL --user root@pam --name root --no-create-token`,
     details: {node, rootOnly: keys, native},
   })
 }

@@ -203,7 +203,7 @@ export class ConsoleService extends Service {
     return user.includes('!')
       ? failure('authentication', message, {
           ...extras,
-          hint: `The consoles of this server do not accept API tokens. Log in with a password: homelab auth login URL --user NAME@REALM, or open it in the web interface: ${webUrl ?? ''}`,
+          hint: `The consoles of this server do not accept API tokens. Add a context with a password, and select it with -c: homelab auth login URL --user NAME@REALM --name password --no-create-token, or open it in the web interface: ${webUrl ?? ''}`,
         })
       : failure('authentication', message, {...extras, ...seeLog(upid)})
   }

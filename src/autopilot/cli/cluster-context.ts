@@ -8,6 +8,7 @@ import {loadConfiguration} from '../../config/load-configuration.js'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {ENVIRONMENT_CONTEXT} from '../../config/resolve-context.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {normalizeEndpoint} from '../../domain/text/fingerprint.js'
 import type {AutopilotSettings} from '../core/settings/settings.js'
 
 /**
@@ -63,8 +64,7 @@ function withoutEndpointOverrides(environment: AppEnvironment): AppEnvironment {
 }
 
 function endpointUrl(endpoint: string): string {
-  const url = /^https?:/.test(endpoint) ? endpoint : `https://${endpoint}`
-  return /:\d+$/.test(url) ? url : `${url}:8006`
+  return normalizeEndpoint(endpoint) ?? endpoint
 }
 
 /**

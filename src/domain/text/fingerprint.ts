@@ -14,7 +14,8 @@ export function normalizeFingerprint(text: string): string | undefined {
 
 /** Normalizes to `https://host:port`; undefined for anything else. */
 export function normalizeEndpoint(text: string): string | undefined {
-  const trimmed = text.trim()
+  // Other tools, such as Terraform and Packer, take the address with the path of the API.
+  const trimmed = text.trim().replace(/\/api2\/json\/?$/, '')
   const address = /^[a-z][a-z0-9+.-]*:\/\//i.test(trimmed) ? trimmed : `https://${trimmed}`
   if (!URL.canParse(address)) return undefined
   const url = new URL(address)

@@ -1,4 +1,5 @@
 import {paramError} from '../kernel/pve-error.js'
+import {isZoneOn} from '../network/sdn-state.js'
 import {isHaManaged} from './ha-request.js'
 
 import type {Call} from '../kernel/call.js'
@@ -44,9 +45,10 @@ export function shutdownSeconds({config}: Pick<GuestRecord, 'config'>, timeout: 
 
 /** True if a node has the bridge of a guest's NIC. */
 export function hasBridge(world: World, node: string, bridge: string): boolean {
+  const vnet = world.store.of('sdn').get(`vnets/${bridge}`)
   return (
     world.store.of('network').get(`${node}/${bridge}`)?.active !== undefined ||
-    world.store.of('sdn').has(`vnets/${bridge}`)
+    (vnet !== undefined && isZoneOn(world, String(vnet['zone']), node))
   )
 }
 

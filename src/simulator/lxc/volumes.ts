@@ -32,10 +32,6 @@ export interface NewVolume {
 export function newVolume(world: World, {sizeBytes, dataBytes = 0, ...request}: NewVolume, log: Log): VolumeRecord {
   const storage = storageConfig(world, request.storage)
   const isSubvolume = storage.type === 'zfspool' || sizeBytes === 0
-  if (storage.type === 'rbd' && Number(storage.config['krbd'] ?? 0) !== 1) {
-    die(`krbd option must be enabled on storage '${storage.storage}'`)
-  }
-
   const volume = allocateVolume(world, {
     ...request,
     sizeBytes,

@@ -94,6 +94,12 @@ function changedObject(now: PropertyRecord, next: PropertyRecord): PropertyRecor
   return Object.keys(pending).length === 0 ? now : {...now, state: 'changed', pending}
 }
 
+/** False if an applied zone is restricted to other nodes. */
+export function isZoneOn(world: World, zone: string, node: string): boolean {
+  const nodes = runningObjects(world, 'zones').get(zone)?.['nodes']
+  return nodes === undefined || String(nodes).split(',').includes(node)
+}
+
 /** The applied virtual networks. */
 export function runningVnets(world: World): readonly {readonly vnet: string; readonly zone: string}[] {
   return [...runningObjects(world, 'vnets')].map(([vnet, {zone}]) => ({vnet, zone: String(zone)}))

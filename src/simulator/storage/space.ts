@@ -15,12 +15,18 @@ const QCOW2_BASE = 3 * CLUSTER + 4 * KIB
 /** How much of a disk one level 2 table of a qcow2 file covers, in bytes. */
 const L2_REACH = 512 * KIB * KIB
 
+/** True if a volume reserves its full size. The size of a subvolume is only a quota. */
+function isThick(storage: StorageRecord, format: string): boolean {
+  return storageType(storage.type).thick === true && storage.config['sparse'] !== 1 && format !== 'subvol'
+}
+
 /** Written data of a volume in bytes, without tables and headers. For volumes without thin provisioning, half of their size. */
 export function writtenBytes(world: World, volume: VolumeRecord): number {
   const storage = storageConfig(world, volume.storage)
   const empty = occupied(storage, volume.format, volume.size, 0, volume.parent !== undefined)
-  const isThick = storageType(storage.type).thick === true && storage.config['sparse'] !== 1
-  return isThick ? Math.floor(volume.size / 2) : Math.max(0, Math.min(volume.size, volume.used - empty))
+  return isThick(storage, volume.format)
+    ? Math.floor(volume.size / 2)
+    : Math.max(0, Math.min(volume.size, volume.used - empty))
 }
 
 /** Space that a volume of this size needs, with `data` bytes written. */
@@ -32,9 +38,8 @@ export function occupied(
   isLinked: boolean,
 ): number {
   const preallocation = qcow2Preallocation(storage)
-  const isSparse = !storageType(storage.type).thick || storage.config['sparse'] === 1
   if (isLinked) return format === 'qcow2' ? QCOW2_BASE + data : data
-  if (!isSparse) return size
+  if (isThick(storage, format)) return size
   const full = preallocation === 'full' || preallocation === 'falloc' ? size : data
   if (storageType(storage.type).layout !== 'file') return data
   if (format === 'qcow2')

@@ -12,7 +12,7 @@ import {
 } from '../../network/interfaces.js'
 import {portsOf} from '../../network/interface-checks.js'
 import {interfacesFile} from '../../network/interfaces-file.js'
-import {runningVnets} from '../../network/sdn-state.js'
+import {isZoneOn, runningVnets} from '../../network/sdn-state.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
 
@@ -168,6 +168,7 @@ function vnetEntries(call: Call): readonly Json[] {
   const wanted = call.text('type')
   if (wanted !== 'any_bridge' && wanted !== 'vnet') return []
   return runningVnets(call.world)
+    .filter(({zone}) => isZoneOn(call.world, zone, call.node))
     .filter(({vnet, zone}) => call.hasAny(`/sdn/zones/${zone}/${vnet}`, 'SDN.Audit', 'SDN.Use'))
     .map(({vnet}) => ({iface: vnet, type: 'vnet', active: 1}))
 }

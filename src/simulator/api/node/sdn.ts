@@ -1,7 +1,7 @@
 import {isAtLeast} from '../../../schema/release.js'
 import {die, type Json} from '../../kernel/pve-error.js'
 import {interfacesOf} from '../../network/interfaces.js'
-import {runningObjects, runningVnets} from '../../network/sdn-state.js'
+import {isZoneOn, runningObjects, runningVnets} from '../../network/sdn-state.js'
 
 import type {Call, Routes} from '../../kernel/call.js'
 
@@ -34,9 +34,7 @@ export const nodeSdnRoutes: Routes = {
 
 /** Applied zones that include the node. */
 function zonesOn({world, node}: Call): readonly string[] {
-  return [...runningObjects(world, 'zones')]
-    .filter(([, {nodes}]) => nodes === undefined || String(nodes).split(',').includes(node))
-    .map(([zone]) => zone)
+  return [...runningObjects(world, 'zones').keys()].filter((zone) => isZoneOn(world, zone, node))
 }
 
 function bridgesIn(call: Call): readonly string[] {

@@ -128,3 +128,17 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     })
   })
 }
+
+describe('node stats on a server that has just started', () => {
+  let cluster: TestCluster
+  before(async () => {
+    cluster = await startCluster({pveVersion: '9.3'})
+  })
+  after(() => cluster.stop())
+
+  it('shows measured CPU figures', async () => {
+    const stats = (await cluster.run(['proxmox', 'node', 'stats', 'pve1', '--json'])).json()
+    expect(stats.cpuUsage).to.be.above(0)
+    expect(stats.ioWait).to.be.above(0)
+  })
+})

@@ -27,6 +27,7 @@ export interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'statu
 
 /** Status and votes of single nodes: `/nodes/{node}/…`. */
 export class NodeRepository extends Repository {
+  /** Omits CPU usage and I/O wait: each server process measures them since its own last call, and first answers 0. */
   details(node: string): ResultAsync<NodeDetails, Failure> {
     return this.read(node).map((row) => detailsFrom(node, row))
   }
@@ -38,7 +39,6 @@ export class NodeRepository extends Repository {
         version: details.version,
         loadAverage: details.loadAverage,
         cpus: details.cpus,
-        cpuUsage: details.cpuUsage,
         memoryBytes: details.memoryBytes,
         memoryUsedBytes: details.memoryUsedBytes,
         diskBytes: details.rootBytes,
@@ -139,8 +139,6 @@ function detailsFrom(node: string, row: Fields): NodeDetails {
     cpuSockets: asNumber(cpu.sockets),
     cpuCores: asNumber(cpu.cores),
     cpus: asNumber(cpu.cpus),
-    cpuUsage: asNumber(row.cpu),
-    ioWait: asNumber(row.wait),
     loadAverage: load.length > 0 ? load : undefined,
     memoryBytes: asNumber(memory.total),
     memoryUsedBytes: asNumber(memory.used),

@@ -1,4 +1,5 @@
-import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {errAsync, ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import type {HistorySpan} from '../../domain/guest/now.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -39,8 +40,18 @@ export class NodeInfoService extends Service {
   private readonly info = this.pve.repository(NodeInfoRepository)
   private readonly tasks = this.pve.service(TaskService)
 
+  /** The CPU usage is that of node lists, and the I/O wait that of the last measured minute. */
   details(node: string): ResultAsync<NodeDetails, Failure> {
-    return this.requireOnline(node).andThen(() => this.nodes.details(node))
+    const {cluster, info, nodes} = this
+    return safeTry(async function* () {
+      const resources = yield* cluster.resources('node')
+      yield* checkNode(node, undefined, resources)
+      const details = yield* nodes.details(node)
+      const history = await info.history(node, 'hour').unwrapOr([])
+      const cpuUsage = resources.nodes.find((listed) => listed.node === node)?.cpuUsage
+      const ioWait = history.findLast((point) => point.ioWait !== undefined)?.ioWait
+      return ok({...details, ...defined({cpuUsage, ioWait})})
+    })
   }
 
   services(node: string): ResultAsync<NodeService[], Failure> {
@@ -107,13 +118,11 @@ export class NodeInfoService extends Service {
   }
 
   stats(node: string, span?: HistorySpan): ResultAsync<NodeStats, Failure> {
-    return this.requireOnline(node)
-      .andThen(() => this.nodes.details(node))
-      .andThen((details) =>
-        span === undefined
-          ? okAsync<NodeStats, Failure>(details)
-          : this.info.history(node, span).map((history): NodeStats => ({...details, historySpan: span, history})),
-      )
+    return this.details(node).andThen((details) =>
+      span === undefined
+        ? okAsync<NodeStats, Failure>(details)
+        : this.info.history(node, span).map((history): NodeStats => ({...details, historySpan: span, history})),
+    )
   }
 
   /** The named nodes, or all that are online. */

@@ -47,6 +47,8 @@ export class World {
   /** The status updates that the nodes have sent each other. */
   readonly broadcasts: Broadcasts
   readonly consoles = new Consoles()
+  /** The server processes that have measured the CPU usage of a node before, as `NODE/WORKER`. */
+  readonly cpuReaders = new Set<string>()
   /** Runs real programs in VMs, for tests; absent: the guest agent gives fixed replies. */
   guestSystem: GuestSystem | undefined
   /** Called when a node has booted. */

@@ -20,6 +20,12 @@ describe('the resources of a simulated node', () => {
     })
   }
 
+  it('each server process reports no CPU usage the first time', async () => {
+    const cpu = async (worker: string) => (await cluster.call('GET /nodes/n1/status', {}, {worker})).cpu
+    expect([await cpu('a'), await cpu('b')]).to.deep.equal([0, 0])
+    expect(await cpu('a')).to.be.above(0)
+  })
+
   it('a VNet exists only on the nodes of its zone', async () => {
     await cluster.outcome('POST /cluster/sdn/zones', {zone: 'lab', type: 'simple', nodes: 'n1'})
     await cluster.outcome('POST /cluster/sdn/vnets', {vnet: 'labnet', zone: 'lab'})

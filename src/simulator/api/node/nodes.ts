@@ -61,13 +61,17 @@ function listEntry(call: Call, figures: Figures, node: NodeRecord, reading: numb
   return status === 'offline' ? limits : {...limits, cpu, mem, disk, uptime}
 }
 
-function nodeStatus({world}: Call, node: NodeRecord): Json {
+function nodeStatus({world, worker}: Call, node: NodeRecord): Json {
   const {maxcpu, maxmem, maxdisk, cpu, mem, disk, uptime} = new Figures(world).node(node)
   const kernel = KERNELS[world.release]!
   const {version, repoid} = world.meta.version
   const build = '#1 SMP PREEMPT_DYNAMIC'
   const load = cpu * maxcpu
   const free = maxdisk - disk
+  // Each server process measures since its own last call, and answers 0 the first time.
+  const reader = `${node.node}/${worker}`
+  const hasMeasured = world.cpuReaders.has(reader)
+  world.cpuReaders.add(reader)
   return {
     pveversion: `pve-manager/${version}/${repoid}`,
     kversion: `Linux ${kernel} ${build}`,
@@ -85,7 +89,7 @@ function nodeStatus({world}: Call, node: NodeRecord): Json {
       flags:
         'fpu vme de pse tsc msr pae mce cx8 apic sep mtrr pge mca cmov pat mmx fxsr sse sse2 ht syscall nx lm aes avx avx2',
     },
-    cpu,
+    cpu: hasMeasured ? cpu : 0,
     wait: 0,
     idle: 0,
     uptime,

@@ -102,7 +102,12 @@ export function cloneNeeds(
     .map(({bytes = 0, key, storage: own}) => {
       const size = key === grown?.key ? Math.max(bytes, grown.bytes) : bytes
       if (linked) return {storage: own, bytes: size - bytes, writtenBytes: 0}
-      return {storage: storage ?? own, bytes: size, writtenBytes: bytes}
+      return {
+        storage: storage ?? own,
+        bytes: size,
+        writtenBytes: bytes,
+        content: type === 'qemu' ? 'images' : 'rootdir',
+      }
     })
 }
 

@@ -8,6 +8,8 @@ import {allowsContent} from '../storage/content.js'
 export interface VolumeSpaceNeed {
   readonly storage: string
   readonly bytes?: number
+  /** `images` for disks of VMs, whose full size some storages reserve. Absent for linked clones. */
+  readonly content?: string
   /** Data that is written at once, which is all that a thin storage must have space for. Default: `bytes`. */
   readonly writtenBytes?: number
 }

@@ -89,7 +89,13 @@ export class DiskService extends Service {
             if (bytes === disk.sizeBytes) return okAsync(planned)
             const size = proxmoxSize(bytes)
             return this.storages
-              .requireForEmptyDisk({node: guest.node, storage, bytes: bytes - previousSizeBytes, overcommit})
+              .requireForEmptyDisk({
+                node: guest.node,
+                storage,
+                bytes: bytes - previousSizeBytes,
+                overcommit,
+                isFullVmDisk: guest.type === 'qemu' && !disk.volume.includes(':base-'),
+              })
               .map(({warnings}) => ({
                 ...planned,
                 warnings,

@@ -302,6 +302,8 @@ export class MigrateService extends Service {
       const copies = copiedDisks(moving, target, index, PLACEMENT_POLICY).map(({bytes, to}) => ({
         storage: from.get(to) ?? (all === '1' ? to : all),
         bytes,
+        // Only a live migration allocates new disks. Otherwise, ZFS sends a volume with the reservation that it has.
+        ...(running && guest.type === 'qemu' && {content: 'images'}),
       }))
       return this.pve.service(ReachCheck).shortage(target, {storages: copies, ...defined({overcommit})})
     })

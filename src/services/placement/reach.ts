@@ -8,7 +8,7 @@ import {MappingRepository, type ResourceMapping} from '../../repositories/cluste
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {AccessRepository} from '../../repositories/access/access.js'
-import {insufficientSpace, overcommitWarning} from '../storage/check.js'
+import {insufficientSpace, overcommitWarning, StorageCheck} from '../storage/check.js'
 import {Service} from '../service.js'
 
 /** Requirements of a new guest, apart from memory. */
@@ -97,7 +97,12 @@ export class ReachCheck extends Service {
       const states = size === 0 ? [] : (await this.storages.list(node, {storage})).unwrapOr([])
       const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined) continue
-      const shortage = insufficientSpace(state, node, size, true) ?? insufficientSpace(state, node, written, overcommit)
+      const vmDisks = volumes.filter(({content}) => content === 'images')
+      const vmDiskBytes = vmDisks.reduce((sum, {bytes = 0}) => sum + bytes, 0)
+      const shortage =
+        (await this.pve.service(StorageCheck).reservationShortage(state, node, vmDiskBytes)) ??
+        insufficientSpace(state, node, size, true) ??
+        insufficientSpace(state, node, written, overcommit)
       if (shortage !== undefined) return {shortage}
       if (!overcommit) overcommitted ??= overcommitWarning(state, node, size)
     }

@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, type Result, ResultAsync} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
@@ -9,6 +9,7 @@ import {describeStorage} from '../../domain/storage/affinity.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
+import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Service} from '../service.js'
 import {allowsContent} from '../../domain/storage/content.js'
 
@@ -19,6 +20,8 @@ export interface SpaceNeed {
   /** `images` for disks of VMs, `rootdir` for those of containers; any storage if absent. */
   readonly content?: string
   readonly bytes?: number
+  /** True for a VM's disk that is no linked clone. Default: true if `content` is `images`. */
+  readonly isFullVmDisk?: boolean
   /** Ignore the free space of a thin storage. */
   readonly overcommit?: boolean
 }
@@ -39,10 +42,28 @@ export class StorageCheck extends Service {
   require(requirements: SpaceNeed): ResultAsync<StorageState, Failure> {
     return this.storages.list(requirements.node).andThen((states) => {
       const state = states.find(({enabled, storage}) => storage === requirements.storage && enabled)
-      return state === undefined
-        ? this.missing(requirements, states)
-        : fits(state, requirements, states).match<ResultAsync<StorageState, Failure>>(okAsync, errAsync)
+      if (state === undefined) return this.missing(requirements, states)
+      const {bytes = 0, content, isFullVmDisk = content === 'images', node} = requirements
+      const shortage = this.reservationShortage(state, node, isFullVmDisk ? bytes : 0)
+      return ResultAsync.fromSafePromise(shortage).andThen((full) =>
+        full === undefined ? fits(state, requirements, states) : err(full),
+      )
     })
+  }
+
+  /**
+   * Returns `no-capacity` if disks of VMs do not fit on ZFS without `sparse`, which reserves their full size. Volumes of
+   * containers and linked clones reserve nothing. If the option cannot be read, the server decides.
+   */
+  async reservationShortage(state: StorageState, node: string, bytes: number): Promise<Failure | undefined> {
+    const full = insufficientSpace(state, node, bytes)
+    if (full === undefined || !state.active || !['zfs', 'zfspool'].includes(state.type)) return undefined
+    const definitions = await this.pve.repository(StorageRepository).list().unwrapOr([])
+    const definition = definitions.find(({storage}) => storage === state.storage)
+    if (definition === undefined || Number(definition.options['sparse']) === 1) return undefined
+    const hint =
+      'ZFS without the option "sparse" reserves the full size. Use a smaller disk, free up space, or choose another storage'
+    return {...full, hint}
   }
 
   /**

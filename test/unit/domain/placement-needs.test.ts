@@ -50,7 +50,7 @@ describe('node requirements of a guest', () => {
       ide2: 'a:vm-1-cloudinit,media=cdrom',
       ide3: 'b:iso/x.iso,media=cdrom',
     }
-    const copied = {bytes: 4 * GIB, writtenBytes: 4 * GIB}
+    const copied = {content: 'images', bytes: 4 * GIB, writtenBytes: 4 * GIB}
     const clone = (copies: Parameters<typeof cloneNeeds>[2]) => cloneNeeds('qemu', config, copies)
     expect(clone({linked: false})).to.deep.equal([{storage: 'a', ...copied}])
     expect(clone({linked: false, storage: 'b'})).to.deep.equal([{storage: 'b', ...copied}])

@@ -3,6 +3,8 @@ import {okAsync} from 'neverthrow'
 
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 import {NodeStorageRepository, type StorageState} from '../../../src/repositories/storage/node-storages.js'
+import {StorageRepository} from '../../../src/repositories/storage/storages.js'
+import {ReachCheck} from '../../../src/services/placement/reach.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StorageCheck, type SpaceNeed} from '../../../src/services/storage/check.js'
 import {StubPve} from '../../helpers/stub-pve.js'
@@ -43,6 +45,26 @@ describe('whether a storage can take a disk', () => {
           ({details}) => details?.['reason'],
         ),
       ).to.equal(end)
+    })
+  }
+})
+
+describe('overcommitting ZFS', () => {
+  for (const [content, options, isRefused] of [
+    ['images', {}, true],
+    ['images', {sparse: 0}, true],
+    ['images', {sparse: 1}, false],
+    ['rootdir', {}, false],
+  ] as const) {
+    it(`is ${isRefused ? 'refused' : 'allowed'} for ${content} with ${JSON.stringify(options)}`, async () => {
+      const pve = new StubPve()
+      const tank = {...lvm, storage: 'tank', type: 'zfspool', content: [content]}
+      pve.stub(NodeStorageRepository).list.returns(okAsync([tank]))
+      pve.stub(StorageRepository).list.returns(okAsync([{...tank, options}]))
+      const need = {node: 'a', storage: 'tank', content, bytes: 11}
+      expect((await pve.service(StorageCheck).requireForEmptyDisk(need)).isErr()).to.equal(isRefused)
+      const shortage = await pve.service(ReachCheck).shortage('a', {storages: [need], overcommit: true})
+      expect(shortage !== undefined).to.equal(isRefused)
     })
   }
 })

@@ -22,3 +22,9 @@ export function allowsContent(content: readonly string[], wanted: string): boole
 export function hasGuestVolumes(content: readonly string[]): boolean {
   return content.some((type) => ['images', 'rootdir'].includes(broadContentType(type)))
 }
+
+/** True for a file that a storage does not list even if it exists, because its content type is not enabled there. */
+export function isUnlisted(content: readonly string[], volume: string): boolean {
+  const type = /^[^:]+:(backup|import|iso|snippets|vztmpl)\//.exec(volume)?.[1]
+  return type !== undefined && !allowsContent(content, type)
+}

@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {isUnlisted} from '../../domain/storage/content.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
@@ -48,7 +49,8 @@ export class VolumeFinder extends Service {
       const queried = requested[index] as NodeStorage
       if (!result.ok && result.error.kind !== 'permission') return err(result.error)
       if (result.ok) seen.push(...result.value)
-      if (result.ok && !result.value.some((each) => each.volume === containingArchive(volume))) continue
+      const isKnown = result.ok && !isUnlisted(queried.content, volume)
+      if (isKnown && !result.value.some((each) => each.volume === containingArchive(volume))) continue
       for (const each of queried.shared ? suitable : [queried]) nodes.add(each.node)
     }
 

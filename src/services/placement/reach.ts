@@ -4,6 +4,7 @@ import {DEFAULT_BRIDGE} from '../../domain/device/net-spec.js'
 import {storageOf} from '../../domain/device/disks.js'
 import {mappingId, type DeviceNeed, type GuestNeeds} from '../../domain/placement/facts.js'
 import type {VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
+import {isUnlisted} from '../../domain/storage/content.js'
 import {MappingRepository, type ResourceMapping} from '../../repositories/cluster/mappings.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
@@ -148,6 +149,8 @@ export class ReachCheck extends Service {
     if (listed.isErr())
       return ['not-found', 'refused'].includes(listed.error.kind) ? `storage ${storage} not available` : undefined
     if (listed.value.some((entry) => entry.volume === volume)) return undefined
+    const [state] = await this.storages.list(node, {storage}).unwrapOr([])
+    if (state === undefined || isUnlisted(state.content, volume)) return undefined
     const path = `/storage/${storage}`
     const own = (await this.access.permissions(path)).unwrapOr<Record<string, unknown>>({})[path]
     const seesAll = typeof own === 'object' && own !== null && 'Datastore.Allocate' in own

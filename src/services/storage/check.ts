@@ -11,7 +11,7 @@ import {didYouMean} from '../../domain/text/suggest.js'
 import {NodeStorageRepository, type StorageState, type Volume} from '../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Service} from '../service.js'
-import {allowsContent} from '../../domain/storage/content.js'
+import {allowsContent, isUnlisted} from '../../domain/storage/content.js'
 
 /** The requirements that a new volume has of a storage. */
 export interface SpaceNeed {
@@ -87,10 +87,15 @@ export class StorageCheck extends Service {
       })
     }
 
-    return this.require({node, storage}).andThen(() =>
+    return this.require({node, storage}).andThen(({content}) =>
       this.storages.volumes(node, storage).andThen((volumes) => {
         const found = volumes.find((entry) => entry.volume === volume)
-        return found === undefined ? err(unknownVolume(node, volume, volumes)) : ok(found)
+        if (found !== undefined) return ok(found)
+        if (!isUnlisted(content, volume)) return err(unknownVolume(node, volume, volumes))
+        return fail('refused', `cannot look up "${volume}": its content type is not enabled on storage "${storage}"`, {
+          hint: `See: homelab proxmox storage show ${shellWord(storage)}`,
+          details: {reason: 'storage-content', storage, content},
+        })
       }),
     )
   }

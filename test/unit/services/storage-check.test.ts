@@ -4,6 +4,7 @@ import {okAsync} from 'neverthrow'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
 import {NodeStorageRepository, type StorageState} from '../../../src/repositories/storage/node-storages.js'
 import {StorageRepository} from '../../../src/repositories/storage/storages.js'
+import {VolumeFinder} from '../../../src/services/file/find.js'
 import {ReachCheck} from '../../../src/services/placement/reach.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {StorageCheck, type SpaceNeed} from '../../../src/services/storage/check.js'
@@ -65,6 +66,25 @@ describe('overcommitting ZFS', () => {
       expect((await pve.service(StorageCheck).requireForEmptyDisk(need)).isErr()).to.equal(isRefused)
       const shortage = await pve.service(ReachCheck).shortage('a', {storages: [need], overcommit: true})
       expect(shortage !== undefined).to.equal(isRefused)
+    })
+  }
+})
+
+describe('a file that a storage does not list', () => {
+  for (const [content, isMissing] of [
+    ['iso', true],
+    ['backup', false],
+  ] as const) {
+    it(`is ${isMissing ? 'missing' : 'unknown'} if it is an ISO image and the storage is for ${content}`, async () => {
+      const pve = new StubPve()
+      const nas = {...lvm, ...elsewhere, content: [content]}
+      const storages = pve.stub(NodeStorageRepository)
+      storages.list.returns(okAsync([nas]))
+      storages.volumes.returns(okAsync([]))
+      const resources = {nodes: [{node: 'b', status: 'online' as const}], guests: [], storages: [nas]}
+      expect((await pve.service(VolumeFinder).nodesWith('nas:iso/a.iso', resources)).isErr()).to.equal(isMissing)
+      const checked = await pve.service(StorageCheck).volume('b', 'nas:iso/a.iso')
+      expect(checked._unsafeUnwrapErr().kind).to.equal(isMissing ? 'not-found' : 'refused')
     })
   }
 })

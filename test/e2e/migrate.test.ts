@@ -239,3 +239,32 @@ for (const pveVersion of RELEASES) {
     })
   })
 }
+
+describe('a running, replicated VM with a snapshot', () => {
+  let cluster: TestCluster
+  before(async () => {
+    cluster = await startCluster({pveVersion: '9.3'})
+  })
+  after(() => cluster.stop())
+
+  const run = async (line: string, exitCode = 0) => {
+    const outcome = await cluster.run(['proxmox', ...line.split(' '), '--json'])
+    expect(outcome.exitCode, `${line}: ${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
+    return outcome.json()
+  }
+
+  it('moves only to its replica and back, and only if every disk is replicated', async () => {
+    await run('storage add zfspool tank --pool rpool')
+    await run('vm create hub --empty --vmid 300 --node pve1 --storage tank --disk 1GiB --memory 512MiB --start')
+    await run('snapshot create hub before')
+    cluster.simulator.world.store.of('replication').put('300-0', {guest: 300, source: 'pve1', target: 'pve2'})
+    const refused = await run('vm migrate hub --to pve3 --with-local-disks', 8)
+    expect(refused.error.hint).to.contain('Shut it down')
+    const {moves} = await run('node drain pve1 --with-local-disks --dry-run')
+    expect(moves.find(({vmid}: {vmid: number}) => vmid === 300)).to.include({to: 'pve2'})
+    await run('vm migrate hub --to pve2 --with-local-disks')
+    await run('vm migrate hub --to pve1 --with-local-disks')
+    await run('vm config set hub scsi1=tank:1,replicate=0')
+    await run('vm migrate hub --to pve2 --with-local-disks', 8)
+  })
+})

@@ -282,6 +282,7 @@ export class DrainLab {
       .with(PlacementFactsService, {
         read: () => mortal.look(() => okAsync(this.facts())),
         complete: () => okAsync(this.facts()),
+        replicaNodes: () => okAsync(new Map()),
       })
     const settings: DrainSettings = {
       journals: () => ({

@@ -44,6 +44,8 @@ export interface PlacementGuest extends Pick<
   readonly ha?: HaResource
   /** Absent if the configuration was not read; then the guest cannot be moved. */
   readonly needs?: GuestNeeds
+  /** The targets of the guest's replication jobs. */
+  readonly replicaNodes?: readonly string[]
 }
 
 export interface HaResource {
@@ -72,6 +74,8 @@ export interface DiskNeed {
   readonly kind: 'cdrom' | 'disk' | 'generated'
   /** `qcow2` or `raw`, if known. */
   readonly format?: string
+  /** True if the disk has `replicate=0`. */
+  readonly skipsReplication?: true
   /** Absent if unknown; then no space is reserved. */
   readonly bytes?: number
 }

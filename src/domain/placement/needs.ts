@@ -56,6 +56,7 @@ function readVolume(type: GuestType, key: string, value: string, disks: DiskNeed
     storage,
     kind: kind === 'cdrom' ? 'cdrom' : kind === 'cloudinit' ? 'generated' : 'disk',
     ...(format !== undefined && {format}),
+    ...(options['replicate'] === false && {skipsReplication: true as const}),
     ...(sizeBytes !== undefined && {bytes: sizeBytes}),
   })
 }

@@ -99,20 +99,35 @@ function mayCopy({kind, storage}: DiskNeed, {localDisks, storageMap = {}}: Place
  */
 const SENDS_SNAPSHOTS: ReadonlySet<string> = new Set(['btrfs', 'zfspool'])
 
-/**
- * Proxmox VE cannot copy disks of a running VM with snapshots, and otherwise only if the storage can export them.
- * Containers are always stopped.
- */
-export function snapshotMigrationBlocker(
-  {needs, node, status, template, type}: Pick<PlacementGuest, 'needs' | 'node' | 'status' | 'template' | 'type'>,
+/** True if a disk is replicated to the node `to`, or to any node if that is undefined. */
+function isReplicated(
+  {node, replicaNodes = []}: PlacementGuest,
+  disk: DiskNeed,
   index: PlaceIndex,
-): string | undefined {
+  to?: string,
+): boolean {
+  if (disk.skipsReplication || index.storage(node, disk.storage)?.type !== 'zfspool') return false
+  return to === undefined ? replicaNodes.length > 0 : replicaNodes.includes(to)
+}
+
+/**
+ * Proxmox VE moves disks of a running VM with snapshots only if they are replicated to the target, and otherwise only
+ * if the storage can export them. Containers are always stopped.
+ * @param to the target; without it, only what prevents a move to every node is returned
+ */
+export function snapshotMigrationBlocker(guest: PlacementGuest, index: PlaceIndex, to?: string): string | undefined {
+  const {needs, node, status, template, type} = guest
   if (needs?.snapshots !== true) return undefined
   const live = type === 'qemu' && takesMemory({status, template})
   const sends = ({format, storage}: DiskNeed): boolean =>
     !live && ((type === 'qemu' && format === 'qcow2') || SENDS_SNAPSHOTS.has(index.storage(node, storage)?.type ?? ''))
   const tied = needs.disks.find(
-    (disk) => disk.kind !== 'cdrom' && !disk.key.startsWith('unused') && !index.isShared(disk.storage) && !sends(disk),
+    (disk) =>
+      disk.kind !== 'cdrom' &&
+      !disk.key.startsWith('unused') &&
+      !index.isShared(disk.storage) &&
+      !sends(disk) &&
+      !isReplicated(guest, disk, index, to),
   )
   return tied === undefined
     ? undefined
@@ -129,12 +144,16 @@ export function copiedDisks(
   if (guest.node === to) return []
   return (guest.needs?.disks ?? [])
     .filter(({kind, storage}) => kind !== 'cdrom' && !index.isShared(storage))
-    .map(({bytes = 0, key, storage}) => ({
-      key,
-      from: storage,
-      to: Object.hasOwn(storageMap, storage) ? (storageMap[storage] ?? storage) : storage,
-      bytes,
-    }))
+    .map((disk) => {
+      const {bytes = 0, key, storage} = disk
+      return {
+        key,
+        from: storage,
+        to: Object.hasOwn(storageMap, storage) ? (storageMap[storage] ?? storage) : storage,
+        // A replica already takes its space on the target.
+        bytes: isReplicated(guest, disk, index, to) ? 0 : bytes,
+      }
+    })
 }
 
 /** Checks storages, bridges, mapped devices and HA, but not memory and other guests. */
@@ -151,7 +170,7 @@ export function reachObstacle(
   if (out !== undefined) return out
   if (leaving?.has(node) === true) return 'its guests are being moved away'
   if (guest.node !== node) {
-    const lack = lackOf(guest, there, index, policy)
+    const lack = lackOf(guest, there, index, policy) ?? snapshotMigrationBlocker(guest, index, node)
     if (lack !== undefined) return lack
   }
 

@@ -49,6 +49,8 @@ export interface GuestJob {
   readonly vmids: readonly number[]
   /** Backup jobs only: the storages of the backups and of temporary data (fleecing). */
   readonly storages?: readonly string[]
+  /** Replication jobs only: the node that gets the replica. */
+  readonly target?: string
 }
 
 /**
@@ -118,6 +120,7 @@ export class JobRepository extends Repository {
       rows.map((row) => ({
         id: asText(row.id) ?? '',
         vmids: [asNumber(row.guest) ?? Number.parseInt(asText(row.id) ?? '', 10)],
+        ...defined({target: asText(row.target)}),
       })),
     )
   }

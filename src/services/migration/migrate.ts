@@ -284,10 +284,16 @@ export class MigrateService extends Service {
       }
 
       const index = new PlaceIndex({guests, nodes, storages, rules: NO_HA_RULES})
-      const moving = {...guest, needs, status: running ? ('running' as const) : ('stopped' as const)}
-      const tie = snapshotMigrationBlocker(moving, index)
+      const replicas = await this.facts.replicaNodes([guest], {storages})
+      if (replicas.isErr()) return replicas.error
+      const replicaNodes = replicas.value.get(guest.vmid) ?? []
+      const moving = {...guest, needs, replicaNodes, status: running ? ('running' as const) : ('stopped' as const)}
+      const tie = snapshotMigrationBlocker(moving, index, target)
       if (tie !== undefined) {
-        const remedy = `Delete the snapshots first: homelab proxmox snapshot list ${guest.vmid}`
+        const canMoveStopped = snapshotMigrationBlocker({...moving, status: 'stopped'}, index, target) === undefined
+        const remedy = canMoveStopped
+          ? `Shut it down first. Only ZFS disks that are replicated to ${target} move live with snapshots`
+          : `Delete the snapshots first: homelab proxmox snapshot list ${guest.vmid}`
         return cannotMove(guest, target, {reason: tie, remedy})
       }
 

@@ -14,6 +14,7 @@ import {
 } from '../../domain/placement/facts.js'
 import {hasHaGroups} from '../../repositories/failure.js'
 import {HaRepository, type HaGroup, type HaMember} from '../../repositories/cluster/ha.js'
+import {JobRepository} from '../../repositories/cluster/jobs.js'
 import {MappingRepository, type ResourceMapping} from '../../repositories/cluster/mappings.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -57,13 +58,37 @@ export class PlacementFactsService extends Service {
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map(({node}) => node))
     const chosen = resources.guests.filter((guest) => online.has(guest.node) && concerned(guest))
     return this.haFacts(resources).andThen((ha) =>
-      ResultAsync.combine([this.configs(withTied(chosen, resources, ha.rules)), this.bridges(online, chosen)]).andThen(
-        ([configs, bridges]) =>
-          this.mappingsFor([...configs].map(([vmid, config]) => needsOf(vmid, config, resources))).map((mappings) =>
-            factsOf(resources, ha, configs, bridges, mappings),
-          ),
+      ResultAsync.combine([
+        this.configs(withTied(chosen, resources, ha.rules)),
+        this.bridges(online, chosen),
+        this.replicaNodes(chosen, resources),
+      ]).andThen(([configs, bridges, replicas]) =>
+        this.mappingsFor([...configs].map(([vmid, config]) => needsOf(vmid, config, resources))).map((mappings) =>
+          factsOf(resources, ha, configs, bridges, mappings, replicas),
+        ),
       ),
     )
+  }
+
+  /** The targets of replication jobs by VMID. They are read only if one of `guests` is on a node with ZFS. */
+  replicaNodes(
+    guests: readonly Guest[],
+    {storages}: Pick<ClusterResources, 'storages'>,
+  ): ResultAsync<Map<number, string[]>, Failure> {
+    const zfsNodes = new Set(storages.filter(({type}) => type === 'zfspool').map(({node}) => node))
+    if (!guests.some(({node}) => zfsNodes.has(node))) return okAsync(new Map())
+    return this.pve
+      .repository(JobRepository)
+      .replications()
+      .map((jobs) => {
+        const targets = new Map<number, string[]>()
+        for (const {target, vmids} of jobs) {
+          if (target === undefined) continue
+          for (const vmid of vmids) targets.set(vmid, [...(targets.get(vmid) ?? []), target])
+        }
+
+        return targets
+      })
   }
 
   private haFacts({guests, nodes}: ClusterResources): ResultAsync<HaFacts, Failure> {
@@ -189,6 +214,7 @@ function factsOf(
   configs: ReadonlyMap<number, Record<string, unknown>>,
   bridges: ReadonlyMap<string, ReadonlySet<string>>,
   mappings: Mappings,
+  replicas: ReadonlyMap<number, readonly string[]>,
 ): PlacementFacts {
   const all = [...mappings].flatMap(([kind, list]) =>
     list.map((mapping) => ({...mapping, name: mappingId({kind, mapping: mapping.id})})),
@@ -208,9 +234,11 @@ function factsOf(
     guests: resources.guests.map((guest) => {
       const ha = members.get(guest.vmid)
       const config = configs.get(guest.vmid)
+      const replicaNodes = replicas.get(guest.vmid)
       return {
         ...guest,
         ...(ha !== undefined && {ha}),
+        ...(replicaNodes !== undefined && {replicaNodes}),
         ...(config !== undefined && {needs: needsOf(guest.vmid, config, resources, live)}),
       }
     }),

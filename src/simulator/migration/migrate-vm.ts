@@ -277,4 +277,10 @@ function moveConfig(
     ...relocated(guest, to, rename),
     ...(run && {run: {...run, config: rename(run.config)}}),
   })
+  // A replication job to the new node changes its direction.
+  const jobs = world.store.of('replication')
+  for (const [id, job] of jobs.entries()) {
+    if (Number(job['guest']) === vmid && job['target'] === to.node)
+      jobs.update(id, {source: to.node, target: guest.node})
+  }
 }

@@ -64,13 +64,23 @@ export function localVolumes(
     if (isLocal(drive.file)) found.set(drive.file, isCloudInit(drive) ? 'generated' : 'attached')
   }
 
+  const hasReplica = [...world.store.of('replication').values()].some(
+    (job) => Number(job['guest']) === vmid && job['target'] === migration.to.node,
+  )
   const errors: [string, string][] = []
   const volumes: LocalVolume[] = []
   for (const [file, reference] of [...found].sort(([a], [b]) => (a < b ? -1 : 1))) {
     info(migration, `found ${REFERENCES[reference].replace('X', file)}`)
     const volume = findVolume(world, file, node)
     const hasSnapshots = Object.keys(guest.snapshots ?? {}).length > 0
-    const trouble = obstacle(world, guest, file, volume, {reference, live, withLocalDisks, hasSnapshots, vmid})
+    const trouble = obstacle(world, guest, file, volume, {
+      reference,
+      live,
+      withLocalDisks,
+      hasSnapshots,
+      hasReplica,
+      vmid,
+    })
     if (trouble === undefined) volumes.push({volume: volume!, reference})
     else errors.push([file, trouble])
   }
@@ -85,6 +95,8 @@ interface MigrationContext {
   readonly live: boolean
   readonly withLocalDisks: boolean
   readonly hasSnapshots: boolean
+  /** True if the VM has a replication job to the target. */
+  readonly hasReplica: boolean
   readonly vmid: number
 }
 
@@ -93,7 +105,7 @@ function obstacle(
   guest: GuestRecord,
   file: string,
   volume: VolumeRecord | undefined,
-  {reference, live, withLocalDisks, hasSnapshots, vmid}: MigrationContext,
+  {reference, live, withLocalDisks, hasSnapshots, hasReplica, vmid}: MigrationContext,
 ): string | undefined {
   const drive = drivesOf(guest.config).find(([, {file: other}]) => other === file)?.[1]
   if (drive && isPlainCdrom(drive)) return 'local cdrom image'
@@ -103,9 +115,10 @@ function obstacle(
     return "can't live migrate attached local disks without with-local-disks option"
   }
 
-  if (live && hasSnapshots && reference !== 'unused')
-    return 'online storage migration not possible if non-replicated snapshot exists'
   const {type} = storageConfig(world, volume.storage)
+  const isReplicated = hasReplica && type === 'zfspool' && drive?.properties.get('replicate') !== '0'
+  if (live && hasSnapshots && !isReplicated && reference !== 'unused')
+    return 'online storage migration not possible if non-replicated snapshot exists'
   const refusal = unsendable(type)
   if (refusal !== undefined) return refusal
   if (hasSnapshots && reference !== 'unused' && volume.format !== 'qcow2' && type !== 'zfspool' && type !== 'btrfs') {

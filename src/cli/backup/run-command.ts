@@ -1,6 +1,8 @@
 import {Args, type Interfaces} from '@oclif/core'
+import {err} from 'neverthrow'
 import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
+import {BackupStorages} from '../../services/backup/choose-storage.js'
 import {BackupRunService, type BackupPreview, type BackupResult} from '../../services/backup/run.js'
 import type {BackupRequest} from '../../services/backup/send.js'
 import {GuestService} from '../../services/lookup/guests.js'
@@ -28,6 +30,8 @@ export interface ChosenBackups {
   readonly request: BackupRequest
   /** Print a list of results even for a single guest. */
   readonly several: boolean
+  /** True to choose a storage for each guest, instead of leaving that to the node's vzdump settings. */
+  readonly choosesStorage?: boolean
 }
 
 /** Backs up guests that are chosen by name, selector, pool, or all. */
@@ -41,11 +45,14 @@ export abstract class BackupRunCommand extends BaseCommand {
   async run(): Promise<object> {
     const {argv, flags: parsed} = await this.parse()
     const flags = {...(parsed as unknown as RunFlags), timeout: parsed['timeout'] ?? BACKUP_TIMEOUT_MS} as RunFlags
-    const {guests, several, request} = await this.choose(argv as string[], flags)
+    const {choosesStorage, guests, several, request} = await this.choose(argv as string[], flags)
     const service = await this.use(BackupRunService)
     if (guests.length === 0) this.note('no guests found')
     const onBusy = (guest: Guest, upids: readonly string[]): void =>
       this.note(`${guestLabel(guest)} is waiting for other backups on ${guest.node}: ${upids.join(', ')}`)
+    const storages = await this.use(BackupStorages)
+    const planBackup = async (guest: Guest, settled: BackupRequest) =>
+      flags['dry-run'] ? service.plan(guest, settled) : service.planQueued(guest, settled, onBusy)
     return runChanges<Guest, Partial<BackupPreview>, BackupResult>(
       this,
       {
@@ -53,8 +60,14 @@ export abstract class BackupRunCommand extends BaseCommand {
         several,
         nameOf,
         queueOf: ({node}) => node,
-        plan: async (guest) =>
-          flags['dry-run'] ? service.plan(guest, request) : service.planQueued(guest, request, onBusy),
+        plan: async (guest) => {
+          if (choosesStorage !== true) return planBackup(guest, request)
+          const choice = await storages.choose(guest, request)
+          if (choice.isErr()) return err(choice.error)
+          for (const warning of choice.value.warnings) await this.warning(warning)
+          this.note(choice.value.note)
+          return planBackup(guest, choice.value.request)
+        },
       },
       flags,
       {
@@ -73,7 +86,12 @@ export abstract class BackupRunCommand extends BaseCommand {
     const selectors = [...(flags.selector ?? []), ...(flags.pool === undefined ? [] : [`pool=${flags.pool}`])]
     const finder = await this.use(GuestService)
     const guests = await this.unwrap(finder.select(undefined, {names, selectors, all: flags.all}))
-    return {guests, request, several: flags.all || selectors.length > 0 || names.length > 1}
+    return {
+      guests,
+      request,
+      several: flags.all || selectors.length > 0 || names.length > 1,
+      choosesStorage: request.storage === undefined,
+    }
   }
 }
 

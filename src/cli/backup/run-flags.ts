@@ -9,7 +9,7 @@ import type {FlagValues} from '../list-command.js'
 
 export const backupRequestFlags = {
   storage: textFlag(
-    "Storage to write the backup to. Default: the storage in the node's vzdump settings. If that is local and it takes no backups, the backup storage with the most free space.",
+    "Storage to write the backup to. Default: the storage of the guest's backup job, then the one in /etc/vzdump.conf, then preferably one that is not on the node.",
     'STORAGE',
   ),
   mode: Flags.string({
@@ -42,7 +42,7 @@ export const backupRequestFlags = {
     allowNo: true,
     default: false,
     description:
-      "After the backup, delete old backups according to the storage's retention policy. This can delete the backups of a backup job, too.",
+      "After the backup, delete old backups according to the storage's retention policy. The storage of the guest's backup job is pruned only if you name it with --storage.",
   }),
 }
 

@@ -5,8 +5,9 @@ import {failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {BackupRepository} from '../../repositories/storage/backups.js'
-import {NodeStorageRepository, type StorageState} from '../../repositories/storage/node-storages.js'
+import type {StorageState} from '../../repositories/storage/node-storages.js'
 import {BackupChangeService} from './change.js'
+import {BackupStorages} from './choose-storage.js'
 import {BackupSubmission, type BackupRequest} from './send.js'
 import {backupFacts, type Attempt, type BackupMade, BackupVerification} from './verify.js'
 import {BackupWatch} from './watch.js'
@@ -22,8 +23,6 @@ import {StorageCheck} from '../storage/check.js'
 const MAX_MOVES = 4
 /** The lock that a running backup holds. Unlike other locks, it is released when that backup ends. */
 const BACKUP_LOCK = 'backup'
-/** The storage that vzdump uses unless /etc/vzdump.conf names another. */
-const VZDUMP_STORAGE = 'local'
 const UNPROTECT = 'homelab proxmox backup protect --off'
 
 /** A backup as `--dry-run` prints it. */
@@ -200,7 +199,7 @@ export class BackupRunService extends Service {
     if (found.isErr()) return err(found.error)
     const {config, guest} = found.value
     const {node} = guest
-    const storage = request.storage ?? (await this.defaultStorage(node))
+    const storage = request.storage ?? (await this.pve.service(BackupStorages).nodeDefault(node))
     const state = await storages.require({node, storage, content: 'backup'})
     if (state.isErr()) return err(state.error)
     if (state.value.freeBytes === 0 && state.value.type !== 'pbs') return err(full(storage, node))
@@ -222,21 +221,6 @@ export class BackupRunService extends Service {
       running,
       busy: active.filter(({id}) => id !== String(guest.vmid)),
     })
-  }
-
-  /**
-   * The storage that vzdump uses by default on the node. If that is `local` and it takes no backups, the backup storage
-   * with the most free space.
-   */
-  private async defaultStorage(node: string): Promise<string> {
-    const configured = (await this.backups.defaults(node)).map(({storage}) => storage).unwrapOr(undefined)
-    if (configured !== undefined && configured !== VZDUMP_STORAGE) return configured
-    const states = await this.pve.repository(NodeStorageRepository).list(node).unwrapOr([])
-    const suitable = states
-      .filter(({active, content, enabled}) => enabled && active && content.includes('backup'))
-      .sort((a, b) => (b.freeBytes ?? 0) - (a.freeBytes ?? 0))
-      .map(({storage}) => storage)
-    return suitable.includes(VZDUMP_STORAGE) ? VZDUMP_STORAGE : (suitable[0] ?? VZDUMP_STORAGE)
   }
 }
 

@@ -7,6 +7,9 @@ import {GuestRepository} from '../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {BackupRepository} from '../../../src/repositories/storage/backups.js'
 import {NodeStorageRepository} from '../../../src/repositories/storage/node-storages.js'
+import {JobRepository} from '../../../src/repositories/cluster/jobs.js'
+import {AccessRepository} from '../../../src/repositories/access/access.js'
+import {BackupStorages} from '../../../src/services/backup/choose-storage.js'
 import {BackupRunService} from '../../../src/services/backup/run.js'
 import {BackupSubmission} from '../../../src/services/backup/send.js'
 import {BackupVerification} from '../../../src/services/backup/verify.js'
@@ -88,7 +91,7 @@ function setUp({
     const end = next(judged, count.judged++)
     return end === 'made' ? ok(made) : end === 'moved' ? ok('moved' as const) : err(end)
   })
-  return {backups, did, storages, submission, service: pve.service(BackupRunService)}
+  return {backups, did, pve, storages, submission, service: pve.service(BackupRunService)}
 }
 
 describe('backing up a guest', () => {
@@ -137,26 +140,41 @@ describe('backing up a guest', () => {
   })
 })
 
-describe('the default storage of a backup', () => {
-  for (const [title, configured, localContent, expected] of [
-    ['is the one in the vzdump settings', 'usb', 'backup', 'usb'],
-    ['is local if the settings name none', undefined, 'backup', 'local'],
-    ['is the one with the most free space if local takes no backups', 'local', 'iso', 'nas'],
+describe('the default storage of a backup with --prune', () => {
+  for (const [title, job, configured, expected, prunes, said] of [
+    ['is that of the job', {storage: 'usb'}, 'nas', 'usb', false, 'job nightly, whose retention'],
+    ['follows a job that names none', {}, 'local', 'local', false, '--prune is ignored'],
+    ['ignores the job of other guests', {storage: 'nas', vmids: [7]}, 'usb', 'usb', true, 'vzdump.conf'],
+    ['survives the node', {storage: 'usb', enabled: false}, 'local', 'nas', true, 'not on the node'],
+    ['is available', {storage: 'asleep'}, 'local', 'nas', true, 'skipped storage asleep'],
+    ['is open to the login', {storage: 'denied'}, 'usb', 'usb', true, 'skipped storage denied'],
   ] as const) {
     it(title, async () => {
-      const {backups, service, storages} = setUp({})
-      const state = {type: 'dir', enabled: true, active: true, shared: false, content: ['backup']}
-      backups.defaults.callsFake(() => okAsync(configured === undefined ? {} : {storage: configured}))
-      storages.list.callsFake(() =>
-        okAsync([
-          {...state, storage: 'local', freeBytes: 1, content: [localContent]},
-          {...state, storage: 'usb', freeBytes: 2},
-          {...state, storage: 'nas', freeBytes: 3},
-          {...state, storage: 'asleep', freeBytes: 4, active: false},
-        ]),
-      )
-      const plan = await service.plan(db, {mode: 'snapshot'})
-      expect(plan._unsafeUnwrap().preview.storage).to.equal(expected)
+      const {backups, pve, service, storages} = setUp({})
+      const state = {type: 'dir', enabled: true, active: true, content: ['backup']}
+      const states = ['local', 'usb', 'nas', 'asleep', 'denied'].map((storage) => ({
+        ...state,
+        storage,
+        shared: storage === 'nas',
+        active: storage !== 'asleep',
+      }))
+      backups.defaults.callsFake(() => okAsync({storage: configured}))
+      storages.list.callsFake(() => okAsync(states))
+      pve
+        .stub(JobRepository)
+        .list.callsFake(() => okAsync([{id: 'nightly', enabled: true, all: true, ...job}] as never))
+      pve
+        .stub(AccessRepository)
+        .permissions.callsFake((path) =>
+          okAsync({[String(path)]: {'Datastore.AllocateSpace': 1}, '/storage/denied': {}} as never),
+        )
+      const {note, request, warnings} = (
+        await pve.service(BackupStorages).choose(db, {mode: 'snapshot'})
+      )._unsafeUnwrap()
+      expect([request.storage, request.remove !== false]).to.deep.equal([expected, prunes])
+      expect([note, ...warnings].join()).to.contain(said)
+      // `job run` must write where the scheduled job does.
+      expect((await service.plan(db, {mode: 'snapshot'}))._unsafeUnwrap().preview.storage).to.equal(configured)
     })
   }
 })

@@ -1,14 +1,17 @@
 import {expect} from 'chai'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {ConfigFolder} from '../helpers/config-folder.js'
 import {stepsOn} from '../helpers/guest-steps.js'
 
 for (const storage of ['nas', 'pbs'] as const) {
   describe(`the safety copy of a restore in place, on ${storage}`, () => {
     let cluster: TestCluster
+    let home: ConfigFolder
 
     beforeEach(async () => {
       cluster = await startCluster()
+      home = new ConfigFolder()
       const storages = cluster.simulator.world.store.of('storages')
       const {config, ...nas} = storages.get('nas')!
       storages.put('nas', {...nas, config: {...config, 'prune-backups': 'keep-last=1'}})
@@ -25,14 +28,27 @@ for (const storage of ['nas', 'pbs'] as const) {
       }
     })
 
-    afterEach(() => cluster.stop())
+    afterEach(async () => {
+      await cluster.stop()
+      home.remove()
+    })
 
     const {config, done, refused} = stepsOn(() => cluster)
     const spoil = () => {
       const guests = cluster.simulator.world.store.of('guests')
       guests.update(101, {config: {...config(101), memory: '512'}})
     }
-    const restore = (backup: string) => done('backup', 'restore', backup, '--in-place', '--stop', '--yes')
+    // The commands share the record of the tests.
+    const run = async (line: string): Promise<string> => {
+      const output = await cluster.run(line.split(' '), {configDir: home.path})
+      expect(output.exitCode, output.stderr + output.stdout).to.equal(0)
+      return output.stdout
+    }
+    const testedRestore = async (backup: string, output: string) => {
+      if (storage === 'pbs') await run(`proxmox backup test ${backup} --full --yes`)
+      return run(`proxmox backup restore ${backup} --in-place --stop --yes -o ${output}`)
+    }
+    const restore = async (backup: string) => JSON.parse(await testedRestore(backup, 'json'))
 
     it('the safety copy is never chosen by default', async () => {
       const {volume} = await done('backup', 'run', 'git', '--storage', storage)
@@ -70,11 +86,9 @@ for (const storage of ['nas', 'pbs'] as const) {
     it('the safety copy can be restored and deleted by its volume ID', async () => {
       await done('backup', 'run', 'git', '--storage', storage)
       spoil()
-      const argv = ['proxmox', 'backup', 'restore', 'git@latest', '--in-place', '--stop', '--yes']
-      const {stdout} = await cluster.run(argv)
+      const stdout = await testedRestore('git@latest', 'table')
       const [, command = ''] = /to restore it: homelab (.*)$/m.exec(stdout) ?? []
-      const back = await cluster.run([...command.split(' '), '--yes'])
-      expect(back.exitCode, back.stderr).to.equal(0)
+      for (const line of command.split('; homelab ')) await run(`${line} --yes`)
       expect(config(101)['memory']).to.equal('512')
       const volume = command.split(' ')[3]!
       await done('backup', 'delete', volume, '--yes')

@@ -115,6 +115,9 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
         // corrected them since the last attempt.
         const recorded = this.unfinished(service).find(({run}) => run === same)?.order
         if (recorded && order.recovery) this.saveProgress(same, service.name, {...recorded, recovery: order.recovery})
+        // The latest command decides about the safety copy.
+        if (recorded && recorded.skipsSafetyCopy !== order.skipsSafetyCopy)
+          this.saveProgress(same, service.name, {...recorded, skipsSafetyCopy: order.skipsSafetyCopy === true})
         return same
       }
 
@@ -211,11 +214,17 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
 
   private request(
     service: ServiceSettings,
-    {allowsOtherDisk, as, from: backup, inPlace, missing, part, recovery, target, undo}: RestoreJob,
+    {allowsOtherDisk, as, from: backup, inPlace, missing, part, recovery, skipsSafetyCopy, target, undo}: RestoreJob,
     flags: Pick<RestoreRequest, 'isNamed' | 'isResumed'>,
   ): RestoreRequest {
     const open: RestoreRequest['open'] = () => openBackup(this.autopilot, service, backup)
-    return {backup, open, inPlace, ...defined({allowsOtherDisk, as, missing, part, recovery, target, undo}), ...flags}
+    return {
+      backup,
+      open,
+      inPlace,
+      ...defined({allowsOtherDisk, as, missing, part, recovery, skipsSafetyCopy, target, undo}),
+      ...flags,
+    }
   }
 
   private unfinished({name}: ServiceSettings): {readonly run: string; readonly order: RecordedOrder}[] {

@@ -1,8 +1,32 @@
 import path from 'node:path'
+import {Flags} from '@oclif/core'
+import {textFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {isEmptyOrNew} from '../platforms/files/restore-files.js'
+
+/** The flags that say where and how `autopilot restore` writes. */
+export const placeFlags = {
+  to: textFlag(
+    'Folder to restore files to. The folder must be new or empty, unless you select files with --path.',
+    'DIR',
+  ),
+  as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
+  'in-place': Flags.boolean({
+    description: 'Overwrite the original files, VM or container.',
+    exclusive: ['as', 'to'],
+  }),
+  'no-safety-copy': Flags.boolean({
+    description: 'Overwrite a Proxmox guest without backing it up first. If the restore fails, the guest is lost.',
+    dependsOn: ['in-place'],
+  }),
+  path: textFlag('Restore only this file or folder.', 'PATH'),
+  'allow-other-disk': Flags.boolean({
+    description: 'Restore files although the disk that usually holds them is not mounted.',
+    exclusive: ['as', 'to', 'undo'],
+  }),
+}
 
 type PlaceFlags = Partial<Record<'as' | 'from' | 'path' | 'to', string | undefined>> & {readonly 'in-place': boolean}
 

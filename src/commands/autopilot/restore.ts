@@ -1,5 +1,5 @@
 import path from 'node:path'
-import {Args, Flags} from '@oclif/core'
+import {Args} from '@oclif/core'
 
 import {removedServices} from '../../autopilot/backup/removed.js'
 import {
@@ -14,12 +14,12 @@ import {
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {restoreGuestFile} from '../../autopilot/cli/guest-file.js'
 import {putBackMissing} from '../../autopilot/cli/missing-files.js'
-import {fileFlagFailure, restoreLine} from '../../autopilot/cli/restore-line.js'
+import {fileFlagFailure, placeFlags, restoreLine} from '../../autopilot/cli/restore-line.js'
 import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
 import {isInCluster} from '../../autopilot/core/settings/target.js'
 import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {CommandError} from '../../cli/command-error.js'
-import {confirmFlags, dryRunFlag, textFlag} from '../../cli/flags.js'
+import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
 import {defined} from '../../domain/defined.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 
@@ -51,20 +51,7 @@ export default class AutopilotRestore extends AutopilotCommand {
     service: Args.string({description: 'Service to restore. Default: choose from a list.', ignoreStdin: true}),
   }
   static override flags = {
-    to: textFlag(
-      'Folder to restore files to. The folder must be new or empty, unless you select files with --path.',
-      'DIR',
-    ),
-    as: textFlag('Name of the restored VM or container. Default: NAME-restored.', 'NAME'),
-    'in-place': Flags.boolean({
-      description: 'Overwrite the original files, VM or container.',
-      exclusive: ['as', 'to'],
-    }),
-    path: textFlag('Restore only this file or folder.', 'PATH'),
-    'allow-other-disk': Flags.boolean({
-      description: 'Restore files although the disk that usually holds them is not mounted.',
-      exclusive: ['as', 'to', 'undo'],
-    }),
+    ...placeFlags,
     undo: undoFlag,
     ...backupFlags,
     ...dryRunFlag,
@@ -81,6 +68,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     const flags = {...typed, ...chosen}
     const commandFor = ({id}: Backup): string => restoreLine(service.name, id, flags, this.runtime.cwd)
     const context = {command: this, autopilot: await this.open(), service, flags, commandFor}
+    if (flags['no-safety-copy'] && !isInCluster(service))
+      await this.warning(`--no-safety-copy has no effect: ${service.name} is not a Proxmox guest`)
     if (flags.undo) return undoRestore(context)
     const guestFile = isInCluster(service) && !service.isRemoved && !flags['in-place'] ? flags.path : undefined
     if (guestFile === undefined) checkRestoreFlags(context)
@@ -90,7 +79,12 @@ export default class AutopilotRestore extends AutopilotCommand {
     if (guestFile !== undefined) return restoreGuestFile(context, backup, guestFile)
     if (flags.path !== undefined && !flags['in-place']) return restorePath(context, backup, flags.path)
     const folder = flags.to === undefined ? undefined : path.resolve(this.runtime.cwd, flags.to)
-    const where = defined({allowsOtherDisk: flags['allow-other-disk'] || undefined, as: flags.as, target: folder})
+    const where = defined({
+      allowsOtherDisk: flags['allow-other-disk'] || undefined,
+      skipsSafetyCopy: flags['no-safety-copy'] || undefined,
+      as: flags.as,
+      target: folder,
+    })
     return restoreBackup(context, backup, {inPlace: flags['in-place'], ...where})
   }
 

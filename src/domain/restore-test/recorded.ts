@@ -1,4 +1,5 @@
 import {groupBy} from '../group-by.js'
+import {DAY_MS} from '../time/duration.js'
 import type {BackupTest} from './result.js'
 
 /** The part of a test that the audit needs. */
@@ -42,6 +43,17 @@ export function conclusiveTest<T extends DatedTest>(tests: readonly T[]): T | un
 /** Returns the `currentTest` of each VMID. */
 export function currentTests<T extends RecordedTest>(tests: readonly T[]): T[] {
   return [...groupBy(tests, ({vmid}) => vmid).values()].flatMap((own) => currentTest(own) ?? [])
+}
+
+/**
+ * True if a test has restored all data of a backup within the last day, and no test of it has failed since.
+ * @param tests latest first
+ */
+export function hasRecentFullTest(tests: readonly BackupTest[], volume: string, nowMs: number): boolean {
+  const latest = tests
+    .filter(({backup, result}) => backup?.volume === volume && result !== 'skipped')
+    .find(({restore, result}) => restore === 'full' || result === 'failed')
+  return latest !== undefined && latest.result !== 'failed' && Math.abs(nowMs - Date.parse(latest.testedAt)) <= DAY_MS
 }
 
 /** Says how to get rid of a failed test. Later snapshots on a backup server reuse a lost chunk until a verification fails. */

@@ -167,20 +167,22 @@ export class RestorePreparation extends Service {
     const lack = await this.reach.unmetRequirement(node, plan.reach)
     const isOwn = isBackupOf(target.type, read.value, saved.values, backup.time)
     const mismatch = isOwn ? [] : [otherGuestWarning(target, haveSameUid(read.value, saved.values) === false)]
-    const safetyStorage = request.safetyCopy
-      ? await this.pve.service(SafetyCopies).separateStorage(target, read.value, backup)
-      : undefined
+    const safety = request.safetyCopy
+      ? await this.pve.service(SafetyCopies).place(target, read.value, base)
+      : ok(undefined)
+    if (safety.isErr()) return err(safety.error)
     return ok({
       ...base,
       plan: allowingMismatch(plan, read.value),
       node,
       target,
-      ...defined({targetUid: uidOf(read.value), safetyStorage}),
+      ...defined({targetUid: uidOf(read.value), safetyStorage: safety.value?.storage}),
       running,
       warnings: [
         ...mismatch,
         ...plan.warnings,
         ...exclusive.value,
+        ...(safety.value?.warnings ?? []),
         ...(lack === undefined ? [] : [`${node}: ${lack}`]),
       ],
     })

@@ -3,6 +3,7 @@ import type {RestoreKind, RestorePlan, RestoreTarget} from '../../domain/backup/
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
+import type {BackupTest} from '../../domain/restore-test/result.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {PlacementReport} from '../create/placement.js'
 import type {BackupPlaces} from './find.js'
@@ -31,6 +32,10 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   readonly stop: boolean
   /** In place: back up the guest first. */
   readonly safetyCopy: boolean
+  /** In place: the recorded tests, latest first. A safety copy may share data only with a tested backup. */
+  readonly tests?: readonly BackupTest[] | undefined
+  /** Set for a plan that is only shown, if the one that is applied decides whether a test is needed. */
+  readonly isCheckedLater?: boolean | undefined
   /** Bandwidth limit in KiB/s. */
   readonly bandwidthKib?: number
   /** Start the VM while it is being restored; backup servers only. */
@@ -62,7 +67,7 @@ export interface PreparedRestore {
   readonly target?: Guest
   /** Its uid at the time of the plan. */
   readonly targetUid?: string
-  /** The storage of the safety copy, if it is not that of the backup. */
+  /** The storage of the safety copy. */
   readonly safetyStorage?: string
   readonly running: boolean
   readonly resources: ClusterResources

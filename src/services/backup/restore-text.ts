@@ -1,3 +1,4 @@
+import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {differenceText} from '../../domain/backup/differences.js'
 import {topicOf, guestLabel} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
@@ -46,9 +47,11 @@ export function restoredText(restored: RestoredGuest): string {
 
 function safetyCopyLines({volume}: BackupMade, status: string): string[] {
   const stop = status === 'stopped' ? '' : ' --stop'
+  const needsTest = parseBackupVolume(volume)?.server === true
+  const test = needsTest ? `homelab proxmox backup test ${shellWord(volume)} --full; ` : ''
   return [
     `safety copy of the previous state: ${volume}`,
-    `to restore it: homelab proxmox backup restore ${shellWord(volume)} --in-place${stop}`,
+    `to restore it: ${test}homelab proxmox backup restore ${shellWord(volume)} --in-place${stop}`,
   ]
 }
 

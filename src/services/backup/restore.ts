@@ -30,7 +30,7 @@ import {
 } from './restore-failures.js'
 import {restoreArgv} from './restore-route.js'
 import {startAsRoot} from './root-restore.js'
-import {SafetyCopies, sharedDataWarnings} from './safety-copy.js'
+import {SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
 import {uidOf} from '../../domain/guest/identity.js'
 import {allowingMismatch} from './in-place.js'
@@ -81,8 +81,7 @@ export class BackupRestoreService extends Service {
     request: RestoreRequest,
   ): ResultAsync<Plan<RestorePreview, RestoredGuest> & {readonly prepared: PreparedRestore}, Failure> {
     return this.preparation.prepare(request).map((prepared) => {
-      const {backup, kind, node, placement, plan, route, target, type} = prepared
-      const warnings = [...prepared.warnings, ...sharedDataWarnings(prepared)]
+      const {backup, kind, node, placement, plan, route, target, type, warnings} = prepared
       const restore = makePlan<RestorePreview, RestoredGuest>({
         preview: {
           kind,

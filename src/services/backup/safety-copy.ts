@@ -1,22 +1,28 @@
 import {err, ok, type Result} from 'neverthrow'
 import {safetyCopyNotes} from '../../domain/backup/safety-copy.js'
-import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
+import {nameOf, guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 
 import {parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
-import {readDisk} from '../../domain/device/disks.js'
-import type {Failure} from '../../domain/failure.js'
+import {readDisk, type DiskLine} from '../../domain/device/disks.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {shellWord} from '../../domain/text/shell-words.js'
-import {AccessRepository} from '../../repositories/access/access.js'
-import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
+import {formatSize} from '../../domain/text/size.js'
+import {groupBy} from '../../domain/group-by.js'
+import {hasRecentFullTest} from '../../domain/restore-test/recorded.js'
+import {NodeStorageRepository, type Volume} from '../../repositories/storage/node-storages.js'
 import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {BackupChangeService} from './change.js'
+import {BackupStorages} from './choose-storage.js'
 import type {PreparedRestore} from './restore-request.js'
 import {BackupRunService} from './run.js'
 import {BackupSubmission} from './send.js'
 import {Service} from '../service.js'
 import type {BackupMade} from './verify.js'
+
+/** The part of a storage that a safety copy leaves free. */
+const RESERVED_SHARE = 0.1
 
 /** Backs up guests before they are overwritten. */
 export class SafetyCopies extends Service {
@@ -25,32 +31,65 @@ export class SafetyCopies extends Service {
   private readonly submission = this.pve.service(BackupSubmission)
 
   /**
-   * Chooses a storage for the safety copy if the backup is on a Proxmox Backup Server. A new snapshot there reuses the
-   * chunks of the last one without reading them, so one lost chunk would break both the restore and its rollback.
+   * Chooses the storage of the safety copy. On a Proxmox Backup Server, a new snapshot reuses the chunks of the last one
+   * without reading them, so one lost chunk would break both the restore and its rollback. Fails with `refused` if the
+   * copy can only go there, unless a recent test has read the whole backup.
    * @param config the configuration of the guest that is overwritten
-   * @returns the file storage with the most free space, or undefined if none is needed or the disks fit on none
    */
-  async separateStorage(
+  async place(
     target: Guest,
     config: Readonly<Record<string, unknown>>,
-    restored: Backup,
-  ): Promise<string | undefined> {
-    if (!isOnBackupServer(restored)) return undefined
-    const neededBytes = Math.max(savedDiskBytes(target, config), restored.sizeBytes ?? 0)
-    const states = await this.pve.repository(NodeStorageRepository).list(target.node).unwrapOr([])
-    const suitable = states
-      .filter(({active, content, enabled, type}) => enabled && active && content.includes('backup') && type !== 'pbs')
-      .filter(({freeBytes = 0}) => freeBytes > neededBytes)
+    {backup, request}: Pick<PreparedRestore, 'backup' | 'request'>,
+  ): Promise<Result<{storage: string; warnings: string[]}, Failure>> {
+    const writable = await this.pve.service(BackupStorages).writable(target.node)
+    if (writable.isErr()) return err(writable.error)
+    const neededBytes = await this.estimateBytes(target, config, backup)
+    const suitable = writable.value
+      .filter(({type}) => type !== 'pbs')
+      .filter(({freeBytes = 0, totalBytes = 0}) => freeBytes - neededBytes >= totalBytes * RESERVED_SHARE)
       // The safety copy is not encrypted, so it stays on the node if the backups are.
-      .filter(({shared}) => !shared || restored.encrypted !== true)
-      .toSorted((a, b) => (b.freeBytes ?? 0) - (a.freeBytes ?? 0))
-    for (const {storage} of suitable) {
-      const path = `/storage/${storage}`
-      const granted = await this.pve.repository(AccessRepository).permissions(path)
-      if (granted.isOk() && Object.hasOwn(granted.value[path] ?? {}, 'Datastore.AllocateSpace')) return storage
+      .filter(({shared}) => !shared || backup.encrypted !== true)
+    const chosen = suitable.find(({storage}) => storage === backup.storage) ?? suitable[0]
+    if (chosen !== undefined) return ok({storage: chosen.storage, warnings: []})
+
+    const {storage, volume} = backup
+    const shortage = `no other storage can take the safety copy (about ${formatSize(neededBytes)})`
+    if (!isOnBackupServer(backup)) return ok({storage, warnings: [`${shortage}, and it may fill ${storage}`]})
+    const risk = `${shortage}, and on ${storage} it shares data with the backup`
+    const isTested = backup.verified !== false && hasRecentFullTest(request.tests ?? [], volume, this.clock.now())
+    if (isTested || request.isCheckedLater === true) return ok({storage, warnings: [risk]})
+    return fail(
+      'refused',
+      `cannot overwrite ${guestLabel(target)}: ${risk}. If that data is damaged, the guest is lost`,
+      {
+        hint: `Test the backup first: homelab proxmox backup test ${shellWord(volume)} --full. Or restore a copy with --as NAME. To accept the risk, add --no-safety-copy`,
+        details: {reason: 'no-independent-safety-copy', vmid: target.vmid, node: target.node, volume},
+      },
+    )
+  }
+
+  /** Estimates the size of a safety copy by the guest's data where that is known, and otherwise by its disks. */
+  private async estimateBytes(
+    {node, type, vmid}: Guest,
+    config: Readonly<Record<string, unknown>>,
+    backup: Backup,
+  ): Promise<number> {
+    // For a VM, a backup server reports the size of the disks instead of the data.
+    const savedBytes = type === 'qemu' && isOnBackupServer(backup) ? undefined : backup.sizeBytes
+    if (savedBytes !== undefined && !isOnBackupServer(backup)) return savedBytes
+
+    const storages = this.pve.repository(NodeStorageRepository)
+    const states = await storages.list(node).unwrapOr([])
+    let totalBytes = 0
+    for (const [storage, disks] of groupBy(savedDisks(type, config), (disk) => disk.storage)) {
+      const volumes = storage === undefined ? [] : await storages.volumes(node, storage, {vmid}).unwrapOr([])
+      const diskBytes = disks.reduce((sum, disk) => sum + dataBytes(disk, volumes), 0)
+      // Disks cannot hold more data than their whole storage. One that reports 0, as iSCSI does, does not know.
+      const storageBytes = states.find((state) => state.storage === storage)?.usedBytes || Infinity
+      totalBytes += Math.min(diskBytes, storageBytes)
     }
 
-    return undefined
+    return Math.max(totalBytes, savedBytes ?? 0)
   }
 
   /** Makes a safety copy. It is protected, so retention policies neither count nor delete it. */
@@ -93,29 +132,27 @@ export class SafetyCopies extends Service {
   }
 }
 
-/** Returns a warning for the plan if the safety copy would go to the same Proxmox Backup Server as the backup. */
-export function sharedDataWarnings({backup, request, safetyStorage, target}: PreparedRestore): string[] {
-  if (target === undefined || !request.safetyCopy || safetyStorage !== undefined || !isOnBackupServer(backup)) return []
-  return [
-    `no other storage can take the safety copy, and on ${backup.storage} it shares data with the backup. If that data is damaged, ${guestLabel(target)} is lost. Test the backup first: homelab proxmox backup test ${shellWord(backup.volume)}`,
-  ]
-}
-
 function isOnBackupServer({volume}: Backup): boolean {
   return parseBackupVolume(volume)?.server === true
 }
 
-/** The full size of the disks that a backup includes. An archive is usually much smaller. */
-function savedDiskBytes({type}: Guest, config: Readonly<Record<string, unknown>>): number {
+function savedDisks(type: GuestType, config: Readonly<Record<string, unknown>>): DiskLine[] {
   const excluded = new Set(excludedDisks(type, config).map(({key}) => key))
   return Object.entries(config)
     .filter(([key]) => isDiskKey(type, key) && !excluded.has(key))
-    .reduce((sum, [key, value]) => sum + (readDisk(type, key, String(value)).sizeBytes ?? 0), 0)
+    .map(([key, value]) => readDisk(type, key, String(value)))
+    .filter(({kind}) => kind !== 'unused' && kind !== 'cdrom')
+}
+
+function dataBytes(disk: DiskLine, volumes: readonly Volume[]): number {
+  const listed = volumes.find(({volume}) => volume === disk.volume)
+  // The usage of a linked clone leaves out the data of its base.
+  const usedBytes = listed?.parent === undefined ? listed?.usedBytes : undefined
+  return usedBytes || (disk.sizeBytes ?? listed?.sizeBytes ?? 0)
 }
 
 function withoutCopy(target: Guest, {volume}: Backup, failed: Failure): Failure {
   if (failed.kind === 'interrupted') return {...failed, message: 'interrupted; nothing was restored'}
-  // The autopilot has no --no-safety-copy, so the hint gives the whole command.
   const command = `homelab proxmox backup restore ${shellWord(volume)} --in-place --stop --no-safety-copy`
   return {
     ...failed,

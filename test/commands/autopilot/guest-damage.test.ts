@@ -53,13 +53,21 @@ describe('damage to guest backups', () => {
     await run('backup run')
   })
 
-  it('warns in the plan if the safety copy can only go to the backup server', async () => {
-    const plan = async () => JSON.stringify(await run('backup restore proxy --in-place --dry-run'))
-    expect(await plan()).not.to.contain('Test the backup first')
+  it('sizes the safety copy by the data, not by the disk', async () => {
     const guests = cluster.simulator.world.store.of('guests')
     const {config} = guests.get(201)!
     guests.update(201, {config: {...config, rootfs: String(config['rootfs']).replace(/size=\w+/, 'size=900T')}})
-    expect(await plan()).to.contain('Test the backup first: homelab proxmox backup test pbs:backup/ct/201/')
+    expect((await run('restore proxy --in-place --yes')).safetyCopy.storage).to.equal('nas')
+  })
+
+  it('needs a full test or --no-safety-copy if the safety copy can only go to the backup server', async () => {
+    for (const storage of ['nas', 'local'])
+      await cluster.run(['proxmox', 'storage', 'set', storage, '--content', 'images,rootdir'])
+    const {error} = await run('restore proxy --in-place --yes', 8)
+    expect(await run('restore proxy --in-place --yes --no-safety-copy')).not.to.have.property('safetyCopy')
+    const [, test = ''] = /homelab (.*? --full)/.exec(error.hint) ?? []
+    await cluster.run([...test.split(' '), '--yes'], {configDir: home})
+    expect((await run('restore proxy --in-place --yes')).safetyCopy.storage).to.equal('pbs')
   })
 
   it('restores the newest snapshot, even if only an older one is verified', async () => {

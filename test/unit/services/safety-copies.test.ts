@@ -5,6 +5,8 @@ import sinon from 'sinon'
 import type {Backup} from '../../../src/domain/backup/backup.js'
 import {failure} from '../../../src/domain/failure.js'
 import type {Guest} from '../../../src/domain/guest.js'
+import {NodeStorageRepository} from '../../../src/repositories/storage/node-storages.js'
+import {BackupStorages} from '../../../src/services/backup/choose-storage.js'
 import {BackupChangeService} from '../../../src/services/backup/change.js'
 import {BackupRunService} from '../../../src/services/backup/run.js'
 import {SafetyCopies} from '../../../src/services/backup/safety-copy.js'
@@ -35,6 +37,37 @@ function setUp(adopted?: true) {
   changes.delete.callsFake((backup) => okAsync({...backup, deleted: true as const}))
   return {changes, make: () => pve.service(SafetyCopies).make(db, restored, {deadline: 0})}
 }
+
+describe('the place of a safety copy with 300 bytes of data', () => {
+  const backup = {...restored, storage: 'pbs', volume: 'pbs:backup/vm/101/2026-01-02T03:04:05Z'}
+  for (const [title, freeBytes, recorded, expected] of [
+    ['leaves a tenth free', 400, [], 'local'],
+    ['does not take the last tenth', 399, [], 'refused'],
+    ['is the backup server after a full test', 0, [{hours: 23}], 'pbs'],
+    ['needs a recent test', 0, [{hours: 25}], 'refused'],
+    ['needs more than a live test', 0, [{hours: 1, restore: 'live'}], 'refused'],
+    ['needs a test of that backup', 0, [{hours: 1, backup: restored}], 'refused'],
+    ['heeds a later failure', 0, [{hours: 1, restore: 'live', result: 'failed'}, {hours: 2}], 'refused'],
+  ] as const) {
+    it(title, async () => {
+      const pve = new StubPve()
+      const storages = pve.stub(NodeStorageRepository)
+      storages.list.returns(okAsync([{storage: 'thin', usedBytes: 300}] as never))
+      storages.volumes.returns(okAsync([]))
+      pve.stub(BackupStorages).writable.returns(okAsync([{storage: 'local', freeBytes, totalBytes: 1000}] as never))
+      const tests = recorded.map(({hours, ...test}) => ({
+        backup,
+        result: 'booted',
+        restore: 'full',
+        testedAt: new Date(pve.clock.now() - hours * 3_600_000).toISOString(),
+        ...test,
+      }))
+      const config = {scsi0: 'thin:vm-101-disk-0,size=1G'}
+      const placed = await pve.service(SafetyCopies).place(db, config, {backup, request: {tests} as never})
+      expect(placed.isOk() ? placed.value.storage : placed.error.kind).to.equal(expected)
+    })
+  }
+})
 
 describe('safety copies of restores', () => {
   it('no safety copy is left on a storage without notes, where it would pass for the newest backup', async () => {

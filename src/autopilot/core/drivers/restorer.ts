@@ -77,6 +77,8 @@ export interface RestoreTarget {
   readonly missing?: readonly string[]
   /** True to restore files although the disk that usually holds them is not mounted. */
   readonly allowsOtherDisk?: boolean
+  /** True to overwrite a Proxmox guest without backing it up first. */
+  readonly skipsSafetyCopy?: boolean
   /** The ID of an earlier in-place restore to undo. If this is set, no backup is read. */
   readonly undo?: string
   /** Set when a guest is restored to a rebuilt cluster after a disaster. `inPlace` must then be false. */

@@ -1,7 +1,7 @@
 import type {Failure} from '../../../domain/failure.js'
 
 /** The flags that `autopilot restore` supports. Its error hints may suggest only these flags. */
-const OWN_FLAGS = new Set(['--as', '--in-place', '--local'])
+const OWN_FLAGS = new Set(['--as', '--in-place', '--local', '--no-safety-copy'])
 const NAMES_COMMAND = /\b(?:homelab|pct|qm|qmrestore|restic) /
 const MORE_OPTIONS = 'For more options, restore the archive directly: homelab proxmox backup restore --help'
 

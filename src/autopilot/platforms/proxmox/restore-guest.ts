@@ -8,6 +8,7 @@ import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {TaskRepository} from '../../../repositories/node/tasks.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
+import type {RestoreRequest as GuestRequest} from '../../../services/backup/restore-request.js'
 import type {NodeShell} from '../../../services/backup/restore-route.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
@@ -16,7 +17,7 @@ import {TaskService} from '../../../services/task/tasks.js'
 import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from '../../core/drivers/restorer.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 
-interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
+interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'tests'> {
   /** Back up the guest before it is overwritten. Default: true. */
   readonly safetyCopy?: boolean
   /** Whether to start the guest after the restore. By default, it is started only if it was running before. */
@@ -27,7 +28,7 @@ interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'> {
 }
 
 /** One attempt to restore a guest from a volume on a Proxmox storage. */
-export interface Attempt {
+export interface Attempt extends Pick<GuestRequest, 'tests'> {
   readonly ssh: NodeShell
   readonly pve: Pve
   readonly service: ServiceSettings
@@ -45,7 +46,7 @@ export function planGuestRestore(
   volume: string,
   choice: GuestChoice,
 ): ReturnType<BackupRestoreService['plan']> {
-  const {as, pool, safetyCopy = true, ssh, start} = choice
+  const {as, isCheckedLater, pool, safetyCopy = true, ssh, start, tests} = choice
   const vmid = parseBackupVolume(volume)?.vmid
   return safeTry(async function* () {
     const found = await pve.service(GuestService).find(...guestSelector(service))
@@ -60,7 +61,7 @@ export function planGuestRestore(
       safetyCopy: inPlace && safetyCopy,
       live: false,
       settings: {storage: {from: new Map()}, options: {}},
-      ...defined({ssh, start}),
+      ...defined({isCheckedLater, ssh, start, tests}),
       ...(!inPlace && defined({pool})),
       ...(isGone && defined({vmid})),
       ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
@@ -116,7 +117,7 @@ export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failu
 }
 
 function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, Failure> {
-  const {context, options, pve, service, ssh, volume} = attempt
+  const {context, options, pve, request, service, ssh, tests, volume} = attempt
   const recorded = context.progress.before
   return safeTry(async function* () {
     if (recorded !== undefined) yield* waitForTasks(attempt, guest)
@@ -138,10 +139,14 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
     const choice = {
       inPlace: true,
       ssh,
-      safetyCopy: !hasBegun || mayBeRolledBack,
+      tests,
+      safetyCopy: request.skipsSafetyCopy !== true && (!hasBegun || mayBeRolledBack),
       ...(before.wasRunning && {start: true}),
     }
-    const restored = await planGuestRestore(pve, service, volume, choice).andThen((plan) => plan.apply(options))
+    const planned = await planGuestRestore(pve, service, volume, choice)
+    // The interrupted attempt may have stopped the guest, and its safety copy may have taken the space for another.
+    if (planned.isErr() && !hasBegun && recorded !== undefined) yield* startAgain(attempt, guest, before)
+    const restored = await planned.asyncAndThen((plan) => plan.apply(options))
     if (restored.isOk()) return restored
     if (restored.error.kind === 'rolled-back') return err<never, RestoreFailure>({...restored.error, isPartial: false})
     const isPartial = hasBegun || (await restoreTasks(pve, guest).unwrapOr([])).some((task) => isNew(task))

@@ -39,6 +39,12 @@ export function guestRestorer(service: ServiceSettings, autopilot: Autopilot): R
   // When a restore needs root, the default error suggests setting up SSH. That would not help if
   // `deploy.restore_as_root` is off, so point to that setting instead.
   const explain = async (failed: RestoreFailure): Promise<RestoreFailure> => {
+    // A deployed autopilot does not see the tests that ran on the user's machine.
+    if (failed.details?.['reason'] === 'no-independent-safety-copy' && (await isDeployed(autopilot))) {
+      const test = `If this is the newest backup, test it first: homelab autopilot backup test ${service.name} --full`
+      return {...failed, hint: `${test}. Or restore a copy with --as NAME. To accept the risk, add --no-safety-copy`}
+    }
+
     const enabled = failed.details?.['reason'] === 'root-only' ? await checkRootEnabled(autopilot, service) : ok()
     if (enabled.isOk()) return withOwnFlags(failed)
     const settings = settingNames((failed.details?.['settings'] ?? []) as string[])
@@ -75,6 +81,10 @@ function plan(
       const {prepared, preview, warnings} = yield* planGuestRestore(pve, service, volume, {
         ...choice,
         pool,
+        safetyCopy: request.skipsSafetyCopy !== true,
+        tests: autopilot.testRecord?.list(),
+        // A half-restored guest gets no safety copy.
+        isCheckedLater: request.isResumed,
         ssh: restoreShell(autopilot, service),
       })
       return ok({preview, text: restoreSteps(prepared), warnings, ...confirmationFor(prepared.target)})
@@ -172,7 +182,17 @@ function restore(
     const options = taskOptions(autopilot, (task) => {
       if (RESTORE_TASK.test(task)) context.onTask(task)
     })
-    const attempt = {pve, service, volume, request, context, options, pool, ssh: restoreShell(autopilot, service)}
+    const attempt = {
+      pve,
+      service,
+      volume,
+      request,
+      context,
+      options,
+      pool,
+      tests: autopilot.testRecord?.list(),
+      ssh: restoreShell(autopilot, service),
+    }
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)
     const restored = await restoring.map((guest) => ({...guest, summary: restoredText(guest)}))
     if (isStaged && restored.isOk()) context.onProgress({restored: restored.value})

@@ -3,6 +3,7 @@ import {restoreFlags, restoreRequest} from '../../../cli/backup/restore-flags.js
 import {nodeShell} from '../../../cli/backup/node-shell.js'
 import {backupArg} from '../../../cli/backup/backup-command.js'
 import {restoreQuestions} from '../../../cli/backup/restore-questions.js'
+import {TestFiles} from '../../../cli/backup-test/history.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
@@ -24,7 +25,7 @@ export default class BackupRestore extends BaseCommand {
 
 Restoring as a new guest never affects the original. A backup restored as a new guest gets new MAC addresses. By default, a backup restored as a new guest has its network disconnected, has no bind mounts, and does not start at boot.
 
-An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete a safety copy. If the restore task fails, the command restores the safety copy and exits with code 11, or with code 12 if that fails too.
+An in-place restore overwrites the guest and deletes its snapshots. To restore over a running guest, add --stop. Before overwriting the guest, the command makes a protected backup called a safety copy. GUEST and GUEST@latest skip safety copies, so use the volume ID to restore or delete a safety copy. If the restore task fails, the command restores the safety copy and exits with code 11, or with code 12 if that fails too. If the safety copy can only go to the Proxmox Backup Server that holds the backup, the backup must have passed a full test within the last day.
 
 To restore a deleted guest, refer to it by its VMID or the first line of its backup notes, which is usually its name.
 
@@ -78,7 +79,8 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
     const settings = await this.settings()
     const request = this.unwrap(restoreRequest(args.backup, flags, settings))
     const ssh = nodeShell(this.runtime, await this.pve(), settings.ssh)
-    const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh}))
+    const tests = new TestFiles(this.environment, settings.endpoints).list()
+    const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, tests}))
     const {target} = plan.prepared
     const result = await runChange(
       this,

@@ -47,8 +47,12 @@ export function refusalInPlace(
   }
 
   if (target.haState !== undefined && target.haState !== 'ignored') {
+    const setState = `homelab proxmox ha set ${target.vmid} --state`
+    // States such as `migrate` and `error` cannot be requested.
+    const powerState = running ? 'started' : 'stopped'
+    const state = ['disabled', 'started', 'stopped'].includes(target.haState) ? target.haState : powerState
     return failure('refused', `${label} is managed by high availability`, {
-      hint: `To exclude it from HA for now: homelab proxmox ha set ${target.vmid} --state ignored`,
+      hint: `To exclude it from HA for now: ${setState} ignored. To put it back after the restore: ${setState} ${state}`,
       details: {...details, reason: 'used-by-ha'},
     })
   }

@@ -168,7 +168,7 @@ for (const pveVersion of RELEASES) {
     })
 
     it('a backup lists the disks that it does not contain', async () => {
-      await done('lxc', 'disk', 'add', 'proxy', 'nas:20', '--mount', '/photos')
+      await done('lxc', 'disk', 'add', 'proxy', 'nas:20,backup=no', '--mount', '/photos')
       const {stdout} = await cluster.run(['proxmox', 'backup', 'run', 'proxy', '--storage', 'nas'])
       expect(stdout).to.contain(', without mp0')
       const {result} = await run('backup', 'run', 'proxy', '--storage', 'nas')

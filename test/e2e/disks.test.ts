@@ -266,7 +266,7 @@ describe('disks', () => {
       [['vm', 'disk', 'resize', 'web', 'scsi0', '+1536MiB'], 'qm resize 100 scsi0 9728M'],
       [['vm', 'disk', 'move', 'web', 'scsi0', 'thin', '--delete-source'], 'qm disk move 100 scsi0 thin --delete 1'],
       [['vm', 'disk', 'remove', 'web', 'scsi0'], 'qm set 100 --delete scsi0 --force 1'],
-      [['lxc', 'disk', 'add', 'dns', 'tank:4GiB', '--mount', '/data'], 'pct set 200 --mp0 tank:4,mp=/data'],
+      [['lxc', 'disk', 'add', 'dns', 'tank:4GiB', '--mount', '/data'], 'pct set 200 --mp0 tank:4,mp=/data,backup=1'],
       [['lxc', 'disk', 'move', 'dns', 'rootfs', 'thin'], 'pct move-volume 200 rootfs thin'],
     ] as const) {
       cluster.requests.length = 0

@@ -119,7 +119,7 @@ describe('the safety copy of a container', () => {
 
   it('the safety copy must include all volumes that the restore deletes', async () => {
     await done('backup', 'run', 'proxy', '--storage', 'nas')
-    await done('lxc', 'disk', 'add', 'proxy', 'nas:20', '--mount', '/photos')
+    await done('lxc', 'disk', 'add', 'proxy', 'nas:20,backup=no', '--mount', '/photos')
     const error = await refused(8, ...restore)
     expect(error.message).to.contain('mp0 (nas:201/vm-201-disk-1.raw)')
     const guests = cluster.simulator.world.store.of('guests')
@@ -132,7 +132,7 @@ describe('the safety copy of a container', () => {
 
   it('the safety copy can be skipped to delete volumes without backups', async () => {
     await done('backup', 'run', 'proxy', '--storage', 'nas')
-    await done('lxc', 'disk', 'add', 'proxy', 'nas:20', '--mount', '/photos')
+    await done('lxc', 'disk', 'add', 'proxy', 'nas:20,backup=no', '--mount', '/photos')
     await done(...restore, '--no-safety-copy')
     expect(volumes(201).filter(({content}) => content === 'rootdir')).to.have.length(1)
   })

@@ -1,6 +1,6 @@
 import {ok, Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {parseDiskSpec, type DiskSpec} from '../../domain/device/disk-spec.js'
+import {parseDiskSpec, withBackupDefault, type DiskSpec} from '../../domain/device/disk-spec.js'
 import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {keyOption, readAccess} from './access-flags.js'
@@ -19,6 +19,8 @@ import type {ContainerCreateRequest} from '../../services/create/request.js'
 export interface ContainerInputEnvironment extends InputEnvironment {
   /** Public SSH keys for root, one per line. */
   readonly sshKeys?: readonly string[]
+  /** True to create mount points exactly as given, without including them in backups by default. */
+  readonly hasExactMounts?: boolean
 }
 
 const SOURCES = ['template', 'oci'] as const
@@ -54,7 +56,7 @@ export function containerRequest(
     ]).map(([source, setup]) => ({
       ...request,
       source,
-      setup,
+      setup: environment.hasExactMounts ? setup : {...setup, mounts: setup.mounts.map(withBackupDefault)},
       fetch: {download, ...(templateStorage !== undefined && {templateStorage})},
     })),
   )

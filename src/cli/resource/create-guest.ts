@@ -53,7 +53,9 @@ export function guestRequestOf(
 
   if (kind === 'lxc') {
     return read(containerSpec, (ask, input) =>
-      keysOfFile(ask.sshKeys, 'sshKeys').andThen((sshKeys) => containerRequest(ask, {...input, ...defined({sshKeys})})),
+      keysOfFile(ask.sshKeys, 'sshKeys').andThen((sshKeys) =>
+        containerRequest(ask, {...input, ...defined({sshKeys}), hasExactMounts: true}),
+      ),
     )
   }
 

@@ -20,6 +20,8 @@ export interface DiskSpec {
   readonly slot?: string
   /** The options as Proxmox VE writes them. */
   readonly options: ReadonlyMap<string, string>
+  /** Options that were not requested. They are written too, but an existing disk need not have them. */
+  readonly defaults?: ReadonlyMap<string, string>
 }
 
 export const DISK_FORMATS = ['raw', 'qcow2', 'vmdk'] as const
@@ -179,7 +181,7 @@ export function checkBus(bus: string, options: ReadonlyMap<string, string>, what
  * The disk as a property string: `local-lvm:32,ssd=1`. The size of a new volume is in GiB, with decimals if necessary.
  * @param storage for a new volume whose spec names none
  */
-export function diskValue({options, source, storage: own}: DiskSpec, storage: string): string {
+export function diskValue({defaults, options, source, storage: own}: DiskSpec, storage: string): string {
   const place = own ?? storage
   const volume = {
     new: () => `${place}:${gibibytes((source as {sizeBytes: number}).sizeBytes)}`,
@@ -190,7 +192,14 @@ export function diskValue({options, source, storage: own}: DiskSpec, storage: st
     ['', volume],
     ...(source.kind === 'import' ? [['import-from', source.from] as const] : []),
     ...options,
+    ...(defaults ?? []),
   ])
+}
+
+/** Includes a container's mount point in backups unless it says otherwise, as the web UI does. The API leaves it out. */
+export function withBackupDefault(spec: DiskSpec): DiskSpec {
+  const isBindMount = spec.source.kind === 'volume' && spec.source.volume.startsWith('/')
+  return isBindMount || spec.options.has('backup') ? spec : {...spec, defaults: new Map([['backup', '1']])}
 }
 
 /** Bytes as GiB without rounding errors (`32`, `0.5`), because a MiB is a multiple of 2^-10 GiB. */

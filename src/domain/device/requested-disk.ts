@@ -1,5 +1,5 @@
 import {ok, type Result} from 'neverthrow'
-import {parseDiskSpec, type DiskSpec} from './disk-spec.js'
+import {parseDiskSpec, withBackupDefault, type DiskSpec} from './disk-spec.js'
 import {fail, type Failure} from '../failure.js'
 import {diskAt, disksOf} from './disks.js'
 import type {GuestSettings} from '../guest-config/pending.js'
@@ -51,7 +51,7 @@ export function readRequestedDisk(
       })
     }
 
-    return guest.type === 'qemu' ? ok(spec) : withMount(spec, mount)
+    return guest.type === 'qemu' ? ok(spec) : withMount(withBackupDefault(spec), mount)
   })
 }
 

@@ -54,7 +54,10 @@ export function planContainer(
   }
   return safeTry(async function* () {
     const description = yield* creationNote(pve, name)
-    const chosen = {...usual, ...flags, description}
+    // These disks hold backups, which the container's own backups should not repeat.
+    const {mount: disks} = flags as {readonly mount?: readonly string[]}
+    const mount = disks?.map((disk) => (/,backup\b/.test(disk) ? disk : `${disk},backup=no`))
+    const chosen = {...usual, ...flags, ...(mount && {mount}), description}
     const [order] = (yield* readContainerCreate({name, template}, chosen, context, input)).orders
     if (existing !== undefined) {
       // The command-line flags only configure a new container, so do not require an existing container to match them.

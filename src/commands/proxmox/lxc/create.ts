@@ -28,7 +28,7 @@ The settings of a new guest come from these sources, highest priority first: fla
   static override examples = [
     '<%= config.bin %> <%= command.id %> cache debian-12 --storage local-lvm --start',
     '<%= config.bin %> <%= command.id %> dns debian-12 --node pve2 --ip 192.0.2.53/24 --gateway 192.0.2.1 --dns 192.0.2.1',
-    '<%= config.bin %> <%= command.id %> files debian-12 --memory 2GiB --mount nas:200GiB,mp=/srv/files,backup',
+    '<%= config.bin %> <%= command.id %> files debian-12 --memory 2GiB --mount nas:200GiB,mp=/srv/files',
     {
       description: 'Download the template and add your SSH key',
       command: '<%= config.bin %> <%= command.id %> cache alpine-3.20 --ssh-key ~/.ssh/id_ed25519.pub',

@@ -180,6 +180,7 @@ export class RestorePreparation extends Service {
       running,
       warnings: [
         ...mismatch,
+        ...((request.node ?? node) === node ? [] : [`--node has no effect: a restore in place stays on ${node}`]),
         ...plan.warnings,
         ...exclusive.value,
         ...(safety.value?.warnings ?? []),

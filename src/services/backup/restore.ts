@@ -307,7 +307,8 @@ export class BackupRestoreService extends Service {
       )
     }
 
-    if (start && !prepared.request.live && Number(config['template'] ?? 0) !== 1) {
+    const shouldRun = (start || prepared.request.live) && Number(config['template'] ?? 0) !== 1
+    if (shouldRun && !prepared.request.live) {
       waitOptions.onStep?.({text: `start ${guestLabel(guest)}`})
       const started = await this.power.power('start', guest, {}, waitOptions)
       if (started.isErr()) {
@@ -320,6 +321,13 @@ export class BackupRestoreService extends Service {
     }
 
     const status = await this.guests.status(guest)
+    // A restore test judges its guest by itself, and may have shut it down.
+    if (shouldRun && prepared.request.isIsolatedLater !== true && status.unwrapOr('unknown') === 'stopped') {
+      return fail('task-failed', `${guestLabel(guest)} was restored and started, but has stopped again`, {
+        hint: `To list its tasks: homelab proxmox task list --guest ${vmid}`,
+        details: {vmid, node, restored: true},
+      })
+    }
 
     return ok({
       vmid,

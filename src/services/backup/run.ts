@@ -81,6 +81,10 @@ export class BackupRunService extends Service {
     const run = async (options: ApplyOptions): Promise<Result<BackupResult, Failure>> => {
       const made = await this.run(guest, request, options, onBusy)
       if (made.isOk() && 'volume' in made.value) for (const text of made.value.warnings ?? []) options.onWarning?.(text)
+      if (made.isOk() && made.value.adopted === true && request.protected === true)
+        options.onWarning?.(
+          `the backup of ${guestLabel(guest)} was already running, so this command did not protect it. To protect it: homelab proxmox backup protect ${'volume' in made.value ? shellWord(made.value.volume) : 'VOLUME'}`,
+        )
       return made
     }
     return ok(makePlan({preview: guestOnNode(guest), apply: (options) => new ResultAsync(run(options))}))

@@ -95,6 +95,14 @@ function setUp({
 }
 
 describe('backing up a guest', () => {
+  it('warns that --protected does not apply to a backup that was already running', async () => {
+    const {service} = setUp({tasks: [[task(101)]]})
+    const warnings: string[] = []
+    const plan = service.planQueued(db, {mode: 'snapshot', storage: 'nas', protected: true}, () => {})._unsafeUnwrap()
+    await plan.apply({...OPTIONS, detach: true, onWarning: (text) => void warnings.push(text)})
+    expect(warnings.join()).to.contain('did not protect it')
+  })
+
   for (const [title, course, end] of [
     ['makes a backup', {}, '101 on a: ok'],
     ['follows it to another node', {judged: ['moved', 'made'], nodes: ['b']}, '101 on a 101 on b: ok'],

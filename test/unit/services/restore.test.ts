@@ -31,6 +31,8 @@ interface Course {
   readonly running?: boolean
   /** The configuration of the restored guest. */
   readonly config?: Failure | Record<string, unknown>
+  /** The status of the restored guest. */
+  readonly status?: 'running' | 'stopped'
   /** The steps that fail. */
   readonly fails?: Partial<Record<'copy' | 'restore' | 'start' | 'stop' | 'task', Failure>>
 }
@@ -38,7 +40,7 @@ interface Course {
 /** Runs a restore, and returns its actions and outcome. */
 async function restore(
   inPlace: boolean,
-  {config = {}, fails = {}, plan, request, running = false, type = 'qemu'}: Course,
+  {config = {}, fails = {}, plan, request, running = false, status = 'running', type = 'qemu'}: Course,
 ) {
   const pve = new StubPve()
   const did: string[] = []
@@ -91,7 +93,7 @@ async function restore(
   pve.stub(TaskRepository).status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
   const guests = pve.stub(GuestRepository)
   guests.config.callsFake(() => ('kind' in config ? errAsync(config as Failure) : okAsync(config)))
-  guests.status.callsFake(() => okAsync('stopped'))
+  guests.status.callsFake(() => okAsync(status))
   const done = await pve
     .service(BackupRestoreService)
     .plan({} as never)
@@ -109,7 +111,8 @@ describe('a restored guest', () => {
   const mount = {leftOut: [{key: 'mp0', source: '/srv'}]} as never
   for (const [title, course, end] of [
     ['is started on request', {request: start}, 'restore start: ok'],
-    ['is not started without', {}, 'restore: ok'],
+    ['must still run after its start', {request: start, status: 'stopped'}, 'restore start: task-failed'],
+    ['is not started without', {status: 'stopped'}, 'restore: ok'],
     ['is not started when it runs since its restore', {request: {...start, live: true}}, 'restore: ok'],
     ['is not started as a template', {request: start, config: {template: 1}}, 'restore: ok'],
     ['is not started while it is locked', {request: start, config: {lock: 'create'}}, 'restore: unexpected'],

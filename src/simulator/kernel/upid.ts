@@ -19,7 +19,7 @@ const hex = (value: number): string => value.toString(16).toUpperCase().padStart
 
 /** Formats a UPID. Ids with arbitrary text (file names) are percent-encoded, as on a real server. */
 export function formatUpid(parts: UpidParts): string {
-  const id = parts.id.replaceAll(/[^\w.@~-]/g, (char) => encodeURIComponent(char))
+  const id = parts.id.replaceAll(/[^\w.@~>-]/g, (char) => encodeURIComponent(char))
   return `UPID:${parts.node}:${hex(parts.pid)}:${hex(parts.pstart)}:${hex(parts.starttime)}:${parts.type}:${id}:${parts.user}:`
 }
 

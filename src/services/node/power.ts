@@ -41,7 +41,7 @@ interface NodeState {
   readonly member: boolean
   /** True if the node also reports its usage. */
   readonly online: boolean
-  /** True if there is no other node. */
+  /** True if no other node is online. */
   readonly alone: boolean
   readonly uptimeSeconds?: number
 }
@@ -186,7 +186,7 @@ export class NodePowerService extends Service {
       if (seen.isErr() && waitOptions.signal?.aborted === true) return err(stopped() ?? seen.error)
       const elapsed = this.clock.now() - sentAt
       if (seen.isErr() && !TRANSIENT_FAILURES.has(seen.error.kind)) return err(seen.error)
-      // A single server does not respond at all while it is off.
+      // When the last node is off, nothing responds at all.
       const online = seen.isOk() && seen.value.online
       const uptime = seen.isOk() ? seen.value.uptimeSeconds : undefined
       const done =
@@ -218,7 +218,7 @@ export class NodePowerService extends Service {
       return {
         member: member.online,
         online: member.online && own?.status === 'online',
-        alone: members.length < 2,
+        alone: members.every((other) => other.node === node || !other.online),
         ...(own?.uptimeSeconds !== undefined && {uptimeSeconds: own.uptimeSeconds}),
       }
     })

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
-import {ok, okAsync, type ResultAsync} from 'neverthrow'
+import {errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
 
 import type {ClusterResources} from '../../../src/domain/cluster/resources.js'
-import type {Failure} from '../../../src/domain/failure.js'
+import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {DrainJournal} from '../../../src/domain/migration/journal.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {QuorumDevice} from '../../../src/domain/cluster/votes.js'
@@ -116,6 +116,27 @@ describe('node power', () => {
     expect(
       (await service.plan('shutdown', 'n3', true).andThen((plan) => plan.apply(waitOptions)))._unsafeUnwrap(),
     ).to.include({state: 'off', seconds: 8})
+  })
+
+  it('silence means that a node is off only if it was the last one online', async () => {
+    for (const [online, expected] of [
+      [false, 'off'],
+      [true, 'timeout'],
+    ] as const) {
+      const pve = new StubPve().with(NodePowerRepository, {command: () => okAsync()})
+      const {status} = pve.stub(Inventory)
+      status.returns(errAsync(failure('unreachable', 'no answer')))
+      const before = okAsync({
+        members: [
+          {node: 'n1', online: true},
+          {node: 'n2', online},
+        ],
+      } as never)
+      status.onFirstCall().returns(before).onSecondCall().returns(before)
+      const service = new NodePowerService(pve, () => ({read: () => ok(undefined)}))
+      const done = await service.plan('shutdown', 'n1', true).andThen((plan) => plan.apply({deadline: 9000}))
+      expect(done.isOk() ? done.value.state : done.error.kind).to.equal(expected)
+    }
   })
 
   it('a node may shut down if only guests remain that a drain has left or just stopped', async () => {

@@ -1,5 +1,6 @@
 import {withLostChunk} from './damage.js'
 import {GIB, MIB} from '../../domain/units.js'
+import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, checkWritable, guestLabel, setOptions} from '../guest/guests.js'
 import {die, PveError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
@@ -26,6 +27,8 @@ type Mode = 'snapshot' | 'stop' | 'suspend'
 /** Backs up one guest: locks it, writes the archive and cleans up. If this fails, the guest is unchanged and the error tells why. */
 export async function dumpGuest(dump: Dump): Promise<void> {
   const {world, node, task, options, vmid} = dump
+  // Only a VM can hold this lock. It may have changed after the wait, so it is read afterwards.
+  await withConfigLock(world, {type: 'qemu', node, vmid}, {task}, () => undefined)
   const guest = world.store.of('guests').get(vmid)
   if (!guest || guest.node !== node) return die(`unable to find VM '${vmid}'`)
   checkRoom(dump, guest)

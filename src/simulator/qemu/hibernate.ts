@@ -2,7 +2,7 @@ import {withConfigLock} from '../guest/config-lock.js'
 import {checkLock, withOptions} from '../guest/guests.js'
 import {volumeKey, type VolumeRecord} from '../kernel/state.js'
 import {freeVolume} from '../storage/volumes.js'
-import {endRun, requireRunning, unlock} from './power.js'
+import {endRunWithCleanup, requireRunning, unlock} from './power.js'
 import {qemuVersion} from './config/identity.js'
 import {allocateState, saveState} from './snapshots.js'
 import {loadVm, setVmOptions, updateVm} from './vm.js'
@@ -42,7 +42,7 @@ export async function hibernateVm(
   try {
     await saveState(state!, loadVm(world, node, vmid), task)
     await withConfigLock(world, {node, vmid}, {task}, () => {
-      endRun(world, node, vmid)
+      endRunWithCleanup(world, node, vmid)
       setVmOptions(world, node, vmid, {lock: 'suspended'}, task.upid)
     })
   } catch (error) {

@@ -1,4 +1,4 @@
-import {die, errorText} from '../kernel/pve-error.js'
+import {die, errorText, PveError} from '../kernel/pve-error.js'
 import {findVolume, storageOnNode} from '../storage/volumes.js'
 import {missingVolume} from './disk/disks.js'
 import {splitVolid} from '../storage/volume-name.js'
@@ -21,6 +21,9 @@ import type {World} from '../kernel/world.js'
 const START_SECONDS = 1
 const STOP_SECONDS = 1
 const MAX_RESUME_SECONDS = 5
+const REBOOT_GAP_SECONDS = 1
+const CLEANUP_DELAY_SECONDS = 1
+const CLEANUP_LOCK_SECONDS = 30
 
 export interface StartOptions {
   readonly skiplock?: boolean | undefined
@@ -144,7 +147,7 @@ export function setRun(world: World, guest: GuestRecord, {paused}: {readonly pau
   world.store.of('guests').update(guest.vmid, {run: {...run, ...(paused && {paused})}})
 }
 
-/** Stops a VM or shuts it down, like `qmstop`, `qmshutdown` and the first half of `qmreboot`. */
+/** Stops a VM or shuts it down, like `qmstop` and `qmshutdown`. */
 export async function stopVm(
   world: World,
   node: string,
@@ -202,7 +205,30 @@ export function endRun(world: World, node: string, vmid: number): void {
   if (guest?.run) world.store.of('guests').update(vmid, {run: undefined})
 }
 
-/** Shuts a VM down, and starts it with its pending changes. */
+/**
+ * Like `endRun`, followed by the node's cleanup. Since 9.2, the cleanup keeps the lock if the VM already runs again
+ * (docs/proxmox/tasks.md, "File locks").
+ */
+export function endRunWithCleanup(world: World, node: string, vmid: number): void {
+  const isRunning = () => findVm(world, node, vmid)?.run !== undefined
+  if (!isRunning()) return
+  endRun(world, node, vmid)
+  if (Number(world.schema.version) < 9.2) return
+  world.clock.after(CLEANUP_DELAY_SECONDS, () =>
+    lockInBackground(world, node, vmid, async () => {
+      if (isRunning()) await world.clock.sleep(CLEANUP_LOCK_SECONDS)
+    }),
+  )
+}
+
+/** Runs work of the node under a VM's lock. It is no task, so no client sees its failure. */
+function lockInBackground(world: World, node: string, vmid: number, body: () => Promise<void>): void {
+  withConfigLock(world, {node, vmid}, {}, body).catch((error: unknown) => {
+    if (!(error instanceof PveError)) throw error
+  })
+}
+
+/** Shuts a VM down, like `qmreboot`. The node then starts it in a task of its own. */
 export async function rebootVm(
   world: World,
   node: string,
@@ -215,7 +241,15 @@ export async function rebootVm(
     if (!guest.run) return
     checkLock(guest)
     await stopLocked(world, node, vmid, task, {shutdown: true, force: false, timeout})
-    await boot(world, loadVm(world, node, vmid), task)
+    lockInBackground(world, node, vmid, async () => {
+      await world.clock.sleep(REBOOT_GAP_SECONDS)
+      const upid = world.tasks.start({node, type: 'qmstart', id: vmid, user: 'root@pam'}, (start) => {
+        const current = loadVm(world, node, vmid)
+        if (current.run) die(`VM ${vmid} already running`)
+        return boot(world, current, start)
+      })
+      await world.tasks.ended(upid)
+    })
   })
 }
 

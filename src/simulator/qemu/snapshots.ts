@@ -22,7 +22,7 @@ import {renderBytes} from './copy.js'
 import {splitVolid} from '../storage/volume-name.js'
 import {type Drive, drivesOf, isCdrom, isCloudInit} from './disk/drives.js'
 import {qemuVersion} from './config/identity.js'
-import {endRun, startVm, unlock} from './power.js'
+import {endRunWithCleanup, startVm, unlock} from './power.js'
 import {loadVm, setVmOptions, updateVm} from './vm.js'
 
 import type {Call} from '../kernel/call.js'
@@ -200,7 +200,7 @@ export function rollbackSnapshot(call: Call): string {
       const guest = loadVm(world, node, vmid)
       const {config} = checkRollback(guest, name)
       checkNewest(world, guest, name, config)
-      endRun(world, node, vmid)
+      endRunWithCleanup(world, node, vmid)
       setVmOptions(world, node, vmid, {lock: 'rollback'})
     })
     try {

@@ -1,3 +1,4 @@
+import {LOCK_ATTEMPTS} from '../domain/task/locks.js'
 import {isRejectedByProxy, LOCK_TIMEOUT, TASK_NOT_STARTED, type Method, type RequestProblem} from './request-error.js'
 
 const ATTEMPTS = 3
@@ -56,9 +57,8 @@ export function retryPause(
 
   const refusal = problem.kind === 'status' && problem.status === 500 ? problem.text : ''
   if (TASK_NOT_STARTED.test(refusal)) return restartable && resendable && attempt < START_ATTEMPTS ? pause : undefined
-  const again = LOCK_TIMEOUT.test(refusal)
-    ? restartable && resendable
-    : isPassing(problem, repeatable, resendable, attempt, tookMs)
+  if (LOCK_TIMEOUT.test(refusal)) return restartable && resendable && attempt < LOCK_ATTEMPTS ? pause : undefined
+  const again = isPassing(problem, repeatable, resendable, attempt, tookMs)
   const attempts = seen && problem.kind === 'not-connected' ? RESTART_ATTEMPTS : ATTEMPTS
   return again && attempt < attempts ? pause : undefined
 }

@@ -45,6 +45,11 @@ export function isLockTimeout(failed: Failure): boolean {
   return failed.details?.reason === 'lock-timeout'
 }
 
+/** True if the lock that timed out was that of a guest's configuration, which tasks take before they change anything. */
+export function isGuestLockTimeout(failed: Failure): boolean {
+  return isLockTimeout(failed) && /can't lock file '\/(?:var|run)\/lock\/(?:qemu-server|lxc)\//.test(failed.message)
+}
+
 /** True for the lock of a container that is being cloned, or whose disk is being changed. It is released when the task ends. */
 export function isDiskLock(failed: Failure): boolean {
   return failed.details?.reason === 'guest-locked' && failed.details.lock === 'disk'

@@ -33,3 +33,9 @@ export function canHoldLock({id, type}: Pick<TaskSummary, 'id' | 'type'>, vmid: 
 export function lockMeaning(lock: string): string {
   return MEANINGS[lock] ?? 'an operation is running or was interrupted'
 }
+
+/**
+ * How many times a request or a task tries to get a lock. Each attempt waits ten seconds on the server, and a quick
+ * restart locks a VM for 30 seconds (docs/proxmox/tasks.md, "File locks").
+ */
+export const LOCK_ATTEMPTS = 5

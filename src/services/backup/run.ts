@@ -16,6 +16,8 @@ import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {checkDeadline} from '../operation/wait-options.js'
 import {followingMigration, locateGuest} from '../lookup/follow-guest.js'
 import {ReleaseGate} from '../access/release.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
 
@@ -102,7 +104,7 @@ export class BackupRunService extends Service {
     let guest = listed
     for (let moves = 0; ; moves++) {
       const here = guest
-      const attempt = () => this.attempt(here, request, options, onBusy)
+      const attempt = async () => retryIfLocked(() => this.attempt(here, request, options, onBusy), isGuestLockTimeout)
       const tried = await (options.detach === true ? attempt() : this.#turns.run(here.node, attempt))
       if (tried.isErr()) return err(tried.error)
       if (tried.value !== 'moved') return ok(tried.value)

@@ -9,12 +9,13 @@ import {
   type DeletionChecks,
   type DeletedVolume,
 } from '../../domain/device/deletion.js'
-import {failure, type Failure} from '../../domain/failure.js'
+import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, topicOf, type Guest} from '../../domain/guest.js'
 import {JobRepository, type GuestJob} from '../../repositories/cluster/jobs.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
-import {startTask} from '../operation/repeat.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {pollingOptions, type WaitOptions} from '../operation/wait-options.js'
 import {PowerService} from './power.js'
 import {followingMigration} from '../lookup/follow-guest.js'
@@ -135,11 +136,32 @@ export class DeleteService extends Service {
       if (stopped.isErr() && !guest.template) return err(stopped.error)
     }
 
+    return retryIfLocked(() => this.destroy(guest, options, waitOptions), isGuestLockTimeout)
+  }
+
+  private async destroy(
+    guest: Guest,
+    options: DeletionOptions,
+    waitOptions: ApplyOptions,
+  ): Promise<Result<GuestChange, Failure>> {
     const sent = await this.send(guest, options, waitOptions)
     if (sent.isErr()) return err(sent.error)
     if (waitOptions.detach === true) return ok({...changeOf(guest, guest.status, true), upid: sent.value})
-    const report = await this.tasks.waitOk(sent.value, `deletion of ${guestLabel(guest)}`, waitOptions)
-    return report.map((task) => ({...changeOf(guest, 'deleted', true), task}))
+    const upid = sent.value
+    const what = `deletion of ${guestLabel(guest)}`
+    const report = await this.tasks.waitOk(upid, what, waitOptions)
+    if (report.isErr()) return err(report.error)
+
+    // A refusal counts as gone, because a guest's permissions are deleted with it. Another name is a new guest.
+    const after = await this.guests.config(guest)
+    if (after.isErr() && isOutcomeUnknown(after.error)) {
+      const message = `${what}: the task succeeded, but the result could not be checked: ${after.error.message}`
+      return err({...after.error, message, upid})
+    }
+
+    if (after.isOk() && guest.name !== undefined && (after.value.name ?? after.value.hostname) === guest.name)
+      return fail('task-failed', `${what}: the task succeeded, but the guest still exists`, {upid})
+    return ok({...changeOf(guest, 'deleted', true), task: report.value})
   }
 
   /** Any backup task on the node counts, because the task of a job for several guests has no VMID. */

@@ -43,3 +43,11 @@ export function haErrorFailure(guest: Guest, what: string, upid: string): Failur
     details: {reason: 'ha-error', vmid: guest.vmid, node: guest.node},
   })
 }
+
+export function wrongStatus(guest: Guest, status: string, what: string, upid: string): Failure {
+  return failure('task-failed', `${what}: the task succeeded, but the guest is ${status}`, {
+    hint: `To list its tasks: homelab proxmox task list --guest ${guest.vmid}`,
+    upid,
+    details: {reason: 'wrong-status', vmid: guest.vmid, node: guest.node, status},
+  })
+}

@@ -6,16 +6,9 @@ import {compareReleases, ReleaseGate} from '../access/release.js'
 import {locateGuest, followingMigration} from '../lookup/follow-guest.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {fanOut} from '../operation/fan-out.js'
-import {gotNoLock, startTask} from '../operation/repeat.js'
-import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
-import {
-  duringShutdown,
-  haErrorFailure,
-  templateRefusal,
-  resumeInstead,
-  withStartFirstHint,
-  notRunning,
-} from './power-failures.js'
+import {knownTasks, retryIfLocked, startTask} from '../operation/repeat.js'
+import {PowerOutcome} from './power-outcome.js'
+import {duringShutdown, templateRefusal, resumeInstead, withStartFirstHint, notRunning} from './power-failures.js'
 import type {Failure} from '../../domain/failure.js'
 import type {CurrentGuestStatus} from '../../domain/guest/now.js'
 import {QemuRepository, type ShutdownOptions} from '../../repositories/guest/guests.js'
@@ -23,7 +16,6 @@ import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
-import {until} from '../../domain/time/until.js'
 
 export type PowerVerb = 'reboot' | 'reset' | 'resume' | 'shutdown' | 'start' | 'stop' | 'suspend'
 
@@ -55,14 +47,11 @@ const GOAL: Readonly<Record<PowerVerb, string>> = {
 /** Actions that also make sense for a guest that is already running. */
 const REPEATABLE: ReadonlySet<PowerVerb> = new Set(['reboot', 'reset'])
 
-/** Tasks that only queue a request for the HA manager, which acts 10 to 20 seconds later. */
-const QUEUED_BY_HA: ReadonlySet<string> = new Set(['hamigrate', 'hastart', 'hastop'])
-const HA_POLL_MS = 2000
-
 /** Starts, stops and suspends VMs and containers. */
 export class PowerService extends Service {
   private readonly qemu = this.pve.repository(QemuRepository)
   private readonly tasks = this.pve.service(TaskService)
+  private readonly outcome = this.pve.service(PowerOutcome)
   private readonly releases = this.pve.service(ReleaseGate)
 
   /** Plans an action, and carries it out immediately. */
@@ -147,10 +136,13 @@ export class PowerService extends Service {
     options: RunOptions,
     waitOptions: ApplyOptions,
   ): ResultAsync<GuestChange, Failure> {
+    const run = () =>
+      new ResultAsync(this.run(verb, guest, options, waitOptions)).orElse((failed) =>
+        isLockTimeout(failed) ? this.explainLock(verb, guest, failed) : errAsync(failed),
+      )
     // A container on another node is reported as stopped (docs/proxmox/cluster.md, "Guests on another node"), so its
     // status is checked.
-    const run = () => new ResultAsync(this.run(verb, guest, options, waitOptions))
-    return run()
+    return retryIfLocked(run)
       .orElse((failed) =>
         failed.kind === 'outcome-unknown' && !REPEATABLE.has(verb)
           ? this.power(verb, guest, options, waitOptions).map((change) => ({...change, changed: true}))
@@ -165,11 +157,6 @@ export class PowerService extends Service {
           : errAsync(failed),
       )
       .mapErr((failed) => (isNotRunning(failed) ? withStartFirstHint(failed, guest) : failed))
-      .orElse((failed) =>
-        isLockTimeout(failed)
-          ? this.explainLock(verb, guest, failed).orElse((why) => (gotNoLock(why) ? run() : errAsync(why)))
-          : errAsync(failed),
-      )
   }
 
   /** If the server says that there is nothing to do, this is a success only if the guest has the expected status. */
@@ -234,43 +221,18 @@ export class PowerService extends Service {
     const what = `${verb} of ${guestLabel(guest)}`
     const send = () => this.send(verb, guest, options)
     const task = {node: guest.node, vmid: guest.vmid, type: `${guest.type === 'qemu' ? 'qm' : 'vz'}${verb}`}
+    const isVmReboot = verb === 'reboot' && guest.type === 'qemu'
+    const earlierStarts = isVmReboot ? await knownTasks(this.pve, {...task, type: 'qmstart'}) : undefined
     const upid = await startTask(this.pve, task, send, waitOptions)
     if (upid.isErr()) return err(upid.error)
     if (waitOptions.detach === true) return ok({...changeOf(guest, guest.status, true), upid: upid.value})
     const report = await this.tasks.waitOk(upid.value, what, waitOptions)
     if (report.isErr()) return err(report.error)
-    if (!QUEUED_BY_HA.has(upid.value.split(':')[5] ?? '')) {
-      return ok({...changeOf(guest, goal, true), task: report.value})
-    }
-
-    const reached = await this.reach(guest, goal, what, upid.value, waitOptions)
-    return reached.map((now) => ({...changeOf(now, goal, true), task: report.value}))
-  }
-
-  /**
-   * Waits until a guest managed by HA has the requested status, because its task only queues the request. HA may start the guest
-   * on another node, or give up with the state `error`.
-   */
-  private async reach(
-    guest: Guest,
-    goal: string,
-    what: string,
-    upid: string,
-    waitOptions: WaitOptions,
-  ): Promise<Result<Guest, Failure>> {
-    let now = guest
-    return until(
-      async () => {
-        const current = await this.guests.current(now)
-        reportAnswer(waitOptions, upid, current)
-        if (current.isOk() && current.value.status === goal) return ok(now)
-        const found = await locateGuest(this.cluster, guest)
-        if (found.isOk()) now = found.value
-        else if (found.error.kind === 'not-found') return err(found.error)
-        return now.haState === 'error' ? err(haErrorFailure(now, what, upid)) : undefined
-      },
-      pollingOptions(waitOptions, this.clock, HA_POLL_MS, `the HA manager's ${what}`, upid),
-    )
+    // A reset does not resume a paused VM.
+    const goals = verb === 'reset' ? [goal, 'paused', 'prelaunch'] : [goal]
+    const action = {guest, goals, what, upid: upid.value, haManaged: options.now.haManaged, earlierStarts}
+    const reached = await this.outcome.wait(action, waitOptions)
+    return reached.map((change) => ({...change, task: report.value}))
   }
 }
 

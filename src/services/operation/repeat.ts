@@ -1,6 +1,7 @@
-import {err, ok, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {LOCK_ATTEMPTS} from '../../domain/task/locks.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {isLockTimeout, isVmidTaken} from '../../repositories/failure.js'
@@ -116,16 +117,27 @@ export function retryIfLost<T>(send: () => ResultAsync<T, Failure>): ResultAsync
 }
 
 /**
- * Retries a task once if it could not lock its guest, and so changed nothing. Fails with the failure of the last run.
+ * Repeats a task that got no lock, up to `LOCK_ATTEMPTS` runs in all. Fails with the failure of the last run.
+ * @param mayRepeat narrows the rule for a task that can also time out on a lock halfway through its work
  */
-export function retryIfLocked<T>(run: () => ResultAsync<T, Failure>): ResultAsync<T, Failure> {
-  return run().orElse((failed) => (gotNoLock(failed) ? run() : err(failed)))
+export function retryIfLocked<T>(
+  run: () => PromiseLike<Result<T, Failure>>,
+  mayRepeat: (failed: Failure) => boolean = () => true,
+): ResultAsync<T, Failure> {
+  const runAll = async (): Promise<Result<T, Failure>> => {
+    for (let attempt = 1; ; attempt++) {
+      const result = await run()
+      const isLocked = result.isErr() && gotNoLock(result.error) && mayRepeat(result.error)
+      if (!isLocked || attempt === LOCK_ATTEMPTS) return result
+    }
+  }
+  return new ResultAsync(runAll())
 }
 
 /**
  * True if a task could not get a lock. The connection already retries requests that fail on a lock, but tasks lock the
  * guest later.
  */
-export function gotNoLock(failed: Failure): boolean {
+function gotNoLock(failed: Failure): boolean {
   return isLockTimeout(failed) && failed.upid !== undefined && failed.details?.['done'] !== true
 }

@@ -21,8 +21,10 @@ import {formatSize} from '../../domain/text/size.js'
 import type {ZonedTime} from '../../domain/time/zone.js'
 import {MIB} from '../../domain/units.js'
 import {changeOf} from '../lookup/guests.js'
-import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
+import {readSnapshotState, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {TaskService} from '../task/tasks.js'
@@ -97,9 +99,8 @@ export class SnapshotCreateService extends Service {
               ],
               apply: (waitOptions) => {
                 const snapshot = {name, ram, automatic, ...(description !== undefined && {description})}
-                return new ResultAsync(
-                  this.create({...guest, status: status as Guest['status']}, snapshot, waitOptions),
-                )
+                const current = {...guest, status: status as Guest['status']}
+                return retryIfLocked(() => this.create(current, snapshot, waitOptions), isGuestLockTimeout)
               },
             }),
           )
@@ -128,20 +129,21 @@ export class SnapshotCreateService extends Service {
     if (waitOptions.detach === true) return ok({...change, upid: sent.value})
     const task = await this.tasks.waitOk(sent.value, what, waitOptions)
     if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
-    const after = await snapshotsOf(this.pve, guest)
-    if (task.isErr()) return err(after.isErr() ? task.error : withRemains(guest, name, task.error, after.value))
+    const after = await readSnapshotState(this.pve, guest)
+    if (task.isErr()) return err(after.isErr() ? task.error : withRemains(guest, name, task.error, after.value.set))
     if (after.isErr()) return err({...after.error, upid: sent.value})
-    const made = after.value.snapshots.find((snapshot) => snapshot.name === name)
+    const made = after.value.set.snapshots.find((snapshot) => snapshot.name === name)
     if (made === undefined || made.snapState !== undefined) {
       const failed = failure('task-failed', `${what}: the task succeeded, but the snapshot is missing or incomplete`, {
         upid: sent.value,
         details: {reason: 'snapshot-missing'},
       })
-      return err(withRemains(guest, name, failed, after.value))
+      return err(withRemains(guest, name, failed, after.value.set))
     }
 
     return ok({
       ...change,
+      status: after.value.status,
       ram: made.ram,
       automatic: made.automatic,
       ...(made.createdAt !== undefined && {createdAt: made.createdAt}),

@@ -11,6 +11,8 @@ import {NodeRepository} from '../../repositories/node/nodes.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {isTaskStillRunning, type WaitOptions} from '../operation/wait-options.js'
 import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotState} from './shared.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {TaskService} from '../task/tasks.js'
@@ -131,14 +133,15 @@ export class SnapshotDeleteService extends Service {
     const deleted: string[] = []
     const tasks: TaskReport[] = []
     for (const {name} of remove) {
-      const done = await this.deleteOne(guest, name, force, waitOptions)
+      const done = await retryIfLocked(() => this.deleteOne(guest, name, force, waitOptions), isGuestLockTimeout)
       if (done.isErr()) return err(deleted.length === 0 ? done.error : withDeletedNames(done.error, deleted))
       deleted.push(name)
       if (done.value !== undefined) tasks.push(done.value)
     }
 
     const task = tasks.find(({outcome}) => outcome === 'warnings') ?? tasks.at(-1)
-    return ok({...change, deleted, ...(task !== undefined && {task})})
+    const statusAfter = await this.guests.status(guest).unwrapOr('unknown')
+    return ok({...change, status: statusAfter, deleted, ...(task !== undefined && {task})})
   }
 
   private async deleteOne(

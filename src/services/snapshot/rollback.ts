@@ -16,6 +16,8 @@ import {followingMigration} from '../lookup/follow-guest.js'
 import {readSnapshotState, snapshotsOf, startGuestTask, type SnapshotChange, type SnapshotState} from './shared.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {PowerService} from '../guest/power.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {retryIfLocked} from '../operation/repeat.js'
 import {Service} from '../service.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {TaskService} from '../task/tasks.js'
@@ -89,7 +91,11 @@ export class SnapshotRollbackService extends Service {
         destructive: true,
         warnings: ram && !run ? [`the memory in the snapshot is discarded; to restore it, use --start`] : [],
         commands: [{node: guest.node, command}],
-        apply: (options) => new ResultAsync(this.rollback({guest, status, snapshot, run}, options)),
+        apply: (options) =>
+          retryIfLocked(
+            () => this.rollback({guest, status, snapshot, run}, options),
+            (failed) => isGuestLockTimeout(failed) && failed.details?.['rolledBack'] !== true,
+          ),
       }),
     )
   }

@@ -110,7 +110,8 @@ describe('retryPause', () => {
       "cfs-lock 'domain-ha' error: got lock request timeout",
     ]) {
       expect(repeats(text), text).to.equal(true)
-      expect(repeats(text, {attempt: 3}), text).to.equal(false)
+      expect(repeats(text, {attempt: 4}), text).to.equal(true)
+      expect(repeats(text, {attempt: 5}), text).to.equal(false)
       expect(repeats(text, {restartable: false}), text).to.equal(false)
       expect(repeats(text, {resendable: false}), text).to.equal(false)
     }

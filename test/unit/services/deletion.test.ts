@@ -61,8 +61,9 @@ describe('deleting a guest', () => {
   }
 
   for (const [title, course, end] of [
-    ['deletes it', {}, 'delete: deleted'],
-    ['stops it before on request', {options: {stopFirst: true}}, 'stop delete: deleted'],
+    ['deletes it', {then: 'new'}, 'delete: deleted'],
+    ['fails if it still exists after the task', {}, 'delete: task-failed'],
+    ['stops it before on request', {options: {stopFirst: true}, then: 'new'}, 'stop delete: deleted'],
     ['deletes nothing that does not stop', {options: {stopFirst: true}, fails: {stop: no}}, 'stop: permission'],
     ['ends with the refusal of the server', {fails: {delete: no}}, 'delete: permission'],
     ['is requested again when the answer was lost', {fails: {delete: lost}}, 'delete delete: outcome-unknown'],

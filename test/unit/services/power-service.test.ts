@@ -17,6 +17,7 @@ function powerOn(release: string, {haManaged = false, status = 'running'} = {}) 
   const pve = new StubPve().with(ReleaseGate, {release: () => okAsync(release)})
   const [guests, taskList] = [pve.stub(GuestRepository), pve.stub(TaskRepository)]
   guests.current.callsFake(() => okAsync({status, template: false, haManaged}))
+  guests.current.onSecondCall().returns(okAsync({status: 'stopped', template: false, haManaged}))
   guests.stop.callsFake(() => okAsync('UPID:pve1:000007D1:00002A63:65000001:qmstop:100:root@pam:'))
   const service = pve.service(PowerService)
   const power = (verb: 'start' | 'stop') => service.power(verb, db, {}, {deadline: Infinity})
@@ -68,14 +69,17 @@ describe('power of guests', () => {
   }
 
   for (const [title, verb, world, result, requests, waited] of [
-    ['starts', 'start', {statuses: ['stopped']}, 'running on pve1', ['start pve1'], 1000],
+    ['fails if the guest stays off', 'start', {statuses: ['stopped']}, 'task-failed', ['start pve1'], 6000],
+    ['fails if no start follows', 'reboot', {statuses: ['running', 'stopped']}, 'task-failed', ['reboot pve1'], 61_000],
+    ['reports a VM that stays paused', 'reset', {statuses: ['paused']}, 'paused on pve1', ['reset pve1'], 1000],
+    ['starts', 'start', {statuses: ['stopped', 'running']}, 'running on pve1', ['start pve1'], 1000],
     ['leaves what runs', 'start', {statuses: ['running']}, 'running on pve1 already', [], 0],
     ['leaves what is stopped', 'shutdown', {statuses: ['stopped']}, 'stopped on pve1 already', [], 0],
     ['does not start what is paused', 'start', {statuses: ['paused']}, 'conflict', [], 0],
-    ['resumes what is paused', 'resume', {statuses: ['paused']}, 'running on pve1', ['resume pve1'], 1000],
+    ['resumes what is paused', 'resume', {statuses: ['paused', 'running']}, 'running on pve1', ['resume pve1'], 1000],
     ['reboots what runs', 'reboot', {statuses: ['running']}, 'running on pve1', ['reboot pve1'], 1000],
     ['resets what runs', 'reset', {statuses: ['running']}, 'running on pve1', ['reset pve1'], 1000],
-    ['suspends', 'suspend', {statuses: ['running']}, 'paused on pve1', ['suspend pve1'], 1000],
+    ['suspends', 'suspend', {statuses: ['running', 'paused']}, 'paused on pve1', ['suspend pve1'], 1000],
     [
       'is content when somebody was quicker by a moment',
       'start',
@@ -95,7 +99,11 @@ describe('power of guests', () => {
     [
       'follows a guest to its new node',
       'start',
-      {statuses: ['stopped'], sent: failure('not-found', '', {details: {reason: 'guest-not-there'}}), node: 'pve2'},
+      {
+        statuses: ['stopped', 'stopped', 'running'],
+        sent: failure('not-found', '', {details: {reason: 'guest-not-there'}}),
+        node: 'pve2',
+      },
       'running on pve2',
       ['start pve1', 'start pve2'],
       1000,
@@ -155,7 +163,8 @@ describe('stopping a guest that is still shutting down', () => {
   }
 
   it('says how to end the shutdown where the server cannot', async () => {
-    const {power, taskList} = powerOn('7.4')
+    const {guests, power, taskList} = powerOn('7.4')
+    guests.current.onSecondCall().returns(okAsync({status: 'running', template: false, haManaged: false}))
     const exitStatus = "can't lock file '/var/lock/qemu-server/lock-100.conf' - got timeout"
     taskList.status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
     expect((await power('stop'))._unsafeUnwrapErr().message).to.contain('got timeout')

@@ -4,6 +4,7 @@ import {proxmoxApi} from 'proxmox-api'
 
 import {failure, type Failure} from '../../../src/domain/failure.js'
 import type {TaskSummary} from '../../../src/domain/task/task.js'
+import {isGuestLockTimeout} from '../../../src/repositories/failure.js'
 import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {findLostTask, retryIfLocked, retryIfLost, startTask} from '../../../src/services/operation/repeat.js'
 import {FakeClock} from '../../helpers/fake-clock.js'
@@ -37,6 +38,18 @@ describe('retries', () => {
     const half = answering(errAsync({...locked, details: {...locked.details, done: true}}))
     expect((await retryIfLocked(half.send)).isErr()).to.equal(true)
     expect(half.requested()).to.equal(1)
+  })
+
+  it("a task tries five times for its guest's lock, and once for a lock that it takes later", async () => {
+    for (const [file, attempts] of [
+      ['qemu-server/lock-100.conf', 5],
+      ['pve-manager/pve-storage-nas', 1],
+    ] as const) {
+      const failed = {...locked, message: `can't lock file '/var/lock/${file}' - got timeout`}
+      const {requested, send} = answering(...Array.from({length: 9}, () => errAsync(failed)))
+      expect((await retryIfLocked(send, isGuestLockTimeout))._unsafeUnwrapErr()).to.equal(failed)
+      expect(requested()).to.equal(attempts)
+    }
   })
 })
 

@@ -95,7 +95,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
     const existing = flags['if-not-exists'] ? await this.existing(kind, batches, flags) : []
     const missing = batches.filter(({request}) => !existing.some(({preview}) => preview.name === request.name))
-    const checked = missing.length === 0 ? ok([]) : await planGuests(await this.pve(), kind, missing)
+    const siblings = existing.map(({preview}) => preview)
+    const checked = missing.length === 0 ? ok([]) : await planGuests(await this.pve(), kind, missing, siblings)
     // Another client may have created one of the guests since `existing` has checked.
     const isLate = checked.isErr() && checked.error.kind === 'already-exists' && flags['if-not-exists']
     if (isLate && !isRepeated) return this.create(kind, {orders, several}, flags, {isRepeated: true, provideSource})
@@ -159,7 +160,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     if (count === undefined) return [{request}]
     const {vmid} = request
     return this.unwrap(numberedNames(request.name, count)).map((name, index) => ({
-      request: {...request, name, ...(vmid !== undefined && {vmid: vmid + index})},
+      request: {...request, name, hasSiblings: count > 1, ...(vmid !== undefined && {vmid: vmid + index})},
     }))
   }
 

@@ -64,6 +64,9 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
   ]
   // Most options need this privilege. So does removing the `unfinished` mark after a multi-step creation.
   if (settings.some(([flag]) => !PART_OF_CLONE.test(flag))) onGuests.push('VM.Config.Options')
+  // A full clone on local storage reaches another node by a migration, which is such a step.
+  const mayLeaveNode = has(/^count$/, /^(?!1$)/) || has(/^node$/, /^(?!auto$)/)
+  if (mayLeaveNode && !isNew && !has(/^linked$/)) onGuests.push('VM.Migrate', 'VM.Config.Options')
   const grants = ['/sdn SDN.Use', '/storage Datastore.AllocateSpace', '/storage Datastore.Audit']
   // Choosing a node needs the load of all nodes.
   if (!has(/^node$/) || has(/^node$/, /^auto$/)) grants.push('/nodes Sys.Audit')

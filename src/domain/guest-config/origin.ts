@@ -26,6 +26,15 @@ export interface Unfinished {
   readonly firstBoot?: (typeof FIRST_BOOT_STATES)[number] | undefined
   /** Present if the VM is being made into a template. */
   readonly build?: BuildLease | undefined
+  readonly migration?: CloneMigration | undefined
+}
+
+/** The migration of a clone from the node of its template to its own. */
+export interface CloneMigration {
+  readonly from: string
+  readonly to: string
+  /** Storage of the disks on the target; undefined: the names stay the same. */
+  readonly storage?: string | undefined
 }
 
 const FIRST_BOOT_STATES = ['pending', 'done', 'failed'] as const
@@ -76,11 +85,12 @@ export function createdAt(notes: unknown, vmid: number): number | undefined {
   return readOrigin(notes, vmid)?.createdMs
 }
 
-function unfinishedText({bootDisk, build, devices, firstBoot, isBlank, template}: Unfinished): string {
+function unfinishedText({bootDisk, build, devices, firstBoot, isBlank, migration, template}: Unfinished): string {
   const fields = Object.entries({
     template,
     devices,
     boot: bootDisk === undefined ? [] : [bootDisk],
+    move: migration === undefined ? [] : [migration.from, migration.to, migration.storage ?? ''],
     seed: firstBoot === undefined ? [] : [firstBoot],
     build: build === undefined ? [] : [build.builder, String(build.expiresMs), String(build.ownsImage)],
   })
@@ -98,10 +108,12 @@ function parseUnfinished(text: string): Unfinished {
   const [builder, expires, ownsImage] = words('build')
   const build =
     builder === undefined ? undefined : {builder, expiresMs: Number(expires), ownsImage: ownsImage === 'true'}
+  const [from, to, storage] = words('move')
+  const migration = from === undefined || to === undefined ? undefined : {from, to, storage}
   return {
     template: words('template'),
     devices: words('devices'),
-    ...defined({bootDisk, firstBoot, build}),
+    ...defined({bootDisk, firstBoot, build, migration}),
     ...(fields.get('disks') === 'empty' && {isBlank: true}),
   }
 }

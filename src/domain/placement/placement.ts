@@ -17,7 +17,11 @@ export interface CloneRequirements extends NodeRequirements {
   readonly storageOn: (node: string) => string | undefined
   /** Requested disk format. */
   readonly format?: string
+  readonly routes?: CloneRoutes | undefined
 }
+
+/** For nodes that cannot be cloned to directly: the route with a migration, or why there is none. */
+export type CloneRoutes = ReadonlyMap<string, CloneRoute | string>
 
 /** A node that can take the guest. */
 export interface NodeCandidate {
@@ -32,10 +36,15 @@ export interface NodeCandidate {
 }
 
 /** A node that can take a clone. */
-export interface Candidate extends NodeCandidate {
-  /** The template to clone. If it is on another node, the request needs a target. */
+export type Candidate = CloneRoute & NodeCandidate
+
+/** How a clone gets to its node. */
+export interface CloneRoute {
+  /** The template to clone. If it is on another node, the request needs a target, or a migration follows. */
   readonly source: Guest
   readonly storage: string | undefined
+  /** Present if the clone is made on the template's node first, by default on the template's storage. */
+  readonly migration?: {readonly cloneStorage: string | undefined}
   /** Format of the copied disks; absent: that of the source, or the default of the storage. */
   readonly format?: string
 }
@@ -104,7 +113,9 @@ function evaluateCloneNode(
   node: string,
   requirements: CloneRequirements,
   resources: ClusterResources,
-): Pick<Candidate, 'format' | 'source' | 'storage'> | string {
+): CloneRoute | string {
+  const route = requirements.routes?.get(node)
+  if (route !== undefined) return route
   const source = sourceFor(node, requirements, resources)
   if (typeof source === 'string') return source
   const storage = requirements.storageOn(node)

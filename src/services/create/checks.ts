@@ -72,7 +72,7 @@ function checkBatch<R extends GuestCreateRequest>(
     const addresses = kind.addresses(request)
     if (count !== undefined && count > 1) yield* checkNoStaticAddress(addresses)
     const names = count === undefined ? [yield* checkGuestName(name)] : yield* numberedNames(name, count)
-    return ok({...batch, names, addresses})
+    return ok({...batch, request: {hasSiblings: names.length > 1, ...request}, names, addresses})
   })
 }
 

@@ -3,7 +3,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {nameWarnings} from '../../domain/create/names.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {topicOf} from '../../domain/guest.js'
+import {topicOf, type GuestOnNode} from '../../domain/guest.js'
 import {freeVmid} from '../../domain/guest/vmid.js'
 import {withPlanned} from '../../domain/placement/planned-guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
@@ -52,11 +52,13 @@ interface MadeGuest extends PendingGuest {
  *
  * If one guest cannot be created, all are refused: with `usage`, `not-found`, `already-exists` or `no-capacity`.
  * @param kind what differs between VMs, containers and imports
+ * @param siblings existing guests of the same command, with the nodes that they will be on when it ends
  */
 export function planGuests<R extends GuestCreateRequest>(
   pve: Pve,
   kind: GuestKind<R>,
   requested: readonly GuestBatch<R>[],
+  siblings: readonly GuestOnNode[] = [],
 ): ResultAsync<GuestCreatePlan[], Failure> {
   return safeTry(async function* () {
     const {batches, resources} = yield* checkRequests(pve, kind, requested)
@@ -64,7 +66,7 @@ export function planGuests<R extends GuestCreateRequest>(
     for (const batch of batches) {
       const guests = yield* checkAvailable(pve, kind, batch, resources)
         .andThen(() => findSource(pve, kind, batch.request, resources))
-        .andThen((source) => chooseNodes(source, batch, placed, resources))
+        .andThen((source) => chooseNodes(source, batch, placed, withFinalNodes(resources, siblings)))
         .andThrough((chosen) => checkParameters(pve, chosen, resources))
         .mapErr((failed) => withGuestName(failed, batch, batches))
       placed.push(...guests)
@@ -81,7 +83,7 @@ export function planGuests<R extends GuestCreateRequest>(
         if (options.detach === true) return ok(createdReport(pending.guest, {vmid, upid}))
         const made = yield* waitForTask(pve, pending, options)
         yield* claimName(pve, made, options)
-        const setup = yield* configure(pve, made, options)
+        const setup = yield* migrateAndConfigure(pve, made, options)
         return start(pve, made, setup)
       })
 
@@ -136,6 +138,15 @@ export function chooseNodes(
 
     return ok(guests)
   })
+}
+
+/** An interrupted clone may still be on the node of its template, but counts for the node that it will move to. */
+function withFinalNodes(resources: ClusterResources, siblings: readonly GuestOnNode[]): ClusterResources {
+  const nodes = new Map(siblings.map(({node, vmid}) => [vmid, node]))
+  return {
+    ...resources,
+    guests: resources.guests.map((guest) => ({...guest, node: nodes.get(guest.vmid) ?? guest.node})),
+  }
 }
 
 /** Adds a planned guest to the cluster. It uses up a VMID of its node's range, if there is one. */
@@ -205,8 +216,11 @@ export function claimName(pve: Pve, {fresh, guest}: MadeGuest, options: ApplyOpt
     : new ResultAsync(pve.service(NameClaim).settle(fresh, options))
 }
 
-/** Sets the options that the first request could not carry, and enlarges the boot disk. */
-function configure(pve: Pve, {fresh, guest}: MadeGuest, options: ApplyOptions): ResultAsync<Setup, Failure> {
+/**
+ * Migrates a clone that had to be made on the node of its template. Then sets the options that the first request could
+ * not carry, and enlarges the boot disk.
+ */
+function migrateAndConfigure(pve: Pve, {fresh, guest}: MadeGuest, options: ApplyOptions): ResultAsync<Setup, Failure> {
   const {allowDuplicate = false, handover, removeOnFailure, waitFor} = guest.request
   const finish = {
     ...guest.setup,
@@ -235,12 +249,12 @@ function start(pve: Pve, made: MadeGuest, setup: Setup): ResultAsync<CreatedGues
 
 /** True if an interrupted command would leave steps undone. */
 function needsMarker({marker, request, setup}: PlacedGuest): boolean {
-  return marker !== undefined && (hasSteps(setup) || request.start)
+  return marker !== undefined && (hasSteps(setup) || setup.migration !== undefined || request.start)
 }
 
-function freshGuest({creation, name, node, type}: PlacedGuest, vmid: number): FreshGuest {
+function freshGuest({creation, name, node, setup, type}: PlacedGuest, vmid: number): FreshGuest {
   const smbios = creation.kind === 'create' ? creation.parameters['smbios1']?.toString() : undefined
-  return {vmid, name, type, node, made: creation.kind, ...defined({smbios})}
+  return {vmid, name, type, node: setup.migration?.from ?? node, made: creation.kind, ...defined({smbios})}
 }
 
 /** Runs a step. With `--rm-on-failure`, the guest is removed if the step ends while its task is still running. */

@@ -166,26 +166,31 @@ export class ExistingGuests extends Service {
         }
         const notes = setup.defaults?.(current).notes ?? []
         return makePlan({
-          preview: {...changeOf(guest, guest.status, true), resumed: true as const, ...(notes.length > 0 && {notes})},
+          preview: {
+            ...changeOf(onFinalNode(guest, setup), guest.status, true),
+            resumed: true as const,
+            ...(notes.length > 0 && {notes}),
+          },
           apply: (options) => new ResultAsync(this.complete(guest, mark, finish, expected, options)),
         })
       })
   }
 
   private async complete(
-    guest: Guest,
+    found: Guest,
     mark: Unfinished,
     finish: Finish,
     {name, settings}: Expected,
     options: ApplyOptions,
   ): Promise<Result<ExistingGuest, Failure>> {
+    const guest = onFinalNode(found, finish)
     const label = guestLabel(guest)
     if (options.detach === true) {
       return fail('usage', `--no-wait cannot finish the creation of ${label}`, {hint: 'Omit --no-wait'})
     }
 
     const made = mark.template.length > 0 ? 'clone' : 'create'
-    const finished = await this.finisher.finish({...guest, name, made}, finish, options)
+    const finished = await this.finisher.finish({...found, name, made}, finish, options)
     if (finished.isErr()) return err(finished.error)
     const config = await this.guests.config(guest)
     if (config.isErr()) return err(config.error)
@@ -197,6 +202,9 @@ export class ExistingGuests extends Service {
       const reboot = `homelab proxmox ${topicOf(guest.type)} reboot ${guest.vmid}`
       warnings.push(`${label} was already running, so some settings may need a restart: ${reboot}`)
     }
+
+    if (guest.node === mark.migration?.from && settings?.node === undefined)
+      warnings.push(`${label} was already started, so it was not migrated to ${mark.migration.to}`)
 
     for (const warning of warnings) options.onWarning?.(warning)
     return ok({
@@ -233,17 +241,19 @@ export class ExistingGuests extends Service {
     return tasks.unwrapOr([]).some(({state, type}) => type === 'qmclone' && state === 'running')
   }
 
-  /** True if the guest's creation task is still running. The task continues even if its command was killed. */
+  /** True if the guest's creation or offline migration is still running. The task continues even if its command was killed. */
   private async isCreating(guest: Guest): Promise<boolean> {
-    if (guest.lock !== 'clone' && guest.lock !== 'create') return false
+    const isMoving = guest.lock === 'migrate' && guest.status !== 'running'
+    if (!isMoving && guest.lock !== 'clone' && guest.lock !== 'create') return false
     const tasks = await this.taskList.recent()
-    const [clone, create] = guest.type === 'qemu' ? ['qmclone', 'qmcreate'] : ['vzclone', 'vzcreate']
+    const [clone, ...own] =
+      guest.type === 'qemu' ? ['qmclone', 'qmcreate', 'qmigrate'] : ['vzclone', 'vzcreate', 'vzmigrate']
     // A clone task is listed under the VMID of its source, not that of the new guest.
     return tasks
       .unwrapOr([])
       .some(
         ({id, state, type}) =>
-          state === 'running' && (type === clone || (type === create && id === String(guest.vmid))),
+          state === 'running' && (type === clone || (own.includes(type) && id === String(guest.vmid))),
       )
   }
 
@@ -258,6 +268,10 @@ export class ExistingGuests extends Service {
       })
     })
   }
+}
+
+function onFinalNode(guest: Guest, {migration}: SetupSteps): Guest {
+  return {...guest, node: migration?.to ?? guest.node}
 }
 
 function compare(

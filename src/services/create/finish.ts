@@ -3,10 +3,11 @@ import {defaultsCommand, type AccessDefaults} from '../../domain/create/access-d
 import {allocatesVolume, finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {bootDisk, proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
-import {readOrigin, withOrigin, withoutOrigin} from '../../domain/guest-config/origin.js'
+import {readOrigin, withOrigin, withoutOrigin, type CloneMigration} from '../../domain/guest-config/origin.js'
 import {topicOf, guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
 import {isAlreadyRunning, isGuestNotOnNode} from '../../repositories/failure.js'
+import {locateGuest} from '../lookup/follow-guest.js'
 import {orUnknown} from '../lookup/guests.js'
 import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 
@@ -21,6 +22,7 @@ import {TaskService} from '../task/tasks.js'
 import {SeedImages} from '../guest/seed-images.js'
 import type {FirstBoot} from './cloud-init-wait.js'
 import {attachSeed, completeFirstBoot} from './first-boot.js'
+import {migrateClone} from './migrate-clone.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -33,6 +35,8 @@ export interface FreshGuest extends GuestOnNode {
 
 /** The steps between the creation of a guest and its start. Each can be repeated after a failure. */
 export interface SetupSteps {
+  /** Comes first, because the other steps use the storages and bridges of the final node. */
+  readonly migration?: CloneMigration | undefined
   /** Returns the options to set, calculated from the guest's configuration. */
   readonly configure?: (config: Readonly<Record<string, unknown>>) => Result<GuestOptions, Failure>
   /** Returns the defaults to set after `configure`. A missing privilege for them is only a warning. */
@@ -73,6 +77,7 @@ export interface FinishStep {
     | 'download'
     | 'fetch'
     | 'finish'
+    | 'migrate'
     | 'resize'
     | 'seed'
     | 'start'
@@ -98,7 +103,8 @@ const MAX_ATTEMPTS = 3
 
 /** A new guest that is being completed, and the progress so far. */
 export interface Setup {
-  readonly guest: FreshGuest
+  /** Its node changes with the migration. */
+  guest: FreshGuest
   readonly finish: Finish
   readonly options: WaitOptions
   /** The step that is running, which a failure names. */
@@ -124,7 +130,11 @@ export class GuestFinishService extends Service {
   /** Runs the steps between the creation and the start. */
   configure(guest: FreshGuest, finish: Finish, options: WaitOptions): ResultAsync<Setup, Failure> {
     const setup: Setup = {guest, finish, options, at: 'configure', steps: [], warnings: []}
-    return new ResultAsync(this.guarded(setup, () => this.runSetupSteps(setup))).map(() => setup)
+    const configured = this.guarded(setup, async () => {
+      const migrated = await this.migrate(setup)
+      return migrated.isErr() ? migrated : this.runSetupSteps(setup)
+    })
+    return new ResultAsync(configured).map(() => setup)
   }
 
   /** Starts the guest and waits for its conditions, if that was requested. Then removes its marker. */
@@ -150,9 +160,20 @@ export class GuestFinishService extends Service {
     return result
   }
 
+  private migrate(setup: Setup): ResultAsync<void, Failure> {
+    const {migration} = setup.finish
+    if (migration === undefined) return okAsync()
+    setup.at = 'migrate'
+    return migrateClone(this.pve, setup.guest, migration, setup.options).map((task) => {
+      completeStep(setup, task)
+      setup.guest = {...setup.guest, node: migration.to}
+    })
+  }
+
   private async runSetupSteps(setup: Setup): Promise<Result<unknown, Failure>> {
     const {finish, guest, options} = setup
     const {configure, diskBytes, expected = [], last} = finish
+    setup.at = 'configure'
     const read = hasSteps(finish) ? await this.guests.config(guest) : ok({})
     if (read.isErr()) return err(read.error)
     const config: Record<string, unknown> = read.value
@@ -375,15 +396,22 @@ export class GuestFinishService extends Service {
 
   /** Removes a guest, after stopping its running task and the guest itself. */
   private async remove(
-    guest: FreshGuest,
-    {cause, done}: BrokenCreation,
+    fresh: FreshGuest,
+    {at, cause, done}: BrokenCreation,
     waitOptions: WaitOptions,
   ): Promise<Result<unknown, Failure>> {
-    const label = guestLabel(guest)
+    const label = guestLabel(fresh)
     const stopped =
       isTaskStillRunning(cause) && cause.upid !== undefined
         ? await this.tasks.planStop(cause.upid).andThen((plan) => plan.apply(waitOptions))
         : undefined
+    // A migration that failed or was stopped may have moved the guest already.
+    const located =
+      at === 'migrate'
+        ? await locateGuest(this.cluster, {...fresh, status: 'stopped', template: false, tags: []})
+        : ok(fresh)
+    if (located.isErr()) return err(located.error)
+    const guest = {...fresh, node: located.value.node}
     const status = await this.guests.status(guest)
     if (status.isErr() && isGuestNotOnNode(status.error)) return ok(undefined)
     // Proxmox VE removes the guest of a failed creation itself, so the VMID may now belong to another client's guest.

@@ -11,11 +11,13 @@ import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {bootDisk, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
+import type {CloneMigration} from '../../domain/guest-config/origin.js'
 import {guestLabel, type Guest, type GuestType} from '../../domain/guest.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {withDisksOn} from '../../domain/create/clone-route.js'
 import {cloneNeeds, guestNeeds} from '../../domain/placement/needs.js'
 import {missing, mostlyEmpty, type VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
-import {placeClone, type Candidate, type Placement} from '../../domain/placement/placement.js'
+import {placeClone, type Candidate, type CloneRoutes, type Placement} from '../../domain/placement/placement.js'
 import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {noLinkedClones, type StorageRule} from '../../domain/snapshot/limits.js'
 import {Secret} from '../../domain/text/secret.js'
@@ -31,6 +33,7 @@ import {ReachCheck, type ReachNeeds} from '../placement/reach.js'
 import {findTemplate} from './find-template.js'
 import type {SetupSteps} from './finish.js'
 import type {CloneSettings, CreationSource, PlacedGuest, TemplateClone, UnfinishedGuest} from './kind.js'
+import {migrationRoutes, nativeMigration} from './migrate-clone.js'
 import {checkRootOnly, nativeOptions, nativeResize, setLine} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
 import {memoryFor, requirementsOf, type GuestCreateRequest, type NamedGuest} from './request.js'
@@ -44,6 +47,7 @@ interface Clones extends CloneSettings {
   readonly request: GuestCreateRequest
   /** The source. For a template, this includes those with the same name on other nodes. */
   readonly copies: readonly Guest[]
+  readonly routes?: CloneRoutes
   /** Snapshot to clone instead of the current state. */
   readonly snapshot?: string | undefined
   /** Returns the configuration of one of the copies. */
@@ -77,23 +81,32 @@ export function findTemplateSource(
     .andThrough((copies) => checkDiskSize(request, copies))
     .asyncAndThen((copies) => okAsync(copies))
     .orElse((failed) => pve.service(Visibility).explain<readonly Guest[]>(failed, resources.guests.length))
-    .map((copies) => cloneSource(pve, {...clone, options: optionsIn(clone, resources), request, copies, configOf}))
+    .map(async (copies) => {
+      const clones = {...clone, options: optionsIn(clone, resources), request, copies, configOf}
+      return cloneSource(pve, {...clones, routes: await migrationRoutes(pve, clones, resources)})
+    })
 }
 
 /** The steps that finish an interrupted clone. Fails with `conflict` if it was made from another source. */
 export function remainingCloneSteps(
-  {defaultKey, layers}: GuestCreateRequest,
+  {defaultKey, layers, node: requested}: GuestCreateRequest,
   clone: TemplateClone,
   {guest, mark, resources}: UnfinishedGuest,
 ): Result<SetupSteps, Failure> {
   if (!mark.template.includes(clone.template.replace(/^vmid=/, ''))) return err(otherSource(guest, mark))
+  // A clone stays where it is if it was started or moved since, or if the request now names another node.
+  const isWaiting = guest.node === mark.migration?.from && guest.status === 'stopped'
+  const migration =
+    isWaiting && (requested === undefined || requested === mark.migration?.to) ? mark.migration : undefined
+  const node = migration?.to ?? guest.node
   const options = optionsIn(clone, resources)
   const configure = (config: Config) =>
-    remainingOptions(clone.type, mark, config, (inherited) => options(guest.node, inherited))
+    remainingOptions(clone.type, mark, config, (inherited) => options(node, inherited))
   return clone.check().map(() => ({
+    migration,
     configure,
     defaults: (config) => cloneDefaults(defaultKey, config, configure(config).unwrapOr({})),
-    ...defined({diskBytes: creationOn(guest.node, layers).diskBytes, bootDisk: mark.bootDisk}),
+    ...defined({diskBytes: creationOn(node, layers).diskBytes, bootDisk: mark.bootDisk}),
   }))
 }
 
@@ -105,7 +118,7 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
         const {warnings, ...choice} = yield* await pve.service(ReachCheck).placeWith(
           (refused) => bestCandidate(clones, guest, resources, refused),
           ({candidate}) => candidate.node,
-          (_node, {candidate}) => needsOn(clones, candidate, resources),
+          (_node, {candidate}) => needsOn(pve, clones, candidate, resources),
           nodesWithoutStorages(clones, resources),
         )
         const {source} = choice.candidate
@@ -120,7 +133,7 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
 }
 
 function bestCandidate(
-  {copies, format, linked, request, type}: Clones,
+  {copies, format, linked, request, routes, type}: Clones,
   {name}: NamedGuest,
   resources: ClusterResources,
   refused: Refused,
@@ -134,6 +147,7 @@ function bestCandidate(
       // A linked clone stays on the storage of its template, whatever the default is.
       storageOn: (node) => (linked ? undefined : creationOn(node, request.layers).storage),
       refused,
+      routes,
     },
     resources,
   )
@@ -141,22 +155,51 @@ function bestCandidate(
 }
 
 /** What a clone needs on a node, from the configuration of its source. If that cannot be read, the server decides. */
-async function needsOn(clones: Clones, candidate: Candidate, resources: ClusterResources): Promise<ReachNeeds> {
-  const {linked, request, type} = clones
-  const {node, source, storage} = candidate
+async function needsOn(
+  pve: Pve,
+  clones: Clones,
+  candidate: Candidate,
+  resources: ClusterResources,
+): Promise<ReachNeeds> {
+  const {request, type} = clones
+  const {node, source} = candidate
   const config = (await clones.configOf(source)).unwrapOr<Config>({})
   const options = clones.options(node, config).unwrapOr({})
   const isHere = source.node === node
-  const question = {source, config, linked, target: node, ...defined({storage})}
   // The source's own node already supports its configuration, so only the new options are checked there.
   const needs = guestNeeds(type, isHere ? options : {...config, ...options})
   return {
     ...needs,
     starts: request.start,
-    obstacle: isHere ? undefined : (cloneObstacle(question, resources)?.message ?? needs.pins[0]),
+    obstacle: isHere
+      ? undefined
+      : ((await routeObstacle(pve, clones, candidate, config, resources))?.message ?? needs.pins[0]),
     storages: [...volumesOf(clones, candidate, config), ...reservedSpaceOn(node, resources)],
     overcommit: request.overcommit === true,
   }
+}
+
+/** Why the template's node cannot make a clone for another node. Before a migration, it needs space for the disks. */
+async function routeObstacle(
+  pve: Pve,
+  {linked, request, type}: Clones,
+  {migration, node, source, storage}: Candidate,
+  config: Config,
+  resources: ClusterResources,
+): Promise<Failure | undefined> {
+  const facts = {source, config, linked}
+  if (migration === undefined) return cloneObstacle({...facts, target: node, ...defined({storage})}, resources)
+  const disks = cloneNeeds(type, config, {linked, storage: migration.cloneStorage})
+  const needs = {
+    storages: [...disks, ...reservedSpaceOn(source.node, resources)],
+    overcommit: request.overcommit === true,
+  }
+  return cloneObstacle(facts, resources) ?? pve.service(ReachCheck).shortage(source.node, needs)
+}
+
+function migrationOf({migration, node, source, storage}: Candidate): CloneMigration | undefined {
+  if (migration === undefined) return undefined
+  return {from: source.node, to: node, storage: storage === migration.cloneStorage ? undefined : storage}
 }
 
 /** Describes the clone on its chosen node. Fails if an option is invalid, or needs root@pam. */
@@ -171,22 +214,25 @@ function placedClone(
   const {format, node, source, storage} = candidate
   return safeTry(async function* () {
     const config = yield* clones.configOf(source)
-    const parameters = yield* clones.options(node, config)
+    const migration = migrationOf(candidate)
+    // Additional disks follow the boot disk, whose storage may have another name on the final node.
+    const arrived = migration === undefined || storage === undefined ? config : withDisksOn(storage, source, config)
+    const parameters = yield* clones.options(node, arrived)
     const line = setLine(type, guest.vmid, parameters)
     yield* checkRootOnly(rootOnly(type, parameters, config), {node: source.node, rootLogin: request.rootLogin, line})
-    const target = node === source.node ? undefined : node
+    const target = node === source.node || migration !== undefined ? undefined : node
     const {pool} = creationOn(undefined, request.layers)
     const options = defined({
       name: guest.name,
       full: !linked,
       snapname: snapshot,
       target,
-      storage,
+      storage: candidate.migration?.cloneStorage ?? storage,
       format,
       pool,
       description,
     })
-    const marker = unfinishedClone(source, config)
+    const marker = {...unfinishedClone(source, config), migration}
     const hasOptions = Object.keys(parameters).length > 0
     const configure = (current: Config) =>
       remainingOptions(type, marker, current, (inherited) => clones.options(node, inherited))
@@ -198,7 +244,7 @@ function placedClone(
     const allOptions = {...parameters, ...access.options}
     // A login that may only clone could never remove the marker, so the defaults alone must not add one.
     const hasOnlyDefaults = hasDefaults && !hasOptions && diskBytes === undefined && !request.start
-    const isMarkable = !hasOnlyDefaults || (await mayChangeNotes(pve))
+    const isMarkable = !hasOnlyDefaults || migration !== undefined || (await mayChangeNotes(pve))
     const nextNode = () => {
       const reason = `the disks of ${guestLabel(source)} are on storage local to ${source.node}`
       return bestCandidate(clones, guest, resources, new Map(refused).set(node, reason)).asyncAndThen((next) =>
@@ -209,10 +255,16 @@ function placedClone(
       const {newid: _, ...flags} = cloneParameters(type, {...options, newid: vmid})
       return [
         {node: source.node, command: guestCommand(type, 'clone', [source.vmid, vmid], flags)},
+        ...nativeMigration(type, vmid, migration),
         ...(hasOptions || hasDefaults ? nativeOptions(type, node, 'set', [vmid], allOptions) : []),
         ...nativeResize(type, node, vmid, bootDiskKey(type, config), diskBytes),
       ]
     }
+    const moves = migration === undefined ? [] : [`migrate from ${source.node} to ${node}`]
+    const isChosen = storage !== undefined && creationOn(node, request.layers).storage === undefined
+    const storageNotes = isChosen
+      ? [`${node} lacks the template's storage, so the disks go to ${storage} (change with --storage)`]
+      : []
     return ok<PlacedGuest>({
       ...guest,
       type,
@@ -224,14 +276,14 @@ function placedClone(
       storages: volumesOf(clones, candidate, config),
       creation: {kind: 'clone', source, sourceNotes: config['description'], options},
       ...(target !== undefined && {nextNode}),
-      setup: {...(hasOptions && {configure}), ...(hasDefaults && {defaults}), ...defined({diskBytes})},
+      setup: {...(hasOptions && {configure}), ...(hasDefaults && {defaults}), ...defined({diskBytes, migration})},
       ...(isMarkable && {marker}),
       before: [],
       making: `${linked ? 'linked' : 'full'} clone of ${guestLabel(source)}`,
-      after: optionSteps(allOptions),
+      after: [...moves, ...optionSteps(allOptions)],
       parameters: allOptions,
       warnings: access.warnings,
-      notes: access.notes,
+      notes: [...storageNotes, ...access.notes],
       native,
     })
   })

@@ -21,6 +21,8 @@ export interface GuestCreateRequest {
   readonly node?: string
   /** The machine class that sets the node, if the command line does not. */
   readonly boundBy?: string
+  /** True for the guests of a count above 1, which are spread even if that needs a migration. */
+  readonly hasSiblings?: boolean
   /** VMID of the first guest; further guests get the next ones. */
   readonly vmid?: number
   readonly layers: CreationLayers

@@ -17,7 +17,7 @@ import {
 } from '../../domain/migration/preconditions.js'
 import type {MoveMode} from '../../domain/migration/plan.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import {MigrateRepository} from '../../repositories/guest/migrate.js'
+import {MigrateRepository, withCause} from '../../repositories/guest/migrate.js'
 import {checkNode} from '../lookup/node.js'
 import {changeOf, orUnknown, type GuestChange} from '../lookup/guests.js'
 import {startTask} from '../operation/repeat.js'
@@ -374,14 +374,6 @@ function notMoved(guest: Guest, target: string, why: string, upid: string): Fail
     upid,
     details: {vmid: guest.vmid, node: guest.node, target, ...(guest.haState !== undefined && {haState: guest.haState})},
   })
-}
-
-/** Adds the reason from the log, because the exit status of a migration only says that it was aborted. */
-function withCause(failed: Failure): Failure {
-  const cause = failed.taskLog?.findLast((line) => /ERROR: |can't migrate/.test(line))
-  return cause === undefined
-    ? failed
-    : {...failed, message: `${failed.message}: ${cause.replace(/^[\d :-]*(?:ERROR: )?/, '')}`}
 }
 
 function nativeCommand({type, vmid}: Guest, request: MoveRequest, running: boolean): string {

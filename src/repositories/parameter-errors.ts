@@ -25,7 +25,15 @@ export async function parameterErrors(
   method: ApiMethod,
   parameters: Readonly<Record<string, string | readonly string[]>>,
 ): Promise<Readonly<Record<string, string>>> {
-  const found = isDescribed(method.release) ? await findMethod(method) : undefined
+  return isDescribed(method.release) ? schemaObjections(method, parameters) : {}
+}
+
+/** The errors that the closest bundled schema finds, by parameter. A newer server may accept the request anyway. */
+export async function schemaObjections(
+  method: ApiMethod,
+  parameters: Readonly<Record<string, string | readonly string[]>>,
+): Promise<Readonly<Record<string, string>>> {
+  const found = await findMethod(method)
   if (found === undefined) return {}
   const {validateParameters} = await import('../schema/validate.js')
   const all = {...found.pathParams, ...parameters}
@@ -51,13 +59,19 @@ const MAX_TEXT = 10_000
 
 /** Simplifies an error message of Proxmox VE to one line. */
 export function reasonOf(problem: string, release: string): string {
+  const judge = isDescribed(release) ? `Proxmox VE ${releaseOfVersion(release)}` : 'this version of homelab'
   return problem
     .slice(0, MAX_TEXT)
     .replace(/^invalid format - (?:format error\n)?/, '')
     .replace(/type check \('(\w+)'\) failed - got '.*?'/g, (_, type: string) => `must be ${TYPES[type] ?? type}`)
     .replace(/value '.*?' does not have a value in the enumeration '(.*?)'/gs, 'must be one of $1')
-    .replace(/property is not defined in schema.*$/gm, `unknown to Proxmox VE ${releaseOfVersion(release)}`)
+    .replace(/property is not defined in schema.*$/gm, `unknown to ${judge}`)
     .replace(/property is missing and it is not optional/g, 'missing')
     .trim()
     .replace(/\s*(?:\n|\\n)\s*/g, '; ')
+}
+
+/** The warning for a parameter that the bundled schema rejects, on a server that is newer than that schema. */
+export function objectionWarning(name: string, reason: string): string {
+  return `the server may reject ${name}: ${reason}`
 }

@@ -50,6 +50,12 @@ export function allocatesVolume(type: GuestType, options: GuestOptions): boolean
   return Object.entries(options).some(([key, value]) => isDiskKey(type, key) && NEW_VOLUME.test(String(value)))
 }
 
+/** True if the settings of a new guest name an existing volume of its VMID. Removing the guest would delete that volume. */
+export function adoptsVolume(vmid: number, settings: Config): boolean {
+  const owned = new RegExp(`:${vmid}/|(?:vm|base|subvol|basevol)-${vmid}-`)
+  return Object.values(settings).some((value) => typeof value === 'string' && owned.test(value))
+}
+
 /** Tells the user how to finish or remove an unfinished guest. */
 export function finishHint(guest: GuestOnNode & {readonly status?: string}): string {
   const force = guest.status === 'running' ? ' --force' : ''

@@ -3,7 +3,7 @@ import {Secret} from '../../domain/text/secret.js'
 
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {GuestType} from '../../domain/guest.js'
-import {parameterErrors, reasonOf} from '../parameter-errors.js'
+import {reasonOf, schemaObjections} from '../parameter-errors.js'
 
 /** Options that will be sent. */
 export interface PlannedOptions {
@@ -24,12 +24,12 @@ export interface RefusedOption {
 
 /**
  * Predicts which options the server would reject with "Parameter verification failed", from the API schema of its
- * release. Returns none if no bundled schema describes the server completely.
+ * release. A server that is newer than the bundled schemas may accept them anyway.
  */
 export async function refusedOptions({existing, options, release, type}: PlannedOptions): Promise<RefusedOption[]> {
   const path = `/nodes/{node}/${type}`
   const sent = Object.entries(options).map(([key, value]) => [key, textOf(value)] as const)
-  const errors = await parameterErrors(
+  const errors = await schemaObjections(
     {release, method: existing ? 'put' : 'post', path: existing ? `${path}/{vmid}/config` : path},
     {node: 'node', vmid: '100', ...Object.fromEntries(sent)},
   )

@@ -8,7 +8,7 @@ import {loadSchema, type Schema} from '../../schema/schema.js'
 import {validateParameters} from '../../schema/validate.js'
 import {errorsByParameter} from '../../proxmox/reply.js'
 import type {EntryRequest} from '../entry.js'
-import {reasonOf} from '../parameter-errors.js'
+import {objectionWarning, reasonOf} from '../parameter-errors.js'
 import type {Pve} from '../pve.js'
 import {requestRecord, requestRows} from '../reply.js'
 
@@ -22,7 +22,7 @@ export class ReleaseSchema {
   readonly #sets = new Map<string, ParameterSet>()
 
   /** @param version of the server, e.g. `9.2.11` */
-  constructor(version: string) {
+  constructor(private readonly version: string) {
     this.release = releaseOfVersion(version)
     this.isExact = isDescribed(version)
     this.#schema = loadSchema(schemaVersionFor(version))
@@ -36,14 +36,29 @@ export class ReleaseSchema {
   }
 
   /** The reasons why the server would reject a request, by parameter. Empty unless the description is exact. */
-  errors({method, parameters, path}: EntryRequest): [string, string][] {
-    const found = this.isExact ? this.#schema.match(method.toUpperCase(), path.replaceAll('%2F', '/')) : undefined
+  errors(request: EntryRequest): [string, string][] {
+    return this.isExact ? this.objections(request) : []
+  }
+
+  /**
+   * The same reasons as warnings, for a newer server. Empty if the description is exact.
+   * @param ignored parameters whose values are only placeholders
+   */
+  warnings(request: EntryRequest, ignored: readonly string[] = []): string[] {
+    if (this.isExact) return []
+    return this.objections(request)
+      .filter(([name]) => !ignored.includes(name))
+      .map(([name, reason]) => objectionWarning(name, reason))
+  }
+
+  private objections({method, parameters, path}: EntryRequest): [string, string][] {
+    const found = this.#schema.match(method.toUpperCase(), path.replaceAll('%2F', '/'))
     if (found === undefined) return []
     // Only the server knows its custom CPU models, so any name is accepted.
     const context = {customCpuModels: {has: () => true}}
     const checked = validateParameters(found.method, {...found.pathParams, ...parameters}, context)
     const errors = Object.entries(checked.ok ? {} : errorsByParameter(checked.errors))
-    return errors.map(([name, problem]) => [name.replace(/\[\d+\]$/, ''), reasonOf(problem, this.release)])
+    return errors.map(([name, problem]) => [name.replace(/\[\d+\]$/, ''), reasonOf(problem, this.version)])
   }
 }
 

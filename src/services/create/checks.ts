@@ -16,7 +16,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../lookup/inventory.js'
 import type {ApplyOptions} from '../operation/plan.js'
 import type {GuestKind, NumberedGuest, PlacedGuest} from './kind.js'
-import {OptionCheck} from './option-check.js'
+import {OptionCheck} from '../guest-config/option-check.js'
 import {laterSteps} from './report.js'
 import type {GuestBatch, GuestCreateRequest} from './request.js'
 import {TakenCheck} from './taken.js'
@@ -124,13 +124,15 @@ function checkStorages<R extends GuestCreateRequest>(
 /**
  * Refuses options that the server would refuse, and disks that another guest uses. Proxmox VE allows such a disk, but
  * that destroys its contents. The guests of a batch differ only in their names, so the first one is checked.
+ * @returns the guests, with warnings about options that a newer server may reject
  */
 export function checkParameters(
   pve: Pve,
-  [guest]: readonly PlacedGuest[],
+  placed: readonly PlacedGuest[],
   {guests}: ClusterResources,
-): ResultAsync<void, Failure> {
-  if (guest === undefined) return okAsync(undefined)
+): ResultAsync<PlacedGuest[], Failure> {
+  const [guest] = placed
+  if (guest === undefined) return okAsync([])
   const {creation, parameters, request, type} = guest
   for (const [key, value] of Object.entries(parameters)) {
     const [volume = ''] = isDiskKey(type, key) ? String(value).split(',') : []
@@ -143,7 +145,9 @@ export function checkParameters(
   }
 
   const planned = {type, existing: creation.kind === 'clone', options: parameters}
-  return new ResultAsync(pve.service(OptionCheck).check(planned, request.fieldOf))
+  return new ResultAsync(pve.service(OptionCheck).check(planned, request.fieldOf)).map((warnings) =>
+    placed.map((member) => ({...member, warnings: [...member.warnings, ...warnings]})),
+  )
 }
 
 /** Refuses a VM that cannot boot from its seed image. Fails like `checkFirstBoot`. */

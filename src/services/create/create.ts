@@ -1,6 +1,7 @@
 import {err, errAsync, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {nameWarnings} from '../../domain/create/names.js'
+import {adoptsVolume} from '../../domain/create/unfinished.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {topicOf, type GuestOnNode} from '../../domain/guest.js'
@@ -67,7 +68,7 @@ export function planGuests<R extends GuestCreateRequest>(
       const guests = yield* checkAvailable(pve, kind, batch, resources)
         .andThen(() => findSource(pve, kind, batch.request, resources))
         .andThen((source) => chooseNodes(source, batch, placed, withFinalNodes(resources, siblings)))
-        .andThrough((chosen) => checkParameters(pve, chosen, resources))
+        .andThen((chosen) => checkParameters(pve, chosen, resources))
         .mapErr((failed) => withGuestName(failed, batch, batches))
       placed.push(...guests)
     }
@@ -228,6 +229,7 @@ function migrateAndConfigure(pve: Pve, {fresh, guest}: MadeGuest, options: Apply
     firstBoot: guest.request.firstBoot,
     waitFor,
     removeOnFailure,
+    removeIfRejected: !adoptsVolume(fresh.vmid, guest.parameters),
     sharesName: allowDuplicate,
     // After a handover, the caller removes the marker.
     isMarked: needsMarker(guest) && handover === undefined,

@@ -67,6 +67,8 @@ export interface Finish extends SetupSteps {
   readonly firstBoot?: FirstBoot | undefined
   readonly waitFor?: readonly WaitCondition[]
   readonly removeOnFailure: boolean
+  /** Remove the guest if the server rejects its settings, because it would block the corrected command. */
+  readonly removeIfRejected?: boolean
 }
 
 export interface FinishStep {
@@ -356,7 +358,9 @@ export class GuestFinishService extends Service {
     const label = guestLabel(guest)
     const {made = 'clone'} = guest
     const done = [made, ...steps.map(({step}) => step)]
-    if (finish.removeOnFailure) return this.undo(guest, {at, done, cause}, options)
+    const isRejected = at === 'configure' && cause.kind === 'invalid-parameter'
+    if (finish.removeOnFailure || (isRejected && finish.removeIfRejected === true))
+      return this.undo(guest, {at, done, cause}, options)
     const hasSeed = at === 'cloud-init' && isTaskStillRunning(cause)
     const seedNote = hasSeed
       ? 'Its seed image, with your user data, stays on the storage until you finish or remove the VM'
@@ -428,7 +432,9 @@ export class GuestFinishService extends Service {
     const seeds = this.pve.service(SeedImages)
     const deleted = await seeds.delete(guest.node, await seeds.find(guest, config), waitOptions)
     if (deleted.isErr()) return deleted
-    return this.follow(() => this.guests.delete(guest, {purge: true}), `removal of ${label}`, waitOptions)
+    // After a rejected setting, backup jobs that list this VMID must still cover the corrected guest.
+    const purge = cause.kind !== 'invalid-parameter'
+    return this.follow(() => this.guests.delete(guest, {purge}), `removal of ${label}`, waitOptions)
   }
 }
 

@@ -38,6 +38,7 @@ import {ReleaseGate} from '../access/release.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
+import {OptionCheck} from './option-check.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {TaskService} from '../task/tasks.js'
@@ -186,6 +187,7 @@ export class ConfigService extends Service {
     return pending
       .andThen((waiting) => this.checkName(deltaOf(reading, request, waiting), request.allowDuplicate ?? false))
       .andThen((delta) => this.checkDeletedVolumes(delta))
+      .map((delta) => this.withObjections(delta, request))
       .map((delta): ConfigPlan => {
         const {changes, warnings = []} = delta
         return {
@@ -198,6 +200,18 @@ export class ConfigService extends Service {
           reading,
         }
       })
+  }
+
+  /** Warns about values that a newer server may reject. An unknown key that the guest already has is evidently valid. */
+  private async withObjections(delta: ConfigDelta, {set}: ConfigRequest): Promise<ConfigDelta> {
+    const {guest, values} = delta.reading
+    const isChecked = (key: string) =>
+      key in delta.update && (values[key] === undefined || configKind(guest.type, key) !== undefined)
+    const options = Object.fromEntries(Object.entries(set).filter(([key]) => isChecked(key)))
+    if (Object.keys(options).length === 0 || (await this.releases.isDescribed().unwrapOr(true))) return delta
+    const checked = await this.pve.service(OptionCheck).check({type: guest.type, existing: true, options})
+    const warnings = [...(delta.warnings ?? []), ...checked.unwrapOr([])]
+    return warnings.length === 0 ? delta : {...delta, warnings}
   }
 
   /** Removing `unusedN` deletes its volume, so no other guest may use it. */
@@ -393,9 +407,9 @@ function deltaOf(reading: ConfigReading, request: ConfigRequest, pending: readon
   }
 }
 
-/** The server never sees a dry run, or the removal of a key that is not set, so it cannot report their typos. */
+/** The server never sees the removal of a key that is not set, so it cannot report a typo in it. */
 function typoWarnings({guest, values}: ConfigReading, request: ConfigRequest): string[] {
-  return [...Object.keys(request.set), ...(request.delete ?? []), ...(request.revert ?? [])]
+  return [...(request.delete ?? []), ...(request.revert ?? [])]
     .filter((key) => values[key] === undefined && configKind(guest.type, key) === undefined)
     .flatMap((key) => {
       const meant = unknownKey(guest.type, key).details?.['suggestion']

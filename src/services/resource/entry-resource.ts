@@ -139,6 +139,7 @@ export class EntryResource implements ResourceKind {
     const secrets = Object.fromEntries(change.secrets.map(({key}) => [key, PLACEHOLDER]))
     return this.requestFor(change, reader, secrets).map((request) => ({
       refusals: this.refusalsOf(change, request, reader),
+      warnings: reader.api.warnings(request, Object.keys(secrets)),
       irreversible,
     }))
   }

@@ -21,10 +21,10 @@ describe('options that Proxmox VE would refuse', () => {
     ])
   })
 
-  it('valid options depend on the release, and a newer release validates them itself', async () => {
+  it('valid options depend on the release, and a newer release is checked with the newest schema', async () => {
     expect(await reasons({ciupgrade: true}, '7.4')).to.deep.equal([['ciupgrade', 'unknown to Proxmox VE 7.4']])
     expect(await reasons({ciupgrade: true}, '8.0')).to.deep.equal([])
-    expect(await reasons({cores: 'two'}, '9.9')).to.deep.equal([])
+    expect(await reasons({future: 1}, '9.9')).to.deep.equal([['future', 'unknown to this version of homelab']])
   })
 
   it('custom CPU models are validated by the server', async () => {

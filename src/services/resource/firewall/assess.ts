@@ -57,7 +57,12 @@ export function assessFirewall(change: Change, context: PlanContext): ResultAsyn
 
     const isSwitchedOnNow = id === CLUSTER && keys.includes('enable') && isSwitchedOn(settings)
     const canLockOut = isSwitchedOnNow || steps.some((step) => stepCanLockOut(step, isOn))
-    const warnings = [...(references.warnings ?? []), ...(canLockOut ? ['this can block access to the nodes'] : [])]
+    const writes = steps.filter(({method}) => method !== 'delete')
+    const warnings = [
+      ...writes.flatMap((step) => reader.api.warnings(requestOf(reader, step))),
+      ...(references.warnings ?? []),
+      ...(canLockOut ? ['this can block access to the nodes'] : []),
+    ]
     return ok({refusals: [...refusals, ...(references.refusals ?? [])], warnings, canLockOut})
   })
 }

@@ -10,7 +10,7 @@ import {Secret} from '../../../domain/text/secret.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {GuestPreview} from '../../create/report.js'
 import type {Assessment, PlanContext, Refusal} from '../kind.js'
-import {assessAgainst} from './assess.js'
+import {assessAgainst, configRequest} from './assess.js'
 import {missingFiles, nodeForBlank} from './blank.js'
 import {previewFromSource, typeOf} from './create.js'
 import {newestBackup} from './delete.js'
@@ -37,30 +37,38 @@ export function assessCreation(change: Change, context: PlanContext): ResultAsyn
       if (isContainer && change.settings['rootfs'] === undefined)
         return fail('invalid-parameter', 'has no rootfs', {hint: 'Add rootfs with storage and size'})
       const inherited = isContainer ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
-      const refusals = yield* settingRefusals(change, node, inherited, context)
+      const {objections, refusals} = yield* checkSettings(change, node, inherited, context)
       const missing = await missingFiles(change, node, context)
       return ok({
         refusals: [...refusals, ...missing],
-        warnings: [`is created on ${node} with empty disks`, ...warnings],
+        warnings: [`is created on ${node} with empty disks`, ...warnings, ...objections],
       })
     }
 
     const preview = yield* previewFromSource(change, context)
     if (preview === undefined) {
       const inherited = typeOf(change) === 'lxc' ? {unprivileged: change.settings['unprivileged'] ?? '1'} : {}
-      const refusals = yield* settingRefusals(change, undefined, inherited, context)
+      const {objections, refusals} = yield* checkSettings(change, undefined, inherited, context)
       return ok({
         refusals,
-        warnings,
+        warnings: [...warnings, ...objections],
         notes: ['its source and node are checked later, because it depends on other changes in this plan'],
       })
     }
 
-    const refusals = yield* settingRefusals(change, preview.node, yield* initialSettings(preview, context), context)
+    const {objections, refusals} = yield* checkSettings(
+      change,
+      preview.node,
+      yield* initialSettings(preview, context),
+      context,
+    )
+    // The preview has checked some of the same settings.
+    const {warnings: planned = []} = preview
+    const further = objections.filter((objection) => !planned.some((warning) => warning.startsWith(objection)))
     const creationSteps = preview.steps.filter((step) => !/^(?:add|grow|put|set) /.test(step)).join(', ')
     return ok({
       refusals,
-      warnings: [...(preview.warnings ?? []), ...warnings],
+      warnings: [...planned, ...warnings, ...further],
       notes: [`on ${preview.node}: ${creationSteps}`, ...(preview.notes ?? [])],
     })
   })
@@ -106,12 +114,12 @@ function initialSettings({parameters, source}: GuestPreview, {reader}: PlanConte
  * Checks the desired settings as an update of a guest that has the initial ones.
  * @param node undefined if the node and the devices of the guest are not known yet
  */
-function settingRefusals(
+function checkSettings(
   change: Change,
   node: string | undefined,
   initial: Settings,
   context: PlanContext,
-): ResultAsync<Refusal[], Failure> {
+): ResultAsync<{refusals: Refusal[]; objections: string[]}, Failure> {
   const type = typeOf(change)
   const vmid = vmidIn(change.id) ?? ANY_VMID
   const guest: Guest = {type, vmid, node: node ?? 'NODE', status: 'stopped', template: false, tags: []}
@@ -127,7 +135,9 @@ function settingRefusals(
     return hint === undefined ? cause : {...cause, hint}
   }
 
-  return assessAgainst(state, {...change, keys, settings: applyPatch(initial, patch)}, context).map(({refusals = []}) =>
-    refusals.map((refusal) => ({...refusal, failure: explain(refusal.failure)})),
-  )
+  const update = {...change, keys, settings: applyPatch(initial, patch)}
+  return assessAgainst(state, update, context).map(({refusals = []}) => ({
+    refusals: refusals.map((refusal) => ({...refusal, failure: explain(refusal.failure)})),
+    objections: context.reader.api.warnings(configRequest(update, state)),
+  }))
 }

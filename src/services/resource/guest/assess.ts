@@ -81,6 +81,7 @@ export function assessAgainst(
     return ok({
       refusals: [...refusals, ...bootRefusals(change, state, refusals)],
       warnings: [
+        ...reader.api.warnings(configRequest(change, state)),
         ...disks.flatMap((disk) => diskWarnings(disk, state)),
         ...(name === ''
           ? []
@@ -163,11 +164,16 @@ function impossible({keys, settings: after}: Change, {guest, settings: before}: 
   }
 }
 
-function invalid({keys, settings}: Change, state: GuestState, {api}: ClusterReader): Refusal[] {
+/** The request that would change the guest's configuration, to check it against the API schema. */
+export function configRequest({keys, settings}: Change, state: GuestState) {
   const sent = configKeys(keys).filter((key) => settings[key] !== undefined)
   const parameters = Object.fromEntries(sent.map((key) => [key, valueToSend(key, settings, state)]))
+  return {method: 'put' as const, path: `${guestPath(state.guest)}/config`, parameters}
+}
+
+function invalid(change: Change, state: GuestState, {api}: ClusterReader): Refusal[] {
   return api
-    .errors({method: 'put', path: `${guestPath(state.guest)}/config`, parameters})
+    .errors(configRequest(change, state))
     .map(([key, reason]) => ({key, failure: failure('invalid-parameter', reason)}))
 }
 

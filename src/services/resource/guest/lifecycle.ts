@@ -1,5 +1,6 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 
+import {adoptsVolume} from '../../../domain/create/unfinished.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {readOrigin, type Unfinished} from '../../../domain/guest-config/origin.js'
@@ -134,7 +135,9 @@ function create(change: Change, context: WriteContext): ResultAsync<void, Failur
   return safeTry(async function* () {
     const vmid = yield* hasSource(desired.document) ? createFromSource(change, context) : createBlank(change, context)
     const completed = await complete(String(vmid), desired, context)
-    if (completed.isOk() || !isOn(desired.document['rmOnFailure'])) return completed
+    if (completed.isOk()) return completed
+    const isRejected = completed.error.kind === 'invalid-parameter' && !adoptsVolume(vmid, change.settings)
+    if (!isRejected && !isOn(desired.document['rmOnFailure'])) return completed
 
     const {pve} = context.reader
     const guest = yield* requireGuest(context.reader.fresh(), String(vmid)).mapErr(() => completed.error)

@@ -106,9 +106,8 @@ function assess(change: Change, reader: ClusterReader): ResultAsync<Assessment, 
     return okAsync({refusals: [{failure: failure('refused', 'a node cannot be deleted', {hint})}]})
   }
 
-  const errors = requestsFor(change, reader)
-    .filter(({path}) => !path.endsWith('/time'))
-    .flatMap((request) => reader.api.errors(request))
+  const requests = requestsFor(change, reader).filter(({path}) => !path.endsWith('/time'))
+  const errors = requests.flatMap((request) => reader.api.errors(request))
   if (splitList(settings['nameserver']).length > SERVERS.length)
     errors.push(['nameserver', 'a node has at most three DNS servers'])
   // `Intl` also accepts offsets and names in lower case, which the server does not.
@@ -119,7 +118,7 @@ function assess(change: Change, reader: ClusterReader): ResultAsync<Assessment, 
     key: SERVERS.includes(key) ? 'nameserver' : key,
     failure: failure('invalid-parameter', reason),
   }))
-  return okAsync({refusals})
+  return okAsync({refusals, warnings: requests.flatMap((request) => reader.api.warnings(request))})
 }
 
 function requestsFor({id, keys, present, settings}: Change, reader: ClusterReader): EntryRequest[] {

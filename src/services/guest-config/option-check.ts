@@ -1,7 +1,9 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {configKind, isRequestParameter, unknownKey} from '../../domain/guest-config/keys.js'
-import {refusedOptions, type PlannedOptions} from '../../repositories/guest/refused-options.js'
+import type {GuestType} from '../../domain/guest.js'
+import {refusedOptions, type PlannedOptions, type RefusedOption} from '../../repositories/guest/refused-options.js'
+import {isDescribed, objectionWarning} from '../../repositories/parameter-errors.js'
 import {Service} from '../service.js'
 import {ReleaseGate} from '../access/release.js'
 
@@ -10,22 +12,26 @@ const MANUALS = {
   lxc: 'https://pve.proxmox.com/pve-docs/pct.conf.5.html',
 } as const
 
-/** Finds options that the server would refuse, before anything is created. */
+/** Finds options that the server would refuse, before anything is changed. */
 export class OptionCheck extends Service {
   private readonly releases = this.pve.service(ReleaseGate)
 
-  /** @param fieldOf returns the user's name for an option: a flag, or a key in a file */
+  /**
+   * Fails with `usage` or `invalid-parameter`. On a server that is newer than the bundled schemas, returns warnings instead.
+   * @param fieldOf returns the user's name for an option: a flag, or a key in a file
+   */
   async check(
     planned: Omit<PlannedOptions, 'release'>,
     fieldOf: (option: string) => string = (option) => option,
-  ): Promise<Result<void, Failure>> {
-    if (Object.keys(planned.options).length === 0) return ok(undefined)
+  ): Promise<Result<string[], Failure>> {
+    if (Object.keys(planned.options).length === 0) return ok([])
     const release = await this.releases.version()
     if (release.isErr()) return err(release.error)
     const refused = await refusedOptions({...planned, release: release.value})
+    if (!isDescribed(release.value)) return ok(refused.map((option) => warningFor(planned.type, option)))
     const problems = refused.map(({option, ...rest}) => ({field: fieldOf(option), option, ...rest}))
     const [first] = problems
-    if (first === undefined) return ok(undefined)
+    if (first === undefined) return ok([])
     if (configKind(planned.type, first.option) === undefined && !isRequestParameter(first.option))
       return err(unknownKey(planned.type, first.option))
     const short = (text: string): string => (text.length > 60 ? `${text.slice(0, 60)}…` : text)
@@ -37,4 +43,10 @@ export class OptionCheck extends Service {
       details: {...first, problems},
     })
   }
+}
+
+function warningFor(type: GuestType, {option, reason}: RefusedOption): string {
+  const warning = objectionWarning(option, reason)
+  const meant = configKind(type, option) === undefined ? unknownKey(type, option).details?.['suggestion'] : undefined
+  return typeof meant === 'string' ? `${warning}. Did you mean ${meant}?` : warning
 }

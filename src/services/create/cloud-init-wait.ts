@@ -42,7 +42,8 @@ export async function waitForCloudInit(
   options: WaitOptions,
 ): Promise<Result<CloudInitEnd, Failure>> {
   const {clock} = pve
-  const screen = new ConsoleTail(pve, running(vm), AGENT_INSTALL_FAILED)
+  // A serial port takes one client, so it is opened only if the agent does not answer.
+  let screen = undefined as ConsoleTail | undefined
   const startedAt = clock.now()
   const agentDeadline = Math.min(startedAt + agentTimeoutMs, options.deadline)
   let hasAnswered = false
@@ -57,6 +58,7 @@ export async function waitForCloudInit(
 
     if (answer.error.details?.['reason'] === 'agent-command-disabled') return ok('unknown')
     if (FATAL.has(answer.error.kind)) return err(answer.error)
+    screen ??= new ConsoleTail(pve, running(vm), AGENT_INSTALL_FAILED)
     if (screen.text.endsWith(AGENT_INSTALL_FAILED))
       return fail('check-failed', 'the VM could not install qemu-guest-agent', {hint: NETWORK_HINT})
     const status = await pve.repository(GuestRepository).status(vm)
@@ -70,10 +72,10 @@ export async function waitForCloudInit(
   }
 
   const ended = await until(poll, pollingOptions(options, clock, pollDelay, 'cloud-init'))
-  await screen.close()
+  await screen?.close()
   const redact = (text: string) => redactUserData(text, userData)
   if (ended.isOk()) return ok(ended.value === 'unknown' ? ended.value : ended.value.map(redact))
-  const taskLog = lastConsoleLines(screen.text).map(redact)
+  const taskLog = lastConsoleLines(screen?.text ?? '').map(redact)
   return err(ended.error.kind === 'interrupted' || taskLog.length === 0 ? ended.error : {...ended.error, taskLog})
 }
 

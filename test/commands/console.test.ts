@@ -12,7 +12,7 @@ describe('console', () => {
   let cluster: TestCluster
 
   beforeEach(async () => {
-    cluster = await startCluster({pveVersion: '9.2', speed: 1})
+    cluster = await startCluster({pveVersion: '9.3', speed: 1})
   })
 
   afterEach(() => cluster.stop())

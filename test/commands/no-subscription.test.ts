@@ -4,7 +4,7 @@ import {startCluster} from '../helpers/cluster.js'
 describe('proxmox node no-subscription', () => {
   for (const [release, ceph] of [
     ['8.4', 'ceph-quincy'],
-    ['9.2', 'ceph-squid'],
+    ['9.3', 'ceph-squid'],
   ] as const) {
     it(`switches Proxmox VE ${release} and its Ceph release once, and clears the finding of doctor`, async () => {
       const cluster = await startCluster({pveVersion: release})

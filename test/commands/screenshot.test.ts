@@ -6,7 +6,7 @@ describe('vm screenshot', () => {
   let cluster: TestCluster
   afterEach(() => cluster.stop())
 
-  for (const pveVersion of ['8.4', '9.2'] as const) {
+  for (const pveVersion of ['8.4', '9.3'] as const) {
     it(`an API token takes a screenshot on ${pveVersion}, and the debug log hides the ticket`, async () => {
       cluster = await startCluster({pveVersion})
       const {exitCode, stderr, stdout} = await cluster.run([

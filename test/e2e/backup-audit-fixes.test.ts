@@ -60,7 +60,7 @@ describe('backup audit', () => {
   let cluster: TestCluster
 
   beforeEach(async () => {
-    cluster = await startCluster({fixture: fixtureOf({pastRuns: 0}), pveVersion: '9.2'})
+    cluster = await startCluster({fixture: fixtureOf({pastRuns: 0}), pveVersion: '9.3'})
   })
 
   afterEach(() => cluster.stop())

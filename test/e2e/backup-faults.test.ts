@@ -299,7 +299,7 @@ const TROUBLES: readonly Trouble[] = [
 
 describe('backups with injected faults', () => {
   for (const [pveVersion, kind] of [
-    ['9.2', 'qemu'],
+    ['9.3', 'qemu'],
     ['8.4', 'lxc'],
   ] as const satisfies readonly (readonly [PveVersion, Kind])[]) {
     describe(`${kind}, ${pveVersion}`, () => {

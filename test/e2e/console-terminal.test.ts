@@ -16,7 +16,7 @@ describe('consoles on a real terminal', () => {
   let session: PtySession | undefined
 
   beforeEach(async () => {
-    cluster = await startCluster({pveVersion: '9.2', speed: 1})
+    cluster = await startCluster({pveVersion: '9.3', speed: 1})
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-console-'))
   })
 

@@ -33,7 +33,7 @@ describe('a container console in the simulator', () => {
   }
 
   it('runs scripts with a token on 9.2', async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
     await useShell()
     expect((await run("hostname\necho 'ü !'\nexit 4"))._unsafeUnwrap()).to.deep.equal({
       exitCode: 4,
@@ -50,7 +50,7 @@ describe('a container console in the simulator', () => {
   })
 
   it('works while init hangs', async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
     await cluster.simulator.faults.add({kind: 'boot-hang', vmid: 200})
     await useShell()
     expect(await initState()).to.equal('starting')

@@ -12,7 +12,7 @@ describe('disks', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (storage: DiskStorage, pveVersion: Release = '9.2') => {
+  const open = async (storage: DiskStorage, pveVersion: Release = '9.3') => {
     cluster = await startCluster({fixture: storageFixture(storage), pveVersion})
   }
 

@@ -5,7 +5,7 @@ import path from 'node:path'
 
 import {systemClock, type Clock} from '../../src/domain/time/clock.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {NEWEST} from '../helpers/releases.js'
+import {RELEASES} from '../helpers/releases.js'
 
 type Row = {vmid: number; node: string; status: string; template?: boolean}
 
@@ -25,7 +25,7 @@ function skippingClock(isHopeless: () => boolean): Clock {
   }
 }
 
-for (const pveVersion of NEWEST) {
+for (const pveVersion of RELEASES) {
   describe(`draining nodes of Proxmox VE ${pveVersion}`, () => {
     let cluster: TestCluster
     let folder: string
@@ -193,7 +193,7 @@ for (const pveVersion of NEWEST) {
     })
 
     // One release is enough: it takes as long as a ring of nodes that closes again.
-    if (pveVersion === '9.2')
+    if (pveVersion !== '8.4')
       it('a drain stops with exit code 8 or 12 if a target node dies, and prints the next step', async () => {
         const [{to}] = (await node('drain', 'pve2', '--dry-run')).json().moves
         cluster.meddle = ({method, path: requested}) => {

@@ -20,7 +20,7 @@ describe('exec on a real terminal', () => {
   let session: PtySession | undefined
 
   before(async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
     cluster.simulator.world.guestSystem = thisMachine
   })
   after(() => cluster.stop())

@@ -28,7 +28,7 @@ describe('inventory and ssh-config', () => {
     guests.update(vmid, {config: {...guests.get(vmid)!.config, ...config}})
   }
 
-  for (const pveVersion of ['8.4', '9.2'] as const) {
+  for (const pveVersion of ['8.4', '9.3'] as const) {
     it(`inventory lists reported and static addresses on ${pveVersion}, and warns about guests without one`, async () => {
       const cluster = await start({pveVersion})
       configure(cluster, 101, {agent: '0', ipconfig0: 'ip=192.0.2.101/24'})

@@ -2,13 +2,13 @@ import {expect} from 'chai'
 
 import {ConfigFolder} from '../helpers/config-folder.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {NEWEST} from '../helpers/releases.js'
+import {RELEASES} from '../helpers/releases.js'
 
 const DEBIAN = 'local:vztmpl/debian-12-standard_12.7-1_amd64.tar.zst'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 const ON_LVM = ['--storage', 'local-lvm']
 
-for (const pveVersion of NEWEST) {
+for (const pveVersion of RELEASES) {
   describe(`lxc create: several, files, classes and templates on ${pveVersion}`, () => {
     let cluster: TestCluster
     let folder: ConfigFolder
@@ -306,7 +306,7 @@ for (const pveVersion of NEWEST) {
         'pct set 777 --cores 2',
         'pct resize 777 rootfs 9G',
       ])
-      if (pveVersion === '9.2') {
+      if (pveVersion !== '8.4') {
         const pulled = await lines('web', '--oci', 'docker.io/library/nginx:1.27', '--node', 'pve1', ...ON_LVM)
         expect(pulled[0]).to.equal(
           'pvesh create /nodes/pve1/storage/local/oci-registry-pull --reference docker.io/library/nginx:1.27 --filename nginx_1.27',

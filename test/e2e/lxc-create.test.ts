@@ -6,7 +6,7 @@ import {planGuests} from '../../src/services/create/create.js'
 
 import type {ContainerCreateRequest} from '../../src/services/create/request.js'
 import type {SimulatorOptions} from '../../src/simulator/start-simulator.js'
-import {NEWEST} from '../helpers/releases.js'
+import {RELEASES} from '../helpers/releases.js'
 
 const DEBIAN = 'local:vztmpl/debian-12-standard_12.7-1_amd64.tar.zst'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
@@ -23,7 +23,7 @@ const REQUEST: Omit<ContainerCreateRequest, 'name'> = {
   rootLogin: false,
 }
 
-for (const pveVersion of NEWEST) {
+for (const pveVersion of RELEASES) {
   describe(`lxc create on ${pveVersion}`, () => {
     let cluster: TestCluster
 

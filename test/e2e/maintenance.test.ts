@@ -5,7 +5,7 @@ import path from 'node:path'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {fakeSsh, type FakeSsh} from '../helpers/fake-ssh.js'
-import {NEWEST} from '../helpers/releases.js'
+import {RELEASES} from '../helpers/releases.js'
 import {queueCommand} from '../../src/simulator/ha/resources.js'
 
 describe('maintenance of a node', () => {
@@ -56,7 +56,7 @@ describe('maintenance of a node', () => {
   })
 })
 
-for (const pveVersion of NEWEST) {
+for (const pveVersion of RELEASES) {
   describe(`draining a node of Proxmox VE ${pveVersion} with guests in HA`, () => {
     let cluster: TestCluster
     let ssh: FakeSsh
@@ -84,7 +84,7 @@ for (const pveVersion of NEWEST) {
     const prefer = async (strict: boolean) => {
       const rules = cluster.simulator.world.store.of('haRules')
       const rule = {type: 'node-affinity', resources: 'vm:101', nodes: 'pve2', strict: strict ? 1 : 0}
-      if (pveVersion === '9.2') rules.put('home', rule)
+      if (pveVersion !== '8.4') rules.put('home', rule)
       else {
         cluster.simulator.world.store
           .of('haGroups')

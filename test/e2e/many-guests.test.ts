@@ -32,7 +32,7 @@ describe('three hundred guests', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (options: Parameters<typeof lab>[1], pveVersion: Release = '8.4') => {
+  const open = async (options: Parameters<typeof lab>[1], pveVersion: Release = '9.3') => {
     cluster = await startCluster({fixture: lab(300, options), pveVersion})
     cluster.meddle = (request) => counter.watch(request)
   }

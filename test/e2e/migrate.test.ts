@@ -79,7 +79,7 @@ for (const pveVersion of RELEASES) {
     it('refuses a node that HA would move the guest back from', async () => {
       const post = (path: string, ...data: string[]) =>
         cluster.run(['proxmox', 'api', 'post', path, ...data.flatMap((pair) => ['-d', pair])])
-      if (pveVersion === '9.2') {
+      if (pveVersion !== '8.4') {
         await post('/cluster/ha/resources', 'sid=vm:101')
         await post('/cluster/ha/rules', 'type=node-affinity', 'rule=home', 'resources=vm:101', 'nodes=pve2', 'strict=1')
       } else {

@@ -10,7 +10,7 @@ describe('NICs', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (pveVersion: Release = '9.2') => {
+  const open = async (pveVersion: Release = '9.3') => {
     cluster = await startCluster({fixture: storageFixture('thin'), pveVersion})
   }
 

@@ -11,7 +11,7 @@ interface Ranked {
   readonly parts: readonly {part: string; points: number}[]
 }
 
-for (const pveVersion of ['8.4', '9.2'] as const) {
+for (const pveVersion of ['8.4', '9.3'] as const) {
   describe(`placement explain, Proxmox VE ${pveVersion}`, () => {
     let cluster: TestCluster
     const folder = mkdtempSync(path.join(tmpdir(), 'homelab-placement-'))
@@ -180,7 +180,7 @@ describe('placement explain, on Proxmox VE 9.2 that still has the HA groups of o
   let cluster: TestCluster
 
   before(async () => {
-    cluster = await startCluster({pveVersion: '9.2', fixture: {...demo, haGroups: groups}})
+    cluster = await startCluster({pveVersion: '9.3', fixture: {...demo, haGroups: groups}})
     await cluster.run(['proxmox', 'api', 'post', '/cluster/ha/resources', '-d', 'sid=vm:101', '-d', 'group=home'])
   })
   after(() => cluster.stop())

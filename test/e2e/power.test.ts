@@ -189,7 +189,7 @@ describe('power of several guests', () => {
   let cluster: TestCluster
 
   beforeEach(async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
   })
 
   afterEach(() => cluster.stop())

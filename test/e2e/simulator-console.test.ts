@@ -22,7 +22,7 @@ describe('websockets of the simulator', () => {
   let authorization: string
 
   before(async () => {
-    simulator = await startSimulator({fixture: 'demo', speed: 1, pveVersion: '9.2'})
+    simulator = await startSimulator({fixture: 'demo', speed: 1, pveVersion: '9.3'})
     authorization = `PVEAPIToken=${simulator.tokenId}=${simulator.tokenSecret}`
   })
 

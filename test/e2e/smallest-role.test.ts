@@ -18,7 +18,7 @@ const COMMANDS = [
 ]
 const TOKEN = 'automation@pve!ci'
 
-for (const pveVersion of ['8.4', '9.2'] as const) {
+for (const pveVersion of ['8.4', '9.3'] as const) {
   describe(`the smallest role on ${pveVersion}`, () => {
     let cluster: TestCluster
     let env: Readonly<Record<string, string>>
@@ -61,7 +61,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         expect(await held('/storage/local')).not.to.have.property('Datastore.Allocate')
         expect(await held('/vms')).to.include.keys(
           'VM.Console',
-          pveVersion === '9.2' ? 'VM.GuestAgent.Unrestricted' : 'VM.Monitor',
+          pveVersion !== '8.4' ? 'VM.GuestAgent.Unrestricted' : 'VM.Monitor',
         )
       })
     }

@@ -13,7 +13,7 @@ describe('snapshots', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (storage: DiskStorage = 'thin', pveVersion: Release = '9.2') => {
+  const open = async (storage: DiskStorage = 'thin', pveVersion: Release = '9.3') => {
     cluster = await startCluster({fixture: storageFixture(storage), pveVersion})
   }
 

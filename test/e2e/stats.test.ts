@@ -6,9 +6,9 @@ import path from 'node:path'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 
 const UTF8 = {LANG: 'C.UTF-8', LC_ALL: '', TERM: 'xterm'}
-const POINTS = {'8.4': {hour: 70, week: 70}, '9.2': {hour: 60, week: 336}} as const
+const POINTS = {'8.4': {hour: 70, week: 70}, '9.3': {hour: 60, week: 336}} as const
 
-for (const pveVersion of ['8.4', '9.2'] as const) {
+for (const pveVersion of ['8.4', '9.3'] as const) {
   describe(`stats on Proxmox VE ${pveVersion}`, () => {
     let cluster: TestCluster
     const chartFile = path.join(os.tmpdir(), `homelab-charts-${process.pid}.svg`)
@@ -45,7 +45,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       })
       expect(result.ratesAt).to.match(/^\d{4}-\d\d-\d\dT\d\d:\d\d:00\.000Z$/)
       expect(result).not.to.have.any.keys('history', 'diskUsedBytes')
-      expect('memoryHostBytes' in result).to.equal(pveVersion === '9.2')
+      expect('memoryHostBytes' in result).to.equal(pveVersion !== '8.4')
       const container = await run('lxc', 'stats', 'proxy')
       expect(container.result).to.include({name: 'proxy', node: 'pve2', netInBytesPerSecond: 64})
       expect(container.result.diskUsedBytes).to.be.greaterThan(0)

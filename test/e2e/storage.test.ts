@@ -14,7 +14,7 @@ describe('storage', () => {
 
   afterEach(() => cluster.stop())
 
-  const open = async (pveVersion: Release = '9.2') => {
+  const open = async (pveVersion: Release = '9.3') => {
     cluster = await startCluster({fixture: storagesFixture(), pveVersion})
   }
 

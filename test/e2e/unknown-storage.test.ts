@@ -8,7 +8,7 @@ describe('an unknown storage', () => {
   let folder: ConfigFolder
 
   before(async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
     const made = await cluster.run(['proxmox', 'backup', 'run', 'scratch', '--storage', 'nas', '--json'])
     expect(made.exitCode, made.stderr).to.equal(0)
     const template = await cluster.run(['proxmox', 'lxc', 'template', 'playground', '--yes'])

@@ -10,7 +10,7 @@ import {startCluster, type Meddle, type TestCluster, pveFor} from '../helpers/cl
 import {vmRequest} from '../helpers/vm-request.js'
 import {planGuests} from '../../src/services/create/create.js'
 import {VMS} from '../../src/services/create/vm.js'
-import {NEWEST} from '../helpers/releases.js'
+import {RELEASES} from '../helpers/releases.js'
 
 const ISO = 'local:iso/debian-12.7.0-amd64-netinst.iso'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
@@ -30,7 +30,7 @@ function once(fits: (request: Parameters<Meddle>[0]) => boolean, what: ReturnTyp
 const isCreate = ({method, path: at}: Parameters<Meddle>[0]) => method === 'POST' && /^\/nodes\/\w+\/qemu$/.test(at)
 const isDownload = ({method, path: at}: Parameters<Meddle>[0]) => method === 'POST' && at.endsWith('/download-url')
 
-for (const pveVersion of NEWEST) {
+for (const pveVersion of RELEASES) {
   describe(`vm create from other sources than templates, on Proxmox VE ${pveVersion}`, () => {
     let cluster: TestCluster
     let web: http.Server
@@ -180,7 +180,7 @@ for (const pveVersion of NEWEST) {
 
     it('adopts its task if the response is lost, and resends a request that never arrived', async () => {
       // Looking for a task takes seconds of real time: one release is enough for the second half.
-      const drops = pveVersion === '9.2' ? (['after', 'before'] as const) : (['after'] as const)
+      const drops = pveVersion !== '8.4' ? (['after', 'before'] as const) : (['after'] as const)
       for (const drop of drops) {
         cluster.meddle = once(isCreate, {drop})
         const {json, exitCode} = await create(`web-${drop}`, '--empty', '--node', 'pve3')

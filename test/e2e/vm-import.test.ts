@@ -23,7 +23,7 @@ describe('vm import', () => {
   let folder: string
 
   before(async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
   })
 
   beforeEach(async () => {

@@ -165,7 +165,7 @@ describe('files on storages', () => {
   }
 
   it('templates from registries need 9.1 and a tag', async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
     const at = ['--storage', 'local', '--node', 'pve2']
     expect((await done('template', 'available', 'oci:library/nginx')).map(({name}: {name: string}) => name)).to.include(
       'oci:library/nginx:1.27',

@@ -5,7 +5,7 @@ import {fakeSsh} from './fake-ssh.js'
 
 /** Starts a simulated cluster for `backup test`, with a token, without SSH, and with a state folder that lasts. */
 export async function backupTestLab(options: SimulatorOptions = {}) {
-  const cluster = await startCluster({pveVersion: '9.2', ...options})
+  const cluster = await startCluster({pveVersion: '9.3', ...options})
   const folder = new ConfigFolder()
   const ssh = fakeSsh()
   ssh.fail('Permission denied (publickey).')

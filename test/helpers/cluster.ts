@@ -46,8 +46,7 @@ export async function startCluster(options: SimulatorOptions = {}): Promise<Test
     fixture: 'demo',
     speed: 'instant',
     ...options,
-    // Most expectations were written for this release.
-    pveVersion: options.pveVersion ?? '8.4',
+    pveVersion: options.pveVersion ?? '9.3',
     interference: {
       before({method, path: to, query}) {
         if (fs.existsSync(haRequests)) {

@@ -4,7 +4,4 @@ type Releases = readonly Release[]
 const all: Releases | undefined = process.env['ALL_RELEASES'] ? ['8.4', '9.2', '9.3'] : undefined
 
 /** For tests of behavior that all Proxmox VE releases share. `ALL_RELEASES=1` runs them on each release. */
-export const RELEASES: Releases = all ?? ['8.4']
-
-/** For tests of features that only the newest release has. */
-export const NEWEST: Releases = all ?? ['9.2']
+export const RELEASES: Releases = all ?? ['9.3']

@@ -11,7 +11,6 @@ const FOLDER = fileURLToPath(new URL('../commands/transcripts/', import.meta.url
 
 /** Fixtures for scenes that need a different cluster. */
 const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {
-  'release-9.txt': {pveVersion: '9.2'},
   'single-node.txt': {fixture: 'empty'},
 }
 

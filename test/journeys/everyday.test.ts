@@ -57,6 +57,27 @@ describe('everyday work on a cluster', () => {
   })
 })
 
+for (const pveVersion of ['8.4', '9.2'] as const) {
+  describe(`everyday work on Proxmox VE ${pveVersion}`, () => {
+    let cluster: TestCluster
+    const run = (line: string) => succeeds(cluster.run(['proxmox', ...line.split(' ')]))
+
+    before(async () => void (cluster = await startCluster({pveVersion})))
+    after(() => cluster.stop())
+
+    it('a VM from a new template survives a rollback, a reboot and a restore', async () => {
+      await run('vm create web debian-13 --vmid 300 --start')
+      await run('snapshot create web clean')
+      await run('snapshot rollback web clean --yes')
+      await run('vm reboot web')
+      await run('backup run web')
+      await run('vm delete web --force --yes')
+      await run('backup restore 300@latest --vmid 300 --start')
+      expect((await run('vm exec web -- hostname')).stdout).to.equal('web\n')
+    })
+  })
+}
+
 describe('everyday work on an overcommitted mini-PC', () => {
   let cluster: TestCluster
   const run = (line: string) => succeeds(cluster.run(['proxmox', ...line.split(' ')]))

@@ -97,7 +97,7 @@ describe('the autopilot without Linux or GNU tar', () => {
   })
 
   it('guests need no GNU tar on Linux', async () => {
-    const lab = await DeployedLab.start({pveVersion: '9.2'})
+    const lab = await DeployedLab.start({pveVersion: '9.3'})
     try {
       const options = {configDir: lab.laptop.path, env: {...ALLOW_SSH, ...withTar('exit 1')}}
       const init = await autopilot('init --yes --storage nas', options)
@@ -108,7 +108,7 @@ describe('the autopilot without Linux or GNU tar', () => {
   })
 
   it('a Mac can prepare a config file and plan its deployment', async () => {
-    const lab = await DeployedLab.start({pveVersion: '9.2'})
+    const lab = await DeployedLab.start({pveVersion: '9.3'})
     try {
       const onMac = {configDir: lab.laptop.path, env: ALLOW_SSH, runtime: {platform: 'darwin'}} as const
       const init = await autopilot('init --yes --storage nas --updates apply', onMac)

@@ -16,7 +16,7 @@ const AS_ROOT = {
 }
 
 describe('exported guests', () => {
-  for (const pveVersion of ['8.4', '9.2'] as const) {
+  for (const pveVersion of ['8.4', '9.3'] as const) {
     for (const fixture of ['demo', ODD]) {
       it(`exported guests need no write request on ${pveVersion} with ${path.basename(fixture)}, and at most two reads each`, async () => {
         const cluster = await startCluster({fixture, pveVersion})

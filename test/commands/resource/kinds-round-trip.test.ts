@@ -16,7 +16,7 @@ import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
 
 const AUDITOR = {HOMELAB_TOKEN_ID: 'auditor@pve!readonly', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002'}
 
-for (const pveVersion of ['8.4', '9.2'] as const) {
+for (const pveVersion of ['8.4', '9.3'] as const) {
   describe(`an export of the cluster-wide kinds on ${pveVersion}`, () => {
     let source: TestCluster
     let target: TestCluster

@@ -15,7 +15,7 @@ describe('the cluster-wide resource kinds', () => {
 
   // Starting a cluster costs more than a test, so the tests share one and change different objects.
   before(async () => {
-    cluster = await startCluster({pveVersion: '9.2'})
+    cluster = await startCluster({pveVersion: '9.3'})
     folder = new ResourceFolder(cluster)
     await buildResources(cluster)
   })

@@ -117,7 +117,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     server.meddle = undefined
   }
 
-  for (const version of ['8.4', '9.2'] as const) {
+  for (const version of ['8.4', '9.3'] as const) {
     it(`recreates the raw answers from an export on ${version}`, async () => {
       await restart({pveVersion: version})
       const paths = [
@@ -307,7 +307,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   })
 
   it('creates fabrics and plugins, and exports no secret', async () => {
-    await restart({pveVersion: '9.2'})
+    await restart({pveVersion: '9.3'})
     fs.writeFileSync(`${folder.path}/token.txt`, 'very-secret', {mode: 0o600})
     await apply(
       '{kind: sdn-ipam, name: box, type: netbox, url: "https://box.example", tokenFile: token.txt}',

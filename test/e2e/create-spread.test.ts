@@ -45,7 +45,7 @@ describe('creating guests from a template on local storage', () => {
       pveVersion: '9.3',
       fixture: {
         ...demo,
-        nodes: NODES.map((node) => ({node})),
+        nodes: NODES.map((node) => ({node, memoryBytes: (node === 'pve2' ? 128 : 6) * GIB})),
         pools: [],
         volumes: [],
         backupJobs: [],
@@ -134,7 +134,7 @@ describe('creating guests from a template on local storage', () => {
   it("keeps clones on the template's node if the login may only migrate other guests", async () => {
     const answer = {status: 200, reason: 'OK', body: JSON.stringify({data: {'/vms/9000': {'VM.Migrate': 1}}})}
     cluster.meddle = ({path}) => (path.endsWith('/access/permissions') ? {answer} : undefined)
-    await succeed(SPREAD)
+    expect((await run(SPREAD)).stderr).to.match(/all guests are placed on pve1.*VM.Migrate/)
     expect((await run('vm create web base --node pve2')).json().error.message).to.contain('VM.Migrate')
     expect(nodes()).to.deep.equal(['pve1', 'pve1', 'pve1'])
   })

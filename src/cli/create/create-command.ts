@@ -118,6 +118,16 @@ export abstract class GuestCreateCommand extends BaseCommand {
       ...planned.map((plan, index) => (flags['if-not-exists'] ? orExisting(plan, missing[index]!) : plan)),
     ]
     if (!flags['dry-run'] && !flags['print-native']) for (const {preview} of plans) this.announce(preview, several)
+    const [first, ...others] = planned
+      .filter(({guest}) => guest.request.hasSiblings)
+      .map(({preview}) => preview.placement)
+    if (
+      first !== undefined &&
+      first.rejected.length > 0 &&
+      others.length > 0 &&
+      others.every(({node}) => node === first.node)
+    )
+      await this.warning(`all guests are placed ${placementLines(first)[0]}`)
     const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (batches[0]?.request.name ?? '')
     const pve = await this.pve()
     let nextCommand: string | undefined

@@ -77,6 +77,8 @@ export interface NodeRequirements {
   readonly tags?: readonly string[]
   /** Never place two guests whose names differ only in their number on one node. */
   readonly spread?: boolean
+  /** Prefer the nodes with the fewest such guests to those with a better score, as long as they have the memory. */
+  readonly hasSiblings?: boolean | undefined
   /** The user's limit, see `PlacementPolicy`; undefined: a guest that starts may use all free memory. */
   readonly memoryCeiling?: number
   /** Range of VMIDs for guests on a node; undefined: any VMID. */
@@ -192,7 +194,11 @@ export function rankNodes<Extra extends object>(
     })
   }
 
-  return {candidates: bestFirst(candidates), rejected}
+  const ranked = bestFirst(candidates)
+  if (requirements.hasSiblings !== true || likes?.group !== nameGroup(name)) return {candidates: ranked, rejected}
+  const isFull = ({freeMemoryAfterBytes = 0}: NodeCandidate) => Number(freeMemoryAfterBytes < 0)
+  const siblings = ({node}: NodeCandidate) => likes?.guests.filter((guest) => guest.node === node).length ?? 0
+  return {candidates: ranked.toSorted((a, b) => isFull(a) - isFull(b) || siblings(a) - siblings(b)), rejected}
 }
 
 /** A running guest without requirements, the basis of every new guest. */

@@ -78,6 +78,7 @@ export function requirementsOf(request: GuestCreateRequest, name: string) {
   return {
     name,
     starts: start,
+    hasSiblings: request.hasSiblings,
     tags: creationOn(undefined, layers).tags ?? [],
     spread: layers.machineClass?.spread ?? false,
     ...(memoryCeiling !== undefined && {memoryCeiling}),

@@ -76,8 +76,6 @@ export class SafetyCopies extends Service {
   ): Promise<number> {
     // For a VM, a backup server reports the size of the disks instead of the data.
     const savedBytes = type === 'qemu' && isOnBackupServer(backup) ? undefined : backup.sizeBytes
-    if (savedBytes !== undefined && !isOnBackupServer(backup)) return savedBytes
-
     const storages = this.pve.repository(NodeStorageRepository)
     const states = await storages.list(node).unwrapOr([])
     let totalBytes = 0

@@ -40,6 +40,19 @@ function setUp(adopted?: true) {
 
 describe('the place of a safety copy with 300 bytes of data', () => {
   const backup = {...restored, storage: 'pbs', volume: 'pbs:backup/vm/101/2026-01-02T03:04:05Z'}
+
+  it("counts today's data, although the archive is smaller", async () => {
+    const pve = new StubPve()
+      .with(NodeStorageRepository, {
+        list: () => okAsync([{storage: 'thin', usedBytes: 300}]),
+        volumes: () => okAsync([]),
+      })
+      .with(BackupStorages, {writable: () => okAsync([{storage: 'local', freeBytes: 200, totalBytes: 1000}])})
+    const restore = {backup: {...restored, storage: 'nas', sizeBytes: 1}, request: {} as never}
+    const placed = await pve.service(SafetyCopies).place(db, {scsi0: 'thin:vm-101-disk-0,size=1G'}, restore)
+    expect(placed._unsafeUnwrap().storage).to.equal('nas')
+  })
+
   for (const [title, freeBytes, recorded, expected] of [
     ['leaves a tenth free', 400, [], 'local'],
     ['does not take the last tenth', 399, [], 'refused'],

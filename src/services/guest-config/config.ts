@@ -189,7 +189,8 @@ export class ConfigService extends Service {
       .andThen((delta) => this.checkDeletedVolumes(delta))
       .map((delta) => this.withObjections(delta, request))
       .map((delta): ConfigPlan => {
-        const {changes, warnings = []} = delta
+        const {changes} = delta
+        const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request)]
         return {
           ...makePlan<ConfigPreview, ConfigChange>({
             preview: {changes},
@@ -405,6 +406,13 @@ function deltaOf(reading: ConfigReading, request: ConfigRequest, pending: readon
     },
     inTask: guest.type === 'qemu' && [...Object.keys(set), ...deletions].some((key) => isDiskKey('qemu', key)),
   }
+}
+
+/** Raw options are sent as given, and the API leaves a new mount point out of backups. */
+function backupWarnings({values}: ConfigReading, {set}: ConfigRequest): string[] {
+  return Object.entries(set)
+    .filter(([key, value]) => /^mp\d+$/.test(key) && values[key] === undefined && !/^\/|\bbackup=/.test(value))
+    .map(([key]) => `backups will leave out ${key}, because it has no backup=1`)
 }
 
 /** The server never sees the removal of a key that is not set, so it cannot report a typo in it. */

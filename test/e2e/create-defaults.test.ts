@@ -171,6 +171,12 @@ describe('usable new guests', () => {
     expect((await run(`vm create web ${IMAGE} --start`)).stderr).to.contain('cannot find its DHCP address')
   })
 
+  it('--start fails if the guest has stopped again', async () => {
+    const answer = {status: 200, reason: 'OK', body: JSON.stringify({data: {status: 'stopped'}})}
+    cluster.meddle = (request) => (request.path.endsWith('/700/status/current') ? {answer} : undefined)
+    expect((await cluster.run(['proxmox', ...CLONE.split(' '), '--start'])).exitCode).to.equal(7)
+  })
+
   it('the result has a static address, also for an existing guest', async () => {
     expect((await run(`${CLONE} --ip 192.0.2.77/24`)).json().address).to.equal('192.0.2.77')
     expect((await run(`${CLONE} --if-not-exists`)).json().address).to.equal('192.0.2.77')

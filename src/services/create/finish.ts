@@ -333,7 +333,12 @@ export class GuestFinishService extends Service {
     }
 
     // A successful task does not prove that the guest runs (docs/proxmox/tasks.md, "Results").
-    if (waitFor.length === 0) return this.guests.status(guest).orElse(orUnknown)
+    if (waitFor.length === 0) {
+      setup.at = 'start'
+      const status = await this.guests.status(guest).orElse(orUnknown)
+      return status.unwrapOr('') === 'stopped' ? fail('task-failed', 'it was started, but has stopped again') : status
+    }
+
     setup.at = 'wait'
     const met = await this.waits.wait(guest, {conditions: waitFor, any: false, startedByUs: true}, options)
     return met.andTee(() => completeStep(setup)).map(({status}) => status)

@@ -110,6 +110,25 @@ describe('commands that follow each other without a pause', () => {
     expect(actualStatus()).to.equal('deleted')
   })
 
+  it('a migration outlasts the lock after a rollback', async () => {
+    await run('vm create web ubuntu-22.04 --node pve1 --linked --start')
+    await run('snapshot create web base')
+    await run('snapshot rollback web base --start --yes')
+    const {json, stderr} = await run('vm migrate web --to pve2')
+    expect(json(), stderr).to.include({node: 'pve2'})
+  })
+
+  it('a clone keeps its VMID while its source is locked', async () => {
+    const answer = {
+      status: 500,
+      reason: "can't lock file '/var/lock/qemu-server/lock-9000.conf' - got timeout",
+      body: '',
+    }
+    let attempts = 0
+    cluster.meddle = ({path}) => (path.endsWith('/clone') && ++attempts <= 6 ? {answer} : undefined)
+    expect((await run('vm clone 9000 web --linked')).json()).to.include({vmid: 104})
+  })
+
   it('a reboot fails with the reason why the VM did not start again', async () => {
     await cluster.simulator.faults.add({
       kind: 'task-fail',

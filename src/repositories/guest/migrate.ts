@@ -39,7 +39,7 @@ export class MigrateRepository extends GuestApi {
 
 /** Adds the reason from the log, because the exit status of a migration only says that it was aborted. */
 export function withCause(failed: Failure): Failure {
-  const cause = failed.taskLog?.findLast((line) => /ERROR: |can't migrate/.test(line))
+  const cause = failed.taskLog?.findLast((line) => /(?<!TASK )ERROR: |can't migrate/.test(line))
   return cause === undefined
     ? failed
     : {...failed, message: `${failed.message}: ${cause.replace(/^[\d :-]*(?:ERROR: )?/, '')}`}

@@ -76,6 +76,8 @@ export interface CreationTask extends NewGuestOptions {
 /** The VMID conflicts of one guest so far. */
 interface Races {
   count: number
+  /** Attempts that could not lock the source of a clone. */
+  lockTimeouts?: number
   /** VMIDs that other clients took first. */
   readonly lost: Set<number>
 }
@@ -226,6 +228,10 @@ export class NewGuestService extends Service {
     if (creation.clonedContainer !== undefined && isDiskLock(failed)) {
       options.onStep?.({text: `waiting for another clone or disk change of ${guestLabel(creation.clonedContainer)}`})
       await this.clock.sleep(BUSY_POLL_MS * (0.5 + this.clock.random()), options.signal)
+    } else if (isSourceLocked(creation, vmid, failed)) {
+      // The VMID is not contested, so the next attempt uses it again.
+      races.lockTimeouts = (races.lockTimeouts ?? 0) + 1
+      if (races.lockTimeouts >= MAX_RACES) return err(failed)
     } else if (races.count < MAX_RACES && creation.vmid === undefined && isVmidRetired(failed)) {
       races.count++
       await this.vmids.skipRetired(vmid, creation.vmidsOn?.(creation.node))
@@ -241,6 +247,11 @@ export class NewGuestService extends Service {
 
 function withGuestDetails(failed: Failure, {name, node}: CreationTask, vmid: number): Failure {
   return {...failed, details: {...failed.details, vmid, name, node}}
+}
+
+function isSourceLocked(creation: CreationTask, vmid: number, failed: Failure): boolean {
+  const source = creation.task(vmid).vmid
+  return source !== vmid && isLockTimeout(failed) && failed.message.includes(`/lock-${source}.conf'`)
 }
 
 function canRetry({leavesRemains, vmid}: CreationTask, failed: Failure): boolean {

@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, errAsync, ok, okAsync, type ResultAsync, type Result} from 'neverthrow'
 import {cloudInitSlot} from '../../domain/device/slots.js'
 import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
 import {
@@ -35,7 +35,7 @@ import {ConfigRepository, type PendingField} from '../../repositories/guest/conf
 import type {ConfigView} from '../../repositories/guest/guests.js'
 import {changeOf, type GuestChange} from '../lookup/guests.js'
 import {ReleaseGate} from '../access/release.js'
-import {retryIfLost} from '../operation/repeat.js'
+import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {NameConflicts, fallbackName} from '../lookup/namesakes.js'
 import {OptionCheck} from './option-check.js'
@@ -43,6 +43,7 @@ import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
 
 /** A guest with its configuration. */
 export interface ConfigReading {
@@ -196,7 +197,7 @@ export class ConfigService extends Service {
             preview: {changes},
             changes: changes.length > 0,
             warnings,
-            apply: (options) => new ResultAsync(this.execute(delta, options)),
+            apply: (options) => retryIfLocked(() => this.execute(delta, options), isGuestLockTimeout),
           }),
           reading,
         }

@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, errAsync, ok, okAsync, type ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {parseStorageMap, type StorageMap} from '../../domain/backup/restore-plan.js'
 import {volumesToDelete} from '../../domain/device/deletion.js'
@@ -20,7 +20,7 @@ import type {TaskReport} from '../../domain/task/task.js'
 import {MigrateRepository, withCause} from '../../repositories/guest/migrate.js'
 import {checkNode} from '../lookup/node.js'
 import {changeOf, orUnknown, type GuestChange} from '../lookup/guests.js'
-import {startTask} from '../operation/repeat.js'
+import {retryIfLocked, startTask} from '../operation/repeat.js'
 import {pollingOptions, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {locateGuest} from '../lookup/follow-guest.js'
@@ -32,6 +32,7 @@ import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
 import {until} from '../../domain/time/until.js'
+import {isGuestLockTimeout} from '../../repositories/failure.js'
 
 /** How long HA may take to start a requested migration (docs/proxmox/cluster.md, "High availability"). */
 const HA_GRACE_MS = 90_000
@@ -155,7 +156,7 @@ export class MigrateService extends Service {
             })),
           },
           commands: [{node: guest.node, command: nativeCommand(guest, request, running)}],
-          apply: (waitOptions) => new ResultAsync(this.run(candidate, request, waitOptions)),
+          apply: (waitOptions) => retryIfLocked(() => this.run(candidate, request, waitOptions), isGuestLockTimeout),
         }),
       )
     })

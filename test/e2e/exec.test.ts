@@ -50,6 +50,19 @@ for (const pveVersion of RELEASES) {
       expect(done).to.include({stdout: 'out\n', stderr: 'err\n', exitCode: 41})
     })
 
+    it('vm exec never runs a word before --', async () => {
+      expect(await cluster.run([...exec, 'db', 'echo'])).to.include({stdout: '', exitCode: 2})
+      expect(await cluster.run([...exec, 'db', 'echo', '--', 'echo'])).to.include({stdout: '', exitCode: 5})
+      expect(await cluster.run([...exec, '--', 'db', 'echo'])).to.include({stdout: '', exitCode: 2})
+    })
+
+    it('vm exec continues after a failure in one of several guests', async () => {
+      const done = await cluster.run([...exec, 'scratch', 'db', '--parallel', '1', '--json', '--', 'echo', '--'])
+      expect(done.exitCode).to.equal(9)
+      expect(done.json().summary).to.deep.equal({ok: 1, failed: 1})
+      expect(done.json().results[1]).to.include({vmid: 100, stdout: '--\n'})
+    })
+
     it('vm exec passes every byte unchanged from stdin to stdout and stderr', async () => {
       const {runtime, stdout, stderr} = collect()
       const done = await cluster.run(
@@ -214,6 +227,15 @@ for (const pveVersion of RELEASES) {
       const [call] = ssh.calls()
       expect(call?.slice(0, -1)).to.deep.equal(['-T', '-o', 'ConnectTimeout=10', '-l', 'root', '--', '127.0.0.1'])
       expect(ssh.pctCalls()).to.deep.equal([['exec', '200', '--', 'sh', '-c', 'echo out; echo err >&2; exit 41']])
+    })
+
+    it('lxc exec labels the output of several guests, and fails if a command does', async () => {
+      const done = await exec(['dns', 'proxy', '--parallel', '1', '--', 'printf', 'a\\nb'])
+      expect(done).to.include({stdout: 'dns: a\ndns: b\nproxy: a\nproxy: b\n', exitCode: 0})
+      const failed = await exec(['-l', 'name=dns', '--json', '--shell', '--', 'echo why; exit 3'])
+      expect(failed.exitCode).to.equal(9)
+      expect(failed.json().results[0].error.details).to.include({exitCode: 3, stdout: 'why\n'})
+      expect(await exec(['--all', '--stdin', '--', 'cat'])).to.include({exitCode: 2})
     })
 
     it('lxc exec passes every byte and argument unchanged', async () => {

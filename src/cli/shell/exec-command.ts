@@ -1,12 +1,21 @@
 import {defined} from '../../domain/defined.js'
 import {Args, Flags} from '@oclif/core'
+import {err, ok, type Result} from 'neverthrow'
 import {utf8Text} from '../../domain/text/bytes.js'
-import {guestOnNode, type Guest} from '../../domain/guest.js'
+import {EXIT_CODES, fail, type Failure} from '../../domain/failure.js'
+import {guestOnNode, nameOf, type Guest} from '../../domain/guest.js'
 import {BaseCommand} from '../base-command.js'
+import {parallelFlags, selectorFlags} from '../flags.js'
+import type {FlagValues} from '../list-command.js'
+import {failedText, showResults} from '../output/results.js'
+import {fanOut} from '../../services/operation/fan-out.js'
 import {readStdinBytes} from '../process/read-file.js'
 import {GuestService} from '../../services/lookup/guests.js'
 
 const EXPLAIN_AFTER_MS = 2000
+
+export const SEVERAL_GUESTS_HELP =
+  "With several guests or a selector, the command gets no stdin or terminal. Each guest's output appears when its command ends, with the guest's name before each line. If the command fails in any guest, the exit code is 9."
 
 export const execFlags = {
   shell: Flags.boolean({
@@ -17,9 +26,12 @@ export const execFlags = {
     description:
       'Pass stdin to the command in the guest. By default, stdin is passed to the guest when it is not a terminal.',
   }),
+  ...selectorFlags,
+  ...parallelFlags,
 }
 
-export interface ExecFlags {
+export interface ExecFlags extends FlagValues<typeof parallelFlags & typeof selectorFlags> {
+  readonly tty?: boolean | undefined
   readonly shell: boolean
   readonly stdin?: boolean | undefined
 }
@@ -40,34 +52,70 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
   static override strict = false
   static override args = {
     name: Args.string({
-      description: 'Name or VMID of the guest, followed by -- and the command to run.',
-      required: true,
+      description: 'Names or VMIDs of the guests, followed by -- and the command to run.',
+      required: false,
     }),
   }
 
-  protected abstract execute(guest: Guest, command: readonly string[], flags: Flags): Promise<ExecEnd>
+  #hasSeveralGuests = false
+
+  protected abstract execute(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<ExecEnd, Failure>>
 
   override async run(): Promise<object> {
     const parsed = await this.parse()
     const flags = parsed.flags as unknown as Flags
-    const [name = '', ...words] = parsed.argv as string[]
+    const words = this.argv.includes('--') ? this.argv.slice(this.argv.indexOf('--') + 1) : []
+    const names = parsed.argv.slice(0, parsed.argv.length - words.length) as string[]
     if (words.length === 0) {
       const id = (this.id ?? '').replaceAll(':', ' ')
-      this.fail('usage', 'missing command', {hint: `Add it after --: ${this.config.bin} ${id} ${name} -- uptime`})
+      this.fail('usage', 'missing command', {
+        hint: `Add it after --: ${this.config.bin} ${id} ${names[0] ?? 'NAME'} -- uptime`,
+      })
     }
 
-    const guests = await this.use(GuestService)
-    const guest = await this.unwrap(guests.find(this.guestType, name))
-    const end = await this.execute(guest, flags.shell ? ['/bin/sh', '-c', words.join(' ')] : words, flags)
-    // As in shells, 128 plus the signal number if a signal ended the command.
-    this.endWith(end.exitCode ?? 128 + (end.signal ?? 0))
+    const {all, selector: selectors = []} = flags
+    this.#hasSeveralGuests = all || selectors.length > 0 || names.length > 1
+    if (this.#hasSeveralGuests && (flags.stdin === true || flags.tty === true))
+      this.fail('usage', 'several guests cannot share stdin or a terminal', {
+        hint: 'Run the command once for each guest',
+      })
+
+    const service = await this.use(GuestService)
+    const guests = await this.unwrap(service.select(this.guestType, {names, selectors, all}))
+    const command = flags.shell ? ['/bin/sh', '-c', words.join(' ')] : words
+    const [guest] = guests
+    if (this.#hasSeveralGuests || guest === undefined) return this.runInAll(guests, command, flags)
+    const end = await this.unwrap(this.execute(guest, command, flags))
+    this.endWith(shellExitCode(end))
     if (this.printsBytes) await this.pass(end)
     return this.present(execDocument(guest, end), {text: ''})
   }
 
+  private async runInAll(guests: readonly Guest[], command: readonly string[], flags: Flags): Promise<object> {
+    const done = await fanOut(guests, nameOf, async (guest) => this.runLabelled(guest, command, flags), {
+      parallel: flags.parallel,
+      failFast: flags['fail-fast'],
+      signal: this.signal,
+    })
+    const failures = done.flatMap((result) => (result.ok ? [] : failedText(result)))
+    const exitCode = failures.length === 0 ? 0 : EXIT_CODES.partial
+    return showResults(this, done, guests.length, {text: failures.join('\n')}, {exitCode})
+  }
+
+  private async runLabelled(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<object, Failure>> {
+    const result = await this.execute(guest, command, {...flags, stdin: false})
+    if (result.isErr()) return err(result.error)
+    const end = result.value
+    if (this.format === 'table')
+      await this.pass({...end, stdout: labelled(guest, end.stdout), stderr: labelled(guest, end.stderr)})
+    const document = execDocument(guest, end)
+    if (end.exitCode === 0) return ok(document)
+    return fail('task-failed', `the command exited with ${shellExitCode(end)}`, {details: {...document}})
+  }
+
   /** True if the output of the command is printed directly; other formats include it in a document. */
   protected get printsBytes(): boolean {
-    return this.format === 'table'
+    return this.format === 'table' && !this.#hasSeveralGuests
   }
 
   /** Reads stdin if it is passed on, and one byte more than allowed to detect larger input. Tells the user if the command waits for input. */
@@ -88,6 +136,19 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
     if (stdoutTruncated === true) await this.warning('the output was truncated by the guest agent')
     if (stderrTruncated === true) await this.warning('stderr was truncated by the guest agent')
   }
+}
+
+/** As in shells, 128 plus the signal number if a signal ended the command. */
+function shellExitCode({exitCode, signal = 0}: ExecEnd): number {
+  return exitCode ?? 128 + signal
+}
+
+/** Puts the guest's name before each line of its output. */
+function labelled(guest: Guest, output: Uint8Array = new Uint8Array()): Uint8Array {
+  // latin1 preserves bytes that are not valid UTF-8.
+  const lines = Buffer.from(output).toString('latin1').split('\n')
+  if (lines.at(-1) === '') lines.pop()
+  return Buffer.from(lines.map((line) => `${nameOf(guest)}: ${line}\n`).join(''), 'latin1')
 }
 
 /** The JSON result of a command in a guest. */

@@ -1,5 +1,5 @@
 import {durationFlag} from '../../../cli/flags.js'
-import {execFlags, GuestExecCommand, type ExecEnd, type ExecFlags} from '../../../cli/shell/exec-command.js'
+import {execFlags, GuestExecCommand, SEVERAL_GUESTS_HELP, type ExecFlags} from '../../../cli/shell/exec-command.js'
 import type {Guest} from '../../../domain/guest.js'
 import {MAX_INPUT_BYTES, AgentService} from '../../../services/shell/agent.js'
 
@@ -15,11 +15,14 @@ Piped input is passed to your command in the VM, up to 64 KiB. In a shell loop, 
 
 homelab exits with the exit code of the command in the VM, or 127 if the program is not found. If a signal kills your command, the exit code is 128 plus the signal number. Errors from homelab start with "error:" on stderr, and appear in JSON output as an "error" field instead of "exitCode".
 
+${SEVERAL_GUESTS_HELP}
+
 After Ctrl-C or a timeout, your command keeps running in the VM and homelab prints its process ID. You can pass empty or non-ASCII arguments to a command in a VM only if the VM has /bin/sh.`
 
   static override examples = [
     '<%= config.bin %> <%= command.id %> web -- uptime',
     "<%= config.bin %> <%= command.id %> web --shell -- 'df -h | grep /var'",
+    '<%= config.bin %> <%= command.id %> -l status=running -- uptime',
     'tar c site | <%= config.bin %> <%= command.id %> web -- tar x -C /srv',
     '<%= config.bin %> <%= command.id %> web --json --timeout 30s -- systemctl is-active nginx',
   ]
@@ -32,10 +35,10 @@ After Ctrl-C or a timeout, your command keeps running in the VM and homelab prin
     }),
   }
 
-  protected async execute(vm: Guest, command: readonly string[], flags: Flags): Promise<ExecEnd> {
+  protected async execute(vm: Guest, command: readonly string[], flags: Flags) {
     const agent = await this.use(AgentService)
     const input = await this.stdinBytes(flags, MAX_INPUT_BYTES)
     const request = {command, ...(input !== undefined && {input})}
-    return this.unwrap(agent.exec(vm, request, this.waitOptions(flags)))
+    return agent.exec(vm, request, this.waitOptions(flags))
   }
 }

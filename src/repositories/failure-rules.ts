@@ -244,7 +244,7 @@ const RULES: readonly Rule[] = [
     pattern: /failed to open file '(?<path>.*)' \(mode: '\w+'\): No such file or directory/,
     kind: 'not-found',
     reason: 'no-such-file',
-    hint: 'File or folder not found in the guest. Use an absolute path',
+    hint: 'File or folder not found in the guest. To create missing folders, add --parents to file push',
   },
   {
     pattern: /failed to open file '(?<path>.*)' \(mode: '\w+'\): Permission denied/,

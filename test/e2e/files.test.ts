@@ -57,6 +57,18 @@ for (const pveVersion of RELEASES) {
       ['lxc', 'dns'],
     ] as const) {
       describe(kind, () => {
+        it('file push keeps the executable bit, and creates parent folders on request', async () => {
+          fs.writeFileSync(here('script'), 'true', {mode: 0o755})
+          fs.writeFileSync(here('text'), 'text')
+          const push = (file: string, ...flags: string[]) =>
+            run([kind, 'file', 'push', name, file, guest('a/$b c/'), ...flags])
+          expect(await push('script')).to.include({exitCode: 5})
+          expect(await push('script', '--parents')).to.include({exitCode: 0})
+          await push('text')
+          expect(fs.statSync(guest('a/$b c/script')).mode & 0o100).to.equal(0o100)
+          expect(fs.statSync(guest('a/$b c/text')).mode & 0o111).to.equal(0)
+        })
+
         it('file push and pull copy every byte', async () => {
           fs.writeFileSync(here('a'), EVERY_BYTE)
           const pushed = await run([kind, 'file', 'push', name, 'a', guest('b'), '--json'])
@@ -173,3 +185,21 @@ for (const pveVersion of RELEASES) {
     })
   })
 }
+
+describe('files in simulated guests', () => {
+  let cluster: TestCluster
+  before(async () => {
+    cluster = await startCluster({pveVersion: '9.3'})
+  })
+  after(() => cluster.stop())
+
+  it('an executable file can be copied into a new folder', async () => {
+    const script = path.resolve('bin/run.js')
+    for (const [kind, name] of Object.entries({vm: 'db', lxc: 'dns'})) {
+      const pushed = await cluster.run(['proxmox', kind, 'file', 'push', name, script, '/opt/new/run', '--parents'])
+      expect(pushed.exitCode, pushed.stderr).to.equal(0)
+      const pulled = await cluster.run(['proxmox', kind, 'file', 'pull', name, '/opt/new/run', '-'])
+      expect(pulled.stdout).to.equal(fs.readFileSync(script, 'utf8'))
+    }
+  })
+})

@@ -9,6 +9,7 @@ import type {Runtime} from './runtime.js'
 export interface LocalSource {
   /** File name without its folder; absent for stdin. */
   readonly name?: string
+  readonly isExecutable?: boolean
   readonly bytes: AsyncIterable<Uint8Array>
 }
 
@@ -25,7 +26,11 @@ export function localSource(runtime: Runtime, file: string): ResultAsync<LocalSo
         ? fail('usage', `"${file}" is a folder`, {
             hint: 'To copy a folder, pack it with tar and pipe it to exec',
           })
-        : ok({name: path.basename(full), bytes: createReadStream(full)}),
+        : ok({
+            name: path.basename(full),
+            isExecutable: stats.isFile() && (stats.mode & 0o100) !== 0,
+            bytes: createReadStream(full),
+          }),
   )
 }
 

@@ -61,6 +61,15 @@ export function pullFromContainer(
   return run(place, path, {command: ['cat', '--', path], stdin: 'none', stdout}).map(() => bytes)
 }
 
+/** Runs a program with an absolute path as its last argument. Fails like `pullFromContainer`. */
+export function runOnContainerPath(
+  place: ContainerConnection,
+  program: readonly string[],
+  path: string,
+): ResultAsync<ProcessEnd, Failure> {
+  return run(place, path, {command: [...program, path], stdin: 'none', stdout: 'keep'})
+}
+
 function run(
   {ssh, container, target, batch, signal}: ContainerConnection,
   path: string,

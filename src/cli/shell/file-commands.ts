@@ -1,4 +1,5 @@
-import {Args} from '@oclif/core'
+import {posix} from 'node:path'
+import {Args, Flags} from '@oclif/core'
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
@@ -36,6 +37,13 @@ export abstract class GuestFilePushCommand extends BaseCommand {
     }),
   }
 
+  static override flags = {
+    parents: Flags.boolean({char: 'p', description: 'Create missing parent folders in the guest.'}),
+  }
+
+  /** Runs a program in the guest, with a path as its last argument. Ends the command if the program fails. */
+  protected abstract runOnPath(guest: Guest, program: readonly string[], path: string, flags: FileFlags): Promise<void>
+
   protected abstract push(guest: Guest, path: string, source: LocalSource, flags: FileFlags): Promise<CopiedFile>
 
   override async run(): Promise<object> {
@@ -43,9 +51,15 @@ export abstract class GuestFilePushCommand extends BaseCommand {
     const local = String(args.local)
     const source = await this.unwrap(localSource(this.runtime, local))
     const path = this.pathIn(String(args.remote), source.name)
+    const isWindows = !path.startsWith('/')
+    if (flags.parents === true && isWindows)
+      this.fail('usage', '--parents does not support Windows paths', {hint: 'Create the folder in the guest first'})
     const guests = await this.use(GuestService)
     const guest = await this.unwrap(guests.find(this.guestType, String(args.name)))
+    if (flags.parents === true) await this.runOnPath(guest, ['mkdir', '-p'], posix.dirname(path), flags as FileFlags)
     const copied = await this.push(guest, path, source, flags as FileFlags)
+    if (source.isExecutable === true && !isWindows)
+      await this.runOnPath(guest, ['chmod', '+x'], path, flags as FileFlags)
     return this.present(
       {...guestOnNode(guest), local, remote: path, ...copied},
       {text: `${copied.bytes} bytes copied to ${path} in ${guest.name ?? guest.vmid}`},

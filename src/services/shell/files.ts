@@ -72,6 +72,13 @@ export class GuestFileService extends Service {
     return read.andThen(({bytes, truncated}) => (truncated ? errAsync(tooLarge(vm, path)) : okAsync(bytes)))
   }
 
+  /** Runs a program with an absolute path as its last argument. Fails with the `fileFailure` for its error. */
+  runOnPath(vm: Guest, program: readonly string[], path: string, waitOptions: WaitOptions): ResultAsync<void, Failure> {
+    return this.service
+      .exec(vm, {command: [...program, path]}, waitOptions)
+      .andThen((end) => (end.exitCode === 0 ? okAsync() : errAsync(scriptFailed(vm, [path], end))))
+  }
+
   private async pushInPieces(
     vm: Guest,
     path: string,
@@ -116,7 +123,7 @@ export function fileFailure(guest: Pick<Guest, 'name' | 'type' | 'vmid'>, path: 
   const message = `${path} in ${guestLabel(guest)}: ${said === '' ? 'it cannot be read or written' : said}`
   if (/No such file or directory|Directory nonexistent|nonexistent directory/.test(said)) {
     return failure('not-found', message, {
-      hint: 'Use an absolute path',
+      hint: 'Check the path. To create missing folders, add --parents to file push',
       details: {reason: 'no-such-file', path},
     })
   }

@@ -48,6 +48,14 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
   }
   const programs: Programs = {
     cat: (args, input) => cat(machine, args, input),
+    // Folders and permissions are not simulated.
+    mkdir: (args) => (args[0] === '-p' ? success() : unsupported(['mkdir', ...args], name)),
+    chmod(args) {
+      const [mode, path = ''] = args
+      if (mode !== '+x') return unsupported(['chmod', ...args], name)
+      const exists = machine.readFile(path) !== undefined
+      return exists ? success() : failed(`chmod: cannot access '${path}': No such file or directory`, 1)
+    },
     test(args) {
       const [flag, path = ''] = args
       if (flag !== '-e' && flag !== '-f') return unsupported(['test', ...args], name)

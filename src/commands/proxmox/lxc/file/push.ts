@@ -1,4 +1,4 @@
-import {pushToContainer} from '../../../../cli/shell/container-files.js'
+import {pushToContainer, runOnContainerPath, type ContainerConnection} from '../../../../cli/shell/container-files.js'
 import {GuestFilePushCommand, type CopiedFile} from '../../../../cli/shell/file-commands.js'
 import type {LocalSource} from '../../../../cli/process/local-file.js'
 import {Ssh} from '../../../../cli/shell/ssh.js'
@@ -7,7 +7,7 @@ import type {Guest} from '../../../../domain/guest.js'
 
 export default class LxcFilePush extends GuestFilePushCommand {
   static override summary = 'Copy a file to a container (requires SSH to the node).'
-  static override description = `The file is copied over SSH through the container's node. See "lxc exec --help" for the SSH settings. If the destination file exists, it keeps its owner and permissions.`
+  static override description = `The file is copied over SSH through the container's node. See "lxc exec --help" for the SSH settings. If the destination file exists, it keeps its owner and permissions. If the local file is executable, the copy is made executable too.`
   static override hiddenAliases = ['proxmox:ct:file:push']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns unbound.conf /etc/unbound/unbound.conf',
@@ -15,10 +15,17 @@ export default class LxcFilePush extends GuestFilePushCommand {
   ]
 
   protected async push(container: Guest, path: string, source: LocalSource): Promise<CopiedFile> {
+    return {bytes: await this.unwrap(pushToContainer(await this.reach(container), path, source.bytes)), via: 'ssh'}
+  }
+
+  protected async runOnPath(container: Guest, program: readonly string[], path: string): Promise<void> {
+    await this.unwrap(runOnContainerPath(await this.reach(container), program, path))
+  }
+
+  private async reach(container: Guest): Promise<ContainerConnection> {
     const {runtime, signal} = this
     const {ssh} = await this.settings()
     const target = await this.unwrap(new NodeSshService(await this.pve(), ssh).target(container.node))
-    const place = {ssh: new Ssh(runtime, await this.pve()), container, target, signal, batch: this.globals['no-input']}
-    return {bytes: await this.unwrap(pushToContainer(place, path, source.bytes)), via: 'ssh'}
+    return {ssh: new Ssh(runtime, await this.pve()), container, target, signal, batch: this.globals['no-input']}
   }
 }

@@ -48,7 +48,8 @@ function fieldsOf(checker, type) {
   // `--dry-run` and `--print-native` print a plan instead of the result.
   if (type.getProperty('dryRun') !== undefined || type.symbol?.name === 'NativeScript') return []
   const fields = type.getProperties().filter((property) => !isPlaceholder(property))
-  return fields.map(({name}) => name).sort()
+  // `withOutputTimes` renames the time of a backup.
+  return fields.map(({name}) => (name === 'time' ? 'createdAt' : name)).sort()
 }
 
 /** The result of every change extends `TaskResult`. A change that starts a task declares these fields itself. */

@@ -427,6 +427,12 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     }
 
     this.#flags = flags
+    // Commands that only read can report a syntax error afterwards, and so start jq only once.
+    if (flags.jq !== undefined && !/:(ip|list|show|status)$/.test(this.id ?? '')) {
+      const {checkJq} = await import('./output/jq.js')
+      await this.unwrap(checkJq(flags.jq, this.signal))
+    }
+
     this.#startedMs = this.runtime.now()
     return parsed
   }

@@ -188,6 +188,9 @@ const selector = (helpGroup?: string) =>
 /** Flag of commands that list guests. */
 export const selectorFlag = {selector: selector()}
 
+/** Flag of commands that list guests; see `onNode`. */
+export const nodeFilterFlag = {node: Flags.string({description: 'Show only guests on this node.', helpValue: 'NODE'})}
+
 /** Flags of commands that can work on several guests. */
 export const selectorFlags = {
   selector: selector('Selection'),

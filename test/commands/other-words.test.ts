@@ -401,7 +401,7 @@ describe('suggested flags', () => {
     'vm migrate db --target pve2': 'did you mean --to? see',
     'vm start db --no-wiat': 'did you mean --no-wait? see',
     'vm list --running': 'did you mean --selector status=running? see',
-    'vm list --node pve1': 'did you mean --selector node=…? see',
+    'vm start --node pve1': 'did you mean --selector node=…? see',
     'vm list --tag prod': 'did you mean --selector tag=…? see',
     'vm list --status running': 'did you mean --selector status=…? see',
     'vm list --format json': 'did you mean --output? see',

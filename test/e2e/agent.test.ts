@@ -51,7 +51,7 @@ for (const pveVersion of RELEASES) {
       expect(await agent('hostname', 'db')).to.include({stdout: 'db\n'})
       expect((await agent('timezone', 'db', '--json')).json()).to.deep.equal({...about, zone: 'UTC', offsetSeconds: 0})
       const time = (await agent('time', 'db', '--json')).json()
-      expect(new Date(time.time).toISOString()).to.equal(time.time)
+      expect(time.time).to.match(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/)
       expect(time.aheadSeconds).to.be.a('number')
     })
 
@@ -67,7 +67,7 @@ for (const pveVersion of RELEASES) {
         behaviour: {agent: {'get-users': [{user: 'ada', 'login-time': 1_700_000_000.5}]}},
       })
       expect((await agent('users', 'db', '--json')).json()).to.deep.equal([
-        {user: 'ada', loginTime: '2023-11-14T22:13:20.500Z'},
+        {user: 'ada', loginTime: '2023-11-14T22:13:20Z'},
       ])
     })
 

@@ -67,7 +67,7 @@ for (const pveVersion of RELEASES) {
       const {result} = await backup('show', 'dns@latest')
       expect(result).to.include({vmid: 200, type: 'lxc', guest: 'dns', protected: true, notes: '200\nx', shared: false})
       expect(result.volume).to.equal(results[1].volume)
-      expect(result.time).to.match(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/)
+      expect(result.createdAt).to.match(/^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$/)
     })
 
     it('backs up only to storages that the node has, and reports the storage for each guest', async () => {

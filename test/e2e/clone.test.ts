@@ -66,20 +66,20 @@ for (const pveVersion of RELEASES) {
     })
 
     it('clones to another node from shared storage, and refuses what the server would refuse', async () => {
-      const away = await run('vm', 'clone', 'git', 'copy', '--target', 'pve1')
+      const away = await run('vm', 'clone', 'git', 'copy', '--node', 'pve1')
       expect(away.result, JSON.stringify(away.result)).to.deep.include({node: 'pve1'})
       await run('lxc', 'stop', 'dns')
-      const moved = await run('lxc', 'clone', 'dns', 'moved', '--target', 'pve2', '--storage', 'nas')
+      const moved = await run('lxc', 'clone', 'dns', 'moved', '--node', 'pve2', '--storage', 'nas')
       expect(moved.result, JSON.stringify(moved.result)).to.deep.include({node: 'pve2'})
       cluster.requests.length = 0
-      const local = await refused('refused', 'vm', 'clone', 'db', 'next', '--target', 'pve2', '--storage', 'nas')
+      const local = await refused('refused', 'vm', 'clone', 'db', 'next', '--node', 'pve2', '--storage', 'nas')
       expect(local.exitCode).to.equal(8)
       expect(local.error.message).to.contain('local-lvm, local to pve1')
-      await refused('refused', 'lxc', 'clone', 'dns', 'next', '--target', 'pve2')
-      await refused('refused', 'vm', 'clone', 'git', 'next', '--target', 'pve3')
-      await refused('refused', 'vm', 'clone', 'git', 'next', '--target', 'pve1', '--storage', 'local-lvm')
+      await refused('refused', 'lxc', 'clone', 'dns', 'next', '--node', 'pve2')
+      await refused('refused', 'vm', 'clone', 'git', 'next', '--node', 'pve3')
+      await refused('refused', 'vm', 'clone', 'git', 'next', '--node', 'pve1', '--storage', 'local-lvm')
       await refused('refused', 'vm', 'clone', 'db', 'next', '--storage', 'local')
-      const typo = await refused('not-found', 'vm', 'clone', 'git', 'next', '--target', 'pve7')
+      const typo = await refused('not-found', 'vm', 'clone', 'git', 'next', '--node', 'pve7')
       expect(typo.error.hint).to.contain('pve1')
       await refused('vmid-conflict', 'vm', 'clone', 'git', 'next', '--vmid', '200')
       await refused('usage', 'vm', 'clone', 'git', 'a copy')
@@ -87,13 +87,13 @@ for (const pveVersion of RELEASES) {
     })
 
     it('chooses the best node for a clone, with the same constraints as for new guests', async () => {
-      const auto = await run('vm', 'clone', 'git', 'copy', '--target', 'auto', '--dry-run')
+      const auto = await run('vm', 'clone', 'git', 'copy', '--node', 'auto', '--dry-run')
       expect(auto.result.node).to.be.oneOf(['pve1', 'pve2'])
       expect(auto.result.placement.node).to.equal(auto.result.node)
       expect(auto.result.placement.rejected.map(({node}: {node: string}) => node)).to.deep.equal(['pve3'])
       const stays = await run('vm', 'clone', 'git', 'copy', '--dry-run')
       expect(stays.result.placement).to.deep.equal({node: 'pve2', reason: 'node of the source', rejected: []})
-      const local = await run('vm', 'clone', 'db', 'copy', '--target', 'auto', '--dry-run')
+      const local = await run('vm', 'clone', 'db', 'copy', '--node', 'auto', '--dry-run')
       expect(local.result.node).to.equal('pve1')
       const full = await refused('no-capacity', 'vm', 'clone', 'git', 'copy', '--memory-ceiling', '10')
       expect(full.error.message).to.contain('of memory left below 10%')
@@ -153,7 +153,7 @@ for (const pveVersion of RELEASES) {
     })
 
     it('clone supports a dry run, native commands and --no-wait', async () => {
-      const plan = await run('vm', 'clone', 'git', 'copy', '--target', 'pve1', '--dry-run')
+      const plan = await run('vm', 'clone', 'git', 'copy', '--node', 'pve1', '--dry-run')
       expect(plan.result).to.deep.include({dryRun: true, vmid: 104, node: 'pve1', linked: false})
       const native = await cluster.run([
         'proxmox',

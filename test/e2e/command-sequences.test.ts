@@ -57,7 +57,7 @@ describe('commands that follow each other without a pause', () => {
     for (const line of ['snapshot create db base', ...lines, DELETE]) {
       history += `${line}; `
       const {exitCode, json} = await run(line)
-      const {deleted = [], error, snapshot, status, volume} = json()
+      const {deleted = [], error, name, status, volume} = json()
       if (exitCode !== 0) {
         expect(error.message, history).to.match(UNSUITABLE)
         continue
@@ -70,8 +70,8 @@ describe('commands that follow each other without a pause', () => {
         ).to.include(volume)
       else expect(status, history).to.equal(actualStatus())
       const snapshots = Object.keys(store.of('guests').get(VMID)?.snapshots ?? {})
-      if (snapshot !== undefined) expect(snapshots, history).to.include(snapshot)
-      for (const name of deleted) expect(snapshots, history).not.to.include(name)
+      if (/^snapshot (create|rollback)/.test(line)) expect(snapshots, history).to.include(name)
+      for (const snapshot of deleted) expect(snapshots, history).not.to.include(snapshot)
     }
   }
 

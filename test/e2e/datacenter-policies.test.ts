@@ -99,7 +99,7 @@ describe('settings that are new in Proxmox VE 9.3', () => {
   it('auth status shows the expiry of the token, and doctor warns before it', async () => {
     const expire = Math.floor(cluster.simulator.world.clock.now()) + 3 * DAY
     cluster.simulator.world.store.of('tokens').update(cluster.simulator.tokenId, {expire})
-    const expiresAt = new Date(expire * 1000).toISOString()
+    const expiresAt = new Date(expire * 1000).toISOString().replace('.000Z', 'Z')
     expect(JSON.parse(await succeed('auth status --json'))).to.include({tokenExpiresAt: expiresAt})
     const {stdout} = await run('doctor --check permissions')
     expect(stdout).to.contain(`API token expires on ${expiresAt.slice(0, 10)}`)

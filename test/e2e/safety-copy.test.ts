@@ -78,7 +78,7 @@ for (const storage of ['nas', 'pbs'] as const) {
       const copies = [first, second]
       const usage = await done('storage', 'usage', storage, '--by-guest')
       const newest = usage.find(({vmid}: {vmid: number}) => vmid === 101).newestBackupAt
-      expect(Date.parse(newest)).to.equal(Date.parse(own.time))
+      expect(Date.parse(newest)).to.equal(Date.parse(own.createdAt))
       expect(copies.every(({safetyCopy}) => safetyCopy)).to.equal(true)
       expect(copies[0].notes).to.equal(`safety copy of git before restoring ${volume}`)
     })

@@ -60,7 +60,7 @@ describe('snapshots', () => {
       it(`${pveVersion}, ${storage}: VM snapshots are created, listed, compared, rolled back and deleted`, async () => {
         await open(storage, pveVersion)
         const taken = await done('create', 'web', 'before', '--description', 'Debian 12 to 13')
-        expect(taken).to.deep.include({vmid: 100, name: 'web', snapshot: 'before', ram: false, automatic: false})
+        expect(taken).to.deep.include({vmid: 100, guest: 'web', name: 'before', ram: false, automatic: false})
         expect(taken.task.outcome).to.equal('ok')
         expect(taken.createdAt).to.match(/^\d{4}-.*Z$/)
         expect(guest(100).snapshots?.['before']?.description).to.equal('Debian 12 to 13')
@@ -92,7 +92,7 @@ describe('snapshots', () => {
         }
 
         const back = await done('rollback', 'web', 'before', '--yes')
-        expect(back).to.include({snapshot: 'before', status: 'stopped', previousStatus: 'stopped'})
+        expect(back).to.include({name: 'before', status: 'stopped', previousStatus: 'stopped'})
         expect(guest(100).config['cores']).to.equal(1)
         expect(guest(100).config['parent']).to.equal('before')
         const gone = await done('delete', 'web', 'before', '--yes')
@@ -259,7 +259,7 @@ describe('snapshots', () => {
     await done('create', 'web', 'lab-100')
     const {exitCode, result} = await run('create', 'web', 'db', 'dns', '--name', 'lab-{vmid}', '--ram')
     expect(exitCode).to.equal(9)
-    expect(result.results.map(({ok, snapshot}: {ok: boolean; snapshot?: string}) => [ok, snapshot])).to.deep.equal([
+    expect(result.results.map(({ok, name}: {ok: boolean; name?: string}) => [ok, name])).to.deep.equal([
       [false, undefined],
       [true, 'lab-101'],
       [true, 'lab-200'],
@@ -269,15 +269,15 @@ describe('snapshots', () => {
     expect(result.results[2].ram).to.equal(false)
 
     const nightly = await done('create', '-l', 'type=lxc', 'nightly-{name}-{date}')
-    for (const {automatic, name, snapshot} of nightly.results) {
+    for (const {automatic, guest: name, name: snapshot} of nightly.results) {
       expect(snapshot).to.match(new RegExp(`^nightly-${name}-\\d{8}$`))
       expect(automatic).to.equal(true)
     }
 
     expect(nightly.summary).to.deep.equal({ok: 2, failed: 0})
     const [plain] = [await done('create', 'web')]
-    expect(plain.snapshot).to.match(/^auto-\d{8}-\d{6}$/)
-    expect(guest(100).snapshots?.[plain.snapshot]?.description).to.equal(AUTO)
+    expect(plain.name).to.match(/^auto-\d{8}-\d{6}$/)
+    expect(guest(100).snapshots?.[plain.name]?.description).to.equal(AUTO)
     expect(await done('create', 'web', 'keep-{date}', '--no-automatic')).to.include({automatic: false})
   })
 
@@ -287,10 +287,10 @@ describe('snapshots', () => {
     cluster.requests.length = 0
     expect(await done('create', 'db', 'x1', '--ram', '--dry-run')).to.deep.include({
       dryRun: true,
-      snapshot: 'x1',
+      name: 'x1',
       ram: true,
     })
-    expect(await done('rollback', 'web', 'before', '--start', '-n')).to.deep.include({snapshot: 'before', start: true})
+    expect(await done('rollback', 'web', 'before', '--start', '-n')).to.deep.include({name: 'before', start: true})
     expect(await done('delete', 'web', 'before', '-n')).to.deep.include({delete: ['before']})
     const several = await run('create', 'web', 'db', '--name', 'before', '-n')
     expect(several.exitCode).to.equal(9)

@@ -43,7 +43,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
         netOutBytesPerSecond: 16,
         diskWriteBytesPerSecond: 128,
       })
-      expect(result.ratesAt).to.match(/^\d{4}-\d\d-\d\dT\d\d:\d\d:00\.000Z$/)
+      expect(result.ratesAt).to.match(/^\d{4}-\d\d-\d\dT\d\d:\d\d:00Z$/)
       expect(result).not.to.have.any.keys('history', 'diskUsedBytes')
       expect('memoryHostBytes' in result).to.equal(pveVersion !== '8.4')
       const container = await run('lxc', 'stats', 'proxy')

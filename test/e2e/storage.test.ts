@@ -100,7 +100,7 @@ describe('storage', () => {
         format: 'pbs-vm',
         guest: 'web',
         guestType: 'qemu',
-        createdAt: '2026-01-02T03:04:05.000Z',
+        createdAt: '2026-01-02T03:04:05Z',
         notes: 'web',
         protected: true,
       })
@@ -140,7 +140,7 @@ describe('storage', () => {
         node: 'pve1',
         disks: {count: 1, sizeBytes: 8 * GIB, usedBytes: 4 * GIB},
         backups: {count: 1, sizeBytes: 8 * GIB + NOTES_BYTES},
-        newestBackupAt: '2026-01-02T03:04:05.000Z',
+        newestBackupAt: '2026-01-02T03:04:05Z',
         storages: ['files', 'vault'],
       })
       expect(guests.get(900)).to.deep.equal({vmid: 900, disks: {count: 1, sizeBytes: 4 * GIB}, storages: ['thin']})

@@ -622,7 +622,7 @@ describe('copies', () => {
       })
     const [made] = (await run('run')).json().results
     // After a power failure, a disk may have the size of a file, but not its contents.
-    const name = `${made.time.slice(0, 19).replaceAll(':', '-')}Z-${made.run}.vma`
+    const name = `${made.createdAt.slice(0, 19).replaceAll(':', '-')}Z-${made.run}.vma`
     fs.mkdirSync(lab.at('usb/db'), {recursive: true})
     lab.write(`usb/db/${name}.part`, new Uint8Array(50_000))
     configure([lab.usb])

@@ -23,7 +23,7 @@ const COLUMNS: readonly Column<GuestAudit>[] = [
   },
   {key: 'codes', header: 'FINDINGS', format: asList},
   {key: 'exempt', default: false},
-  {key: 'newest.time', header: 'NEWEST', format: asTime, default: false},
+  {key: 'newest.createdAt', header: 'NEWEST', format: asTime, default: false},
   {key: 'newest.volume', header: 'VOLUME', default: false},
 ]
 

@@ -24,7 +24,7 @@ const asTick = (value: unknown): string => (value === true ? 'yes' : value === f
 const asFirstLine = (value: unknown): string => String(value ?? '').split('\n')[0] ?? ''
 
 export const backupColumns: readonly Column<Backup>[] = [
-  {key: 'time', format: asTime},
+  {key: 'createdAt', header: 'TIME', format: asTime},
   {key: 'vmid', header: 'VMID', align: 'right'},
   {key: 'guest'},
   {key: 'type', default: false},

@@ -72,7 +72,7 @@ const VALUES: Readonly<Record<string, (asked: Asked) => Answer>> = {
     const rows = names.rows(['proxmox', 'backup', 'list'])
     return [
       ...unique(rows.flatMap(({guest}) => (text(guest) === '' ? [] : [`${text(guest)}@latest`]))),
-      ...column(rows, 'volume', 'time'),
+      ...column(rows, 'volume', 'createdAt'),
     ]
   },
   container: guests(({type}) => type === 'lxc'),

@@ -38,10 +38,11 @@ export abstract class GuestCloneCommand extends BaseCommand {
       exclusive: ['storage'],
     }),
     snapshot: textFlag('Clone the guest from this snapshot instead of its current state.', 'SNAPSHOT'),
-    target: textFlag(
-      `Node to create the clone on, or "auto" to choose one. Cloning to another node requires shared storage. Default: the source guest's node.`,
-      'NODE|auto',
-    ),
+    node: Flags.string({
+      aliases: ['target'],
+      description: `Node to create the clone on, or "auto" to choose one. Cloning to another node requires shared storage. Default: the source guest's node.`,
+      helpValue: 'NODE|auto',
+    }),
     storage: textFlag("Storage for the cloned disks. Default: the source guest's storage.", 'STORAGE'),
     ...overcommitFlag,
     ...memoryCeilingFlag,
@@ -58,7 +59,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
 
   async run(): Promise<object> {
     const {args, flags} = await this.parse(this.ctor as typeof GuestCloneCommand)
-    const {description, linked, overcommit, pool, snapshot, storage, target, vmid} = flags
+    const {description, linked, overcommit, pool, snapshot, storage, node: target, vmid} = flags
     const node = target === 'auto' ? undefined : target
     const settings = {node, vmid, creation: defined({pool, storage}), options: defined({description})}
     const expected = {name: args.name, start: false, waitFor: [], settings}
@@ -71,7 +72,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
       if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview, 0)})
     }
 
-    const {format} = flags as {readonly format?: string}
+    const {'disk-format': format} = flags as {readonly 'disk-format'?: string}
     const request = {
       type: this.guestType,
       ...args,

@@ -15,7 +15,7 @@ export const moveFlags = {
 }
 
 type DiskArgs<Other extends string> = Readonly<Record<Other | 'disk' | 'name', string>>
-type MoveFlags = FlagValues<typeof moveFlags> & {readonly format?: string}
+type MoveFlags = FlagValues<typeof moveFlags> & {readonly 'disk-format'?: string}
 
 /** Moves a disk to another storage. */
 export abstract class GuestDiskMoveCommand extends DeviceChangeCommand<DiskArgs<'storage'>, MoveFlags> {
@@ -27,7 +27,7 @@ export abstract class GuestDiskMoveCommand extends DeviceChangeCommand<DiskArgs<
 
   protected async plan(
     {disk, name, storage}: DiskArgs<'storage'>,
-    {'delete-source': deleteSource, format, overcommit}: MoveFlags,
+    {'delete-source': deleteSource, 'disk-format': format, overcommit}: MoveFlags,
   ) {
     const move = {storage, deleteSource, overcommit, ...defined({format})}
     return (await this.use(DiskService)).move(this.guestType, name, disk, move)

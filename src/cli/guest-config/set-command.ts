@@ -1,4 +1,4 @@
-import {Args} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
 import {guestLabel, guestNoun, type Guest, type GuestType} from '../../domain/guest.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {
@@ -22,7 +22,7 @@ import {changedSentence, plannedSentence} from './change-text.js'
 import {namesAndPairs, readPairs} from './pairs.js'
 
 export interface ConfigSetFlags extends GuestActionFlags {
-  readonly delete?: string[] | undefined
+  readonly unset?: string[] | undefined
   readonly revert?: string[] | undefined
   readonly 'allow-duplicate': boolean
 }
@@ -52,10 +52,13 @@ The output lists any changes that take effect only after the guest restarts. If 
 
   static override flags = {
     ...guestActionFlags,
-    delete: textsFlag(
-      'Remove these options from the guest configuration. Removing a disk option detaches the disk as unusedN, and removing unusedN deletes its data.',
-      'KEY[,KEY]',
-    ),
+    unset: Flags.string({
+      aliases: ['delete'],
+      description:
+        'Remove these options from the guest configuration. Removing a disk option detaches the disk as unusedN, and removing unusedN deletes its data.',
+      helpValue: 'KEY[,KEY]',
+      multiple: true,
+    }),
     revert: textsFlag('Discard the pending changes to these guest options.', 'KEY[,KEY]'),
     ...duplicateFlag,
   }
@@ -87,7 +90,7 @@ export async function setConfig(
   const request = await command.unwrap(
     config.check(type, {
       set,
-      delete: keysIn(flags.delete),
+      delete: keysIn(flags.unset),
       revert: keysIn(flags.revert),
       allowDuplicate: flags['allow-duplicate'],
     }),

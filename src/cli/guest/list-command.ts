@@ -1,5 +1,5 @@
-import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
-import {ipsFlag, selectorFlag} from '../flags.js'
+import {guestNoun, guestArgumentFor, onNode, type Guest} from '../../domain/guest.js'
+import {ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
 import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
 import {GuestService} from '../../services/lookup/guests.js'
@@ -7,7 +7,7 @@ import {GuestService} from '../../services/lookup/guests.js'
 import type {GuestWithAddresses} from '../../services/guest/addresses.js'
 import type {Column} from '../output/columns.js'
 
-const listFlags = {...selectorFlag, ...ipsFlag}
+const listFlags = {...selectorFlag, ...nodeFilterFlag, ...ipsFlag}
 
 /** `vm list` and `lxc list`. One request, unless IP addresses are requested. */
 export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typeof listFlags>> {
@@ -29,7 +29,7 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
       .listAmong(this.guestType, flags.selector, {allowsEmptyPattern: true})
       .map(({all, guests}) => {
         this.nameOf = (guest) => guestArgumentFor(guest, all)
-        return guests
+        return onNode(guests, flags.node)
       })
     if (!flags.ips || listed.isErr()) return listed
     this.columns = addressColumns

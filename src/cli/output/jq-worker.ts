@@ -4,13 +4,13 @@ import {trimmedLines} from '../../domain/text/lines.js'
 
 import type {JqAnswer, JqTask} from './jq.js'
 
-const {input, program} = workerData as JqTask
+const {input, isCompact, program} = workerData as JqTask
 
 async function run(text: string): Promise<JqAnswer> {
   // This entry point contains the WebAssembly code, which the default one reads from a separate file.
   const {raw} = await import('jq-wasm/inline')
   // The leading blank keeps a program that starts with a dash from being read as an option.
-  const {exitCode, stderr, stdout} = await raw(input, ` ${text}`, ['-r'])
+  const {exitCode, stderr, stdout} = await raw(input, ` ${text}`, isCompact ? ['-r', '-c'] : ['-r'])
   return exitCode === 0 ? {output: stdout} : {message: messageOf(stderr) || `jq exited with ${exitCode}`}
 }
 

@@ -5,8 +5,9 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 
 export interface JqTask {
-  /** Input as JSON. */
+  /** Input as JSON; if empty, the program is only compiled. */
   readonly input: string
+  readonly isCompact: boolean
   readonly program: string
 }
 
@@ -15,11 +16,25 @@ export type JqAnswer = {readonly message: string} | {readonly output: string}
 /**
  * Runs a jq program on a JSON value, with jq compiled to WebAssembly. The output is that of `jq -r`: strings raw, everything else
  * as JSON.
+ * @param isCompact print each result on one line
  * @returns the output with its line ends; a `usage` failure with jq's own message; `interrupted` if the signal was aborted
  */
-export async function runJq(value: unknown, program: string, signal?: AbortSignal): Promise<Result<string, Failure>> {
-  const task: JqTask = {input: JSON.stringify(value), program: program.trim() === '' ? '.' : program}
-  const worker = startWorker(task)
+export async function runJq(
+  value: unknown,
+  program: string,
+  signal?: AbortSignal,
+  isCompact = false,
+): Promise<Result<string, Failure>> {
+  return runTask({input: JSON.stringify(value), program, isCompact}, signal)
+}
+
+/** Compiles a jq program without running it. Fails like `runJq`. */
+export async function checkJq(program: string, signal?: AbortSignal): Promise<Result<unknown, Failure>> {
+  return runTask({input: '', program, isCompact: false}, signal)
+}
+
+async function runTask(task: JqTask, signal?: AbortSignal): Promise<Result<string, Failure>> {
+  const worker = startWorker({...task, program: task.program.trim() === '' ? '.' : task.program})
   const stop = (): void => void worker.terminate()
   signal?.addEventListener('abort', stop)
   const answer = await new Promise<JqAnswer | undefined>((resolve) => {

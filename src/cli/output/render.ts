@@ -3,6 +3,7 @@ import {fieldAt, selectColumns, sortRows, type Column} from './columns.js'
 import {renderCsv} from './csv.js'
 import {renderFields, renderTable} from './table.js'
 import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
+import {withOutputTimes} from './times.js'
 import {wrapProse} from './wrap.js'
 
 import type {Failure} from '../../domain/failure.js'
@@ -33,11 +34,13 @@ export interface RenderOptions {
  * @returns the text, or a usage failure for an unknown column or field, or an invalid jq program
  */
 export async function render<Row>(
-  value: object,
+  original: object,
   view: View<Row>,
   options: RenderOptions,
 ): Promise<Result<string, Failure>> {
-  const rows = (view.rows ?? (Array.isArray(value) ? value : [value])) as readonly Row[]
+  const value = withOutputTimes(original) as object
+  const viewRows = view.rows === original ? value : withOutputTimes(view.rows)
+  const rows = (viewRows ?? (Array.isArray(value) ? value : [value])) as readonly Row[]
   const columns = view.columns ?? columnsOf(rows)
   // Checked for every format, so that a wrong name is also reported when the output is JSON.
   const selected = selectColumns(columns, options.columns, options.wide)
@@ -60,7 +63,7 @@ export async function render<Row>(
   if (options.jq !== undefined) {
     const {runJq} = await import('./jq.js')
     // Like `jq -r`, print raw strings to scripts. On a terminal, control characters are replaced.
-    const filtered = await runJq(result, options.jq, options.signal)
+    const filtered = await runJq(result, options.jq, options.signal, options.terminalWidth === undefined)
     return options.terminalWidth === undefined ? filtered : filtered.map((text) => printableLines(text))
   }
 

@@ -2,7 +2,8 @@ import {Args} from '@oclif/core'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {DeletedSnapshots, SnapshotDeletion} from '../../services/snapshot/delete.js'
 import {confirm} from '../change.js'
-import {GuestActionCommand, type GuestActionFlags, type GuestPlan} from '../guest/action-command.js'
+import {type GuestActionFlags, type GuestPlan} from '../guest/action-command.js'
+import {SnapshotActionCommand} from './action-command.js'
 
 export const guestsAndSnapshot = {
   name: Args.string({description: 'Guest name or VMID, followed by the snapshot name.', required: false}),
@@ -12,7 +13,7 @@ export const guestsAndSnapshot = {
 export abstract class SnapshotRemovalCommand<
   Flags extends GuestActionFlags,
   Preview extends SnapshotDeletion,
-> extends GuestActionCommand<Flags, DeletedSnapshots, Preview> {
+> extends SnapshotActionCommand<Flags, DeletedSnapshots, Preview> {
   static override args = guestsAndSnapshot
 
   protected readonly past = 'cleared'

@@ -78,7 +78,8 @@ export const fileFlags = {
 }
 
 export const formatFlag = {
-  format: Flags.string({
+  'disk-format': Flags.string({
+    aliases: ['format'],
     description: 'Default format for new disks. Unless you specify a format, homelab always creates qcow2 disks.',
     options: ['raw', 'qcow2', 'vmdk'],
   }),
@@ -127,7 +128,7 @@ export function valuesFrom(type: StorageTypeName, flags: StorageFlagValues): Res
   const {changeable = [], fixed = [], required = []} = storageTypeOf(type) ?? {}
   const values: Record<string, boolean | number | string> = {}
   for (const option of [...required, ...fixed, ...changeable]) {
-    const value = flags[option.replaceAll('_', '-')]
+    const value = flags[option === 'format' ? 'disk-format' : option.replaceAll('_', '-')]
     if (typeof value === 'string' || typeof value === 'number') values[option] = value
     // A flag without a --no- form is false if it is absent.
     else if (value === true || (value === false && OPEN.has(option))) values[option] = value

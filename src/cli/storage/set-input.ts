@@ -18,7 +18,12 @@ export const setFlags = {
   'all-nodes': Flags.boolean({description: 'Make the storage available on all nodes.', exclusive: ['nodes']}),
   shared: Flags.boolean({...sharedFlag, allowNo: true}),
   ...bwlimitFlag,
-  delete: Flags.string({description: 'Reset this storage option to its default.', helpValue: 'KEY', multiple: true}),
+  unset: Flags.string({
+    aliases: ['delete'],
+    description: 'Reset this storage option to its default.',
+    helpValue: 'KEY',
+    multiple: true,
+  }),
   ...passwordFlags,
   ...keyringFlag,
 }
@@ -53,10 +58,10 @@ export function settingsFrom(
     ...Object.fromEntries(Object.entries(pairs).map(([key, value]) => [key, wireValue(key, value)])),
     ...defined({content, nodes, shared, bwlimit}),
   }
-  const remove = [...(flags.delete ?? []).flatMap((keys) => keys.split(',')), ...(flags['all-nodes'] ? ['nodes'] : [])]
+  const remove = [...(flags.unset ?? []).flatMap((keys) => keys.split(',')), ...(flags['all-nodes'] ? ['nodes'] : [])]
   const secrets = flags['password-stdin'] || flags['password-file'] !== undefined || flags['keyring-file'] !== undefined
   if (Object.keys(values).length === 0 && remove.length === 0 && !secrets)
-    return fail('usage', 'nothing to change', {hint: 'Add --content, --nodes, key=value or --delete KEY'})
+    return fail('usage', 'nothing to change', {hint: 'Add --content, --nodes, key=value or --unset KEY'})
   return ok({values, remove: [...new Set(remove)]})
 }
 

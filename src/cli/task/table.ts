@@ -11,6 +11,7 @@ export const taskColumns: readonly Column<TaskSummary>[] = [
   {key: 'state'},
   {key: 'durationSeconds', header: 'TOOK', format: asUptime, align: 'right'},
   {key: 'endedAt', header: 'ENDED', format: asTime, default: false},
+  {key: 'outcome', default: false},
   {key: 'exitStatus', default: false},
   {key: 'upid', header: 'UPID', isId: true},
 ]

@@ -55,7 +55,7 @@ export function readConfigValue(type: GuestType, key: string, raw: unknown): Con
 export function wireValue(type: GuestType, key: string, text: string): Result<string, Failure> {
   if (text === '' || text === '\n') {
     return fail('usage', `${key} has an empty value`, {
-      hint: `To remove the key: --delete ${key}`,
+      hint: `To remove the key: --unset ${key}`,
       details: {field: key},
     })
   }

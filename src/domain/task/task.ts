@@ -23,6 +23,8 @@ export interface TaskSummary {
   readonly id?: string
   readonly user: string
   readonly state: TaskState
+  /** Absent while the task runs. */
+  readonly outcome?: TaskOutcome
   readonly exitStatus?: string
   readonly startedAt: string
   readonly endedAt?: string

@@ -40,7 +40,7 @@ export function checkRebuildable(old: Config): Result<void, Failure> {
 
   if (old['cipassword'] !== undefined) {
     return fail('refused', 'it has a cloud-init password, which cannot be read', {
-      hint: 'Remove it, and set passwords in the clones: homelab proxmox vm config set NAME --delete cipassword',
+      hint: 'Remove it, and set passwords in the clones: homelab proxmox vm config set NAME --unset cipassword',
       details: {reason: 'has-password'},
     })
   }

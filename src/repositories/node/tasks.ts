@@ -126,6 +126,7 @@ function summaryFrom(row: Fields): TaskSummary {
     id: asText(row.id),
     user: asText(row.user) ?? '',
     state: running ? ('running' as const) : outcomeOf(status ?? 'unexpected status'),
+    outcome: running ? undefined : outcomeOf(status ?? 'unexpected status'),
     exitStatus: running ? undefined : (status ?? 'unexpected status'),
     startedAt: new Date(started * 1000).toISOString(),
     endedAt: running ? undefined : new Date(ended * 1000).toISOString(),

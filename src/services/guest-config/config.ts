@@ -157,7 +157,7 @@ export class ConfigService extends Service {
     }
 
     if (removals.length + Object.keys(set).length + Object.keys(request.secrets ?? {}).length === 0)
-      return failAsync('usage', 'nothing to change', {hint: 'Give key=value, --delete KEY or --revert KEY'})
+      return failAsync('usage', 'nothing to change', {hint: 'Give key=value, --unset KEY or --revert KEY'})
     const keys = [...Object.keys(set), ...removals]
     const parameter = keys.find(isRequestParameter)
     if (parameter !== undefined) return errAsync(unknownKey(type, parameter))

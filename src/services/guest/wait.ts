@@ -1,4 +1,5 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import type {CurrentGuestStatus} from '../../domain/guest/now.js'
@@ -43,12 +44,15 @@ export interface ConditionReport {
 
 /** Result of starting a guest, and of the conditions that the command waited for. */
 export interface StartedGuest extends GuestChange {
+  readonly address?: string
   readonly conditions?: readonly ConditionReport[]
 }
 
 /** Result of waiting for one guest. */
 export interface WaitReport extends GuestOnNode {
   readonly status: string
+  /** The address that met the condition `ip4`, or else `ip6`. */
+  readonly address?: string
   readonly waitedSeconds: number
   readonly conditions: readonly ConditionReport[]
 }
@@ -114,7 +118,13 @@ export class WaitService extends Service {
           conditions.length === 0
             ? okAsync(change)
             : this.wait({...guest, node: change.node}, request, options)
-                .map(({conditions: met, node, status}) => ({...change, node, status, conditions: met}))
+                .map(({address, conditions: met, node, status}) => ({
+                  ...change,
+                  node,
+                  status,
+                  ...defined({address}),
+                  conditions: met,
+                }))
                 .mapErr((failed) => ({...failed, message: `started, but ${failed.message}`})),
         ),
     }
@@ -215,6 +225,7 @@ export class WaitService extends Service {
     return {
       ...guestOnNode(wait.guest),
       status: wait.status,
+      ...defined({address: metAddress(wait, 'ip4') ?? metAddress(wait, 'ip6')}),
       waitedSeconds: this.waited(wait),
       conditions: reports(wait),
     }
@@ -267,6 +278,10 @@ const RESTART_MARGIN_MS = 5000
 
 function isStopped({waitOptions}: Wait): boolean {
   return waitOptions.signal?.aborted === true
+}
+
+function metAddress({request, verdicts}: Wait, family: 'ip4' | 'ip6'): string | undefined {
+  return verdicts.find(({state}, index) => state === 'met' && request.conditions[index]?.kind === family)?.seen
 }
 
 function reports({request, verdicts}: Wait): ConditionReport[] {

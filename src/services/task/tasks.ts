@@ -119,6 +119,7 @@ export class TaskService extends Service {
         ...(upid.id !== '' && {id: upid.id}),
         user: upid.user,
         state: running ? ('running' as const) : outcomeOf(exitStatus ?? ''),
+        ...(!running && {outcome: outcomeOf(exitStatus ?? '')}),
         ...(exitStatus !== undefined && {exitStatus}),
         startedAt: upid.startTime.toISOString(),
       })),

@@ -285,7 +285,7 @@ describe('autopilot', () => {
       const named = await run('backup', 'restore', 'etc', '--backup', other, '--in-place', '--yes')
       expect([named.exitCode, fs.readFileSync(at('etc/name'), 'utf8')]).to.deep.equal([0, 'attic'])
       expect(named.stderr).to.contain('another computer (attic)')
-      expect((await run('status', 'etc')).result.backupTime).to.equal((await run('backup', 'list')).result[1].time)
+      expect((await run('status', 'etc')).result.backupTime).to.equal((await run('backup', 'list')).result[1].createdAt)
     })
 
     it('a backup does not write to the mount point of an unmounted disk', async () => {

@@ -10,7 +10,7 @@ export function survivorColumns(rows: readonly Survivor[]): Column<Survivor>[] {
     {key: 'isThere', header: 'ORIGINAL', format: (isThere) => (isThere === true ? 'survives' : 'lost')},
     {key: 'place', header: 'BACKUP IN'},
     {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},
-    {key: 'time', format: asTime, default: false},
+    {key: 'createdAt', header: 'TIME', format: asTime, default: false},
     {key: 'problem', isText: true, isFootnote: true, default: rows.some(({problem}) => problem !== undefined)},
   ]
 }

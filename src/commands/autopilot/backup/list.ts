@@ -70,7 +70,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
     return this.present(rows, {
       columns: [
         {key: 'service', whole: true},
-        {key: 'time', format: asTime},
+        {key: 'createdAt', header: 'TIME', format: asTime},
         {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
         {key: 'state'},
         {key: 'place', header: 'COPY IN', whole: true, default: rows.some(({place}) => place !== undefined)},

@@ -19,7 +19,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> web --storage nas',
-    '<%= config.bin %> <%= command.id %> --older-than 90d --columns volume,time,sizeBytes',
+    '<%= config.bin %> <%= command.id %> --older-than 90d --columns volume,createdAt,sizeBytes',
     {description: 'Print only the volume IDs', command: '<%= config.bin %> <%= command.id %> 101 -o name'},
   ]
 

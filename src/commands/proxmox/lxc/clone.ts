@@ -10,6 +10,6 @@ export default class LxcClone extends GuestCloneCommand {
     '<%= config.bin %> <%= command.id %> playground playground-2',
     '<%= config.bin %> <%= command.id %> dns dns-test --snapshot before-upgrade',
     '<%= config.bin %> <%= command.id %> debian-base web-1 --linked',
-    '<%= config.bin %> <%= command.id %> proxy proxy-2 --target pve1 --storage nas',
+    '<%= config.bin %> <%= command.id %> proxy proxy-2 --node pve1 --storage nas',
   ]
 }

@@ -1,10 +1,6 @@
 import {Flags} from '@oclif/core'
-import {
-  GuestActionCommand,
-  guestActionFlags,
-  type GuestActionFlags,
-  isSelection,
-} from '../../../cli/guest/action-command.js'
+import {guestActionFlags, type GuestActionFlags, isSelection} from '../../../cli/guest/action-command.js'
+import {SnapshotActionCommand} from '../../../cli/snapshot/action-command.js'
 import {keepExistingFlag, nativeFlag, textFlag} from '../../../cli/flags.js'
 import {guestsAndSnapshot} from '../../../cli/snapshot/removal-command.js'
 import {localClock} from '../../../cli/snapshot/local-clock.js'
@@ -21,7 +17,7 @@ interface CreateFlags extends GuestActionFlags {
   readonly automatic?: boolean
 }
 
-export default class SnapshotCreate extends GuestActionCommand<CreateFlags, CreatedSnapshot, SnapshotPreview> {
+export default class SnapshotCreate extends SnapshotActionCommand<CreateFlags, CreatedSnapshot, SnapshotPreview> {
   static override summary = 'Take snapshots of VMs and containers.'
   static override description = `Pass one or more guests, followed by the snapshot name. You can also set the snapshot name with --name. If you pass a single guest and no snapshot name, the snapshot is named ${DEFAULT_NAME_PATTERN}.
 
@@ -56,7 +52,7 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
   }
 
   /** The type whose fields the help names. */
-  declare readonly resultType: CreatedSnapshot
+  declare readonly resultType: Omit<CreatedSnapshot, 'snapshot'> & {readonly guest?: string}
 
   protected readonly verb = 'take a snapshot of'
   protected readonly past = 'snapshotted'

@@ -1,12 +1,13 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {listFlags, selectorFlags} from '../../../cli/flags.js'
+import {listFlags, nodeFilterFlag, selectorFlags} from '../../../cli/flags.js'
 import {globalFlags} from '../../../cli/global-flags.js'
 import {snapshotColumns, snapshotRows, snapshotTree, type SnapshotRow} from '../../../cli/snapshot/table.js'
 import {exitCodeOfResults} from '../../../cli/output/results.js'
 import {isAsciiOnly} from '../../../cli/output/sparkline.js'
 import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import {onNode} from '../../../domain/guest.js'
 import type {Failure} from '../../../domain/failure.js'
 
 export default class SnapshotList extends BaseCommand<SnapshotRow[]> {
@@ -23,14 +24,14 @@ Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field 
   static override strict = false
   static override baseFlags = {...globalFlags, ...listFlags}
   static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
-  static override flags = selectorFlags
+  static override flags = {...selectorFlags, ...nodeFilterFlag}
 
   override async run(): Promise<SnapshotRow[]> {
     const {argv, flags} = await this.parse(SnapshotList)
     const guests = await this.use(GuestService)
     const names = argv as string[]
     const everywhere = names.length === 0 && flags.selector === undefined
-    const chosen = await this.unwrap(
+    const selected = await this.unwrap(
       guests.select(undefined, {
         names,
         selectors: flags.selector ?? [],
@@ -38,6 +39,7 @@ Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field 
         allowEmpty: true,
       }),
     )
+    const chosen = onNode(selected, flags.node)
     const read = await (await this.use(SnapshotService)).ofMany(chosen, this.signal)
     const failures = read.flatMap((result): Failure[] => (result.ok ? [] : [result.error]))
     const [failed] = failures

@@ -2,12 +2,12 @@ import {Flags} from '@oclif/core'
 import {nativeFlag} from '../../../cli/flags.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {
-  GuestActionCommand,
   guestActionFlags,
   isSelection,
   type GuestActionFlags,
   type GuestPlan,
 } from '../../../cli/guest/action-command.js'
+import {SnapshotActionCommand} from '../../../cli/snapshot/action-command.js'
 import {asTime} from '../../../cli/output/human.js'
 import {guestsAndSnapshot} from '../../../cli/snapshot/removal-command.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -18,7 +18,7 @@ interface RollbackFlags extends GuestActionFlags {
   readonly start?: boolean
 }
 
-export default class SnapshotRollback extends GuestActionCommand<RollbackFlags, RolledBack, RollbackPreview> {
+export default class SnapshotRollback extends SnapshotActionCommand<RollbackFlags, RolledBack, RollbackPreview> {
   static override summary = 'Roll back a guest to a snapshot.'
   static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm the rollback, type the guest's name or pass --yes. Use -l or --all to roll back several guests to snapshots with the same name.
 

@@ -17,7 +17,7 @@ If someone else changes the storage at the same time, nothing is applied and the
   static override examples = [
     '<%= config.bin %> <%= command.id %> nas --content images,iso,backup --nodes pve1,pve2',
     '<%= config.bin %> <%= command.id %> nas --all-nodes prune-backups=keep-last=3,keep-weekly=4',
-    '<%= config.bin %> <%= command.id %> files --delete preallocation --dry-run',
+    '<%= config.bin %> <%= command.id %> files --unset preallocation --dry-run',
     'pass show pbs | <%= config.bin %> <%= command.id %> vault --password-stdin',
   ]
 

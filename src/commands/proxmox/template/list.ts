@@ -1,25 +1,27 @@
-import {selectorFlag} from '../../../cli/flags.js'
+import {nodeFilterFlag, selectorFlag} from '../../../cli/flags.js'
 import {guestColumns} from '../../../cli/guest/list-command.js'
-import {ListCommand} from '../../../cli/list-command.js'
+import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {ClusterService} from '../../../services/cluster/status.js'
-import type {Guest} from '../../../domain/guest.js'
+import {onNode, type Guest} from '../../../domain/guest.js'
 
+const listFlags = {...selectorFlag, ...nodeFilterFlag}
 const SHOWN = new Set(['vmid', 'name', 'type', 'node', 'memoryBytes', 'diskBytes', 'tags'])
 
-export default class TemplateList extends ListCommand<Guest, {readonly selector?: string[]}> {
+export default class TemplateList extends ListCommand<Guest, FlagValues<typeof listFlags>> {
   static override summary = 'List VM and container templates.'
   static override description =
     'The list shows VMs and containers that were converted to templates. Use "template files" to list container template files, and "template available" to list the templates that you can download.'
   static override hiddenAliases = ['proxmox:template:ls']
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> -o name']
 
-  static override flags = selectorFlag
+  static override flags = listFlags
 
   protected readonly columns = guestColumns.map((column) => ({...column, default: SHOWN.has(column.key)}))
   protected override readonly ofCluster = true
   protected readonly noun = 'templates'
 
-  protected fetch(flags: {readonly selector?: string[]}) {
-    return this.use(ClusterService).then((cluster) => cluster.listTemplates(flags.selector))
+  protected async fetch(flags: FlagValues<typeof listFlags>) {
+    const cluster = await this.use(ClusterService)
+    return cluster.listTemplates(flags.selector).map((templates) => onNode(templates, flags.node))
   }
 }

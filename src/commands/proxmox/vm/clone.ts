@@ -11,7 +11,7 @@ To clone a template and change its settings in one step, use "vm create".`
     '<%= config.bin %> <%= command.id %> web web-test',
     '<%= config.bin %> <%= command.id %> web web-before --snapshot before-upgrade',
     '<%= config.bin %> <%= command.id %> ubuntu-22.04 runner-1 --linked',
-    '<%= config.bin %> <%= command.id %> git git-copy --target pve1 --storage nas --pool lab',
+    '<%= config.bin %> <%= command.id %> git git-copy --node pve1 --storage nas --pool lab',
     {
       description: 'Print the equivalent qm command without running it',
       command: '<%= config.bin %> <%= command.id %> web copy --print-native',
@@ -20,7 +20,8 @@ To clone a template and change its settings in one step, use "vm create".`
 
   static override flags = {
     ...GuestCloneCommand.flags,
-    format: Flags.option({
+    'disk-format': Flags.option({
+      aliases: ['format'],
       description: 'Disk format on file-based storage. Default: qcow2 if you set --storage.',
       exclusive: ['linked'],
       options: ['raw', 'qcow2', 'vmdk'] as const,

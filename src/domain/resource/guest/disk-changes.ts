@@ -116,7 +116,8 @@ function refuseForNew(
       present?.source === 'volume' &&
       (present.storage !== wanted.storage || present.format !== wanted.format)
     ) {
-      const format = guest.type === 'qemu' && wanted.format !== undefined ? ` --format ${shellWord(wanted.format)}` : ''
+      const format =
+        guest.type === 'qemu' && wanted.format !== undefined ? ` --disk-format ${shellWord(wanted.format)}` : ''
       const hint = `To move it back: homelab proxmox ${topicOf(guest.type)} disk move ${guest.vmid} ${key} ${shellWord(wanted.storage ?? '')}${format}`
       return failure('refused', `is ${present.volume} now, and its old volume lacks the data written since`, {hint})
     }

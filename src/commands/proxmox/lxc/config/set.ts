@@ -5,7 +5,7 @@ export default class LxcConfigSet extends GuestConfigSetCommand {
   static override hiddenAliases = ['proxmox:ct:config:set']
   static override examples = [
     '<%= config.bin %> <%= command.id %> dns cores=2 memory=1024',
-    '<%= config.bin %> <%= command.id %> dns nameserver=192.0.2.53 --delete searchdomain',
+    '<%= config.bin %> <%= command.id %> dns nameserver=192.0.2.53 --unset searchdomain',
     '<%= config.bin %> <%= command.id %> dns description=@notes.md',
     '<%= config.bin %> <%= command.id %> -l tag=prod onboot=yes',
   ]

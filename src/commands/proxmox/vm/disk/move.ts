@@ -7,11 +7,12 @@ export default class VmDiskMove extends GuestDiskMoveCommand {
     'You can move a disk while the VM is running. After a disk is moved, the original volume is kept as an unused disk unless you pass --delete-source.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web scsi0 nas',
-    '<%= config.bin %> <%= command.id %> web scsi0 nas --delete-source --format qcow2',
+    '<%= config.bin %> <%= command.id %> web scsi0 nas --delete-source --disk-format qcow2',
   ]
   static override flags = {
     ...moveFlags,
-    format: Flags.option({
+    'disk-format': Flags.option({
+      aliases: ['format'],
       description: 'Disk format on file-based storage. Default: qcow2.',
       options: ['raw', 'qcow2', 'vmdk'] as const,
     })(),

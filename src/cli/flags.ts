@@ -92,8 +92,7 @@ const commaList = Flags.custom<string[]>({
 /** Flags of commands that print a list. */
 export const listFlags = {
   columns: commaList({
-    description:
-      'Comma-separated columns to show. Name each column by its heading or JSON field, which you can abbreviate.',
+    description: 'Comma-separated columns to show. Takes headings or JSON fields, also abbreviated.',
     helpGroup: 'Table',
     helpValue: 'a,b',
   }),
@@ -163,7 +162,7 @@ export const keepExistingFlag = {
 export const ifNotExistsFlag = {
   'if-not-exists': Flags.boolean({
     description:
-      'Succeed if a guest with this name already exists. With --if-not-exists, homelab finishes a partly created guest, and --start also starts an existing guest.',
+      'Succeed if a guest with this name already exists. Finishes a partly created one, and still applies --start.',
     exclusive: ['allow-duplicate', 'print-native'],
   }),
 }
@@ -178,7 +177,7 @@ const selector = (helpGroup?: string) =>
   Flags.string({
     char: 'l',
     description:
-      'Select guests by name, vmid, type, tag, pool, node, status or template. Write each selector condition as key=value, key!=value or key~regex. In a value, * matches any text. Separate selector conditions with commas to require all of them, or repeat the flag to require any.',
+      'Select guests by name, vmid, type, tag, pool, node, status or template. Use key=value (* matches any text), key!=value or key~regex. A comma means "and", a repeated flag "or".',
     ...(helpGroup !== undefined && {helpGroup}),
     helpValue: 'key=value',
     multiple: true,
@@ -203,7 +202,7 @@ export const selectorFlags = {
 /** Flag of commands that show guests. */
 export const ipsFlag = {
   ips: Flags.boolean({
-    description: 'Also show IP addresses. Showing IP addresses takes one extra API request per running guest.',
+    description: 'Also show IP addresses (slower).',
   }),
 }
 

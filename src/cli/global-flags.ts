@@ -21,7 +21,7 @@ export const globalFlags = {
     helpValue: 'FORMAT',
   }),
   jq: textFlag(
-    'Filter JSON output with a jq expression. Strings in the jq result are printed without quotes. An error goes only to stderr.',
+    'Filter JSON output with a jq expression. Strings are printed without quotes. An error goes only to stderr.',
     'EXPR',
     GLOBAL_GROUP,
   ),
@@ -38,7 +38,7 @@ export const globalFlags = {
     helpGroup: GLOBAL_GROUP,
   }),
   debug: Flags.boolean({
-    description: 'Log API requests and the source of errors. Secrets are redacted in the debug log.',
+    description: 'Log API requests and the source of errors. Secrets are redacted.',
     env: 'HOMELAB_DEBUG',
     helpGroup: GLOBAL_GROUP,
   }),

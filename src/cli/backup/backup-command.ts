@@ -14,10 +14,7 @@ export const backupArg = Args.string({
 })
 
 export const backupNodeFlag = {
-  node: textFlag(
-    'Node that stores the backup. --node is needed only if several nodes have a backup with the same volume ID.',
-    'NODE',
-  ),
+  node: textFlag('Node that stores the backup, if several have the same volume ID.', 'NODE'),
 }
 
 const asTick = (value: unknown): string => (value === true ? 'yes' : value === false ? 'no' : '')

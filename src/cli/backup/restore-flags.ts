@@ -11,18 +11,15 @@ import type {FlagValues} from '../list-command.js'
 import {memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
 
 export const restoreFlags = {
-  as: textFlag(
-    'Restore the backup as a new guest with this name. The new guest gets a free VMID unless you set --vmid.',
-    'NAME',
-  ),
+  as: textFlag('Restore as a new guest with this name.', 'NAME'),
   vmid: countFlag({
-    description: 'VMID for the restored guest. The VMID must not be in use.',
+    description: 'Unused VMID for the restored guest.',
     exclusive: ['in-place'],
     min: 100,
   }),
   ...duplicateFlag,
   'in-place': Flags.boolean({
-    description: 'Overwrite the original guest with the backup. To confirm overwriting a guest, you type its name.',
+    description: 'Overwrite the original guest, after you type its name to confirm.',
   }),
   stop: Flags.boolean({
     description: 'With --in-place, stop the guest first if it is running.',
@@ -35,31 +32,25 @@ export const restoreFlags = {
   }),
   node: textFlag('Node to restore to. Default: chosen automatically.', 'NODE'),
   ...memoryCeilingFlag,
-  'backup-node': textFlag(
-    'Node that stores the backup. --node is needed only if several nodes have a backup with the same volume ID.',
-    'NODE',
-  ),
+  'backup-node': textFlag('Node that stores the backup, if several have the same volume ID.', 'NODE'),
   storage: textsFlag(
-    'Storage for the restored disks. To restore the disks from storage OLD to storage NEW, pass OLD:NEW; repeatable.',
+    'Storage for the restored disks, or OLD:NEW to map one storage to another; repeatable.',
     'STORAGE',
   ),
   start: Flags.boolean({
     allowNo: true,
-    description:
-      'Start the guest after the restore. By default, an in-place restore starts the guest again if it was running before.',
+    description: 'Start the guest after the restore. Default: only if it replaces a running guest.',
   }),
   live: Flags.boolean({
-    description:
-      'Start the VM while the restore is still running. A live restore requires a backup on Proxmox Backup Server.',
+    description: 'Start the VM while the restore is still running. Requires Proxmox Backup Server.',
   }),
   bandwidth: bandwidthFlag({
-    description: 'Limit the bandwidth per second, e.g. 50MiB. A bandwidth limit without a unit means KiB per second.',
+    description: 'Limit the bandwidth per second, e.g. 50MiB. The default unit is KiB.',
   }),
   pool: textFlag('Add the restored guest to this resource pool.', 'POOL'),
   'keep-network': Flags.boolean({
     allowNo: true,
-    description:
-      'Keep the network interfaces of the restored guest connected. By default, restoring as a new guest disconnects the network interfaces.',
+    description: 'Keep the network connected when restoring as a new guest.',
     helpGroup: 'Overrides',
   }),
   'keep-mounts': Flags.boolean({
@@ -78,12 +69,11 @@ export const restoreFlags = {
   tag: textsFlag('Give the restored guest this tag instead of the tags in the backup; repeatable.', 'TAG', 'Overrides'),
   'on-boot': Flags.boolean({
     allowNo: true,
-    description:
-      'Start the guest when its node boots. By default, a backup restored as a new guest does not start at boot.',
+    description: 'Start the guest when its node boots. Default: off for a new guest.',
     helpGroup: 'Overrides',
   }),
   set: textsFlag(
-    'Override a configuration option of the restored guest, e.g. description=test. --set cannot override disk options; repeatable.',
+    'Override a configuration option of the restored guest, e.g. description=test. Not for disks; repeatable.',
     'KEY=VALUE',
     'Overrides',
   ),

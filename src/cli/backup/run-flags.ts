@@ -19,24 +19,22 @@ export const backupRequestFlags = {
     options: ['snapshot', 'suspend', 'stop'],
   }),
   compress: Flags.string({
-    description: 'Compression algorithm for backups. Proxmox Backup Server ignores the compression setting.',
+    description: 'Compression algorithm for backups. Ignored by Proxmox Backup Server.',
     default: 'zstd',
     options: ['zstd', 'gzip', 'lzo', 'none'],
   }),
   notes: Flags.string({
-    description:
-      'Notes to save with each backup. Backup notes can contain the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
+    description: 'Notes to save with each backup. Can contain {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
     default: '{{guestname}}',
     helpValue: 'TEMPLATE',
   }),
   protected: Flags.boolean({description: 'Protect the backup from pruning and deletion.'}),
   fleecing: textFlag(
-    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Backup fleecing requires Proxmox VE 8.2 or later.',
+    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Requires Proxmox VE 8.2 or later.',
     'STORAGE',
   ),
   bandwidth: bandwidthFlag({
-    description:
-      'Limit the bandwidth per second, e.g. 50MiB. A bandwidth limit without a unit means KiB per second. Limiting the backup bandwidth requires the Sys.Modify privilege on /.',
+    description: 'Limit the bandwidth per second, e.g. 50MiB. The default unit is KiB. Requires Sys.Modify on /.',
   }),
   prune: Flags.boolean({
     allowNo: true,

@@ -9,21 +9,15 @@ import {flagsOf, inGroup, list, text, typedOptions, yesNo} from './options.js'
 export const cloudInitOptions = inGroup('CLOUD-INIT', {
   user: text('Name of the cloud-init user account that gets the SSH keys and the password.', 'NAME', {api: 'ciuser'}),
   ip: list(
-    'IPv4 address in CIDR notation, or dhcp. An IP address can include its network interface and gateway, e.g. net1=192.0.2.5/24,gw=192.0.2.1',
+    'IPv4 address in CIDR notation, or dhcp. Can include the interface and gateway, e.g. net1=192.0.2.5/24,gw=192.0.2.1',
     'ADDRESS',
     {
       api: String.raw`ipconfig\d+`,
     },
   ),
-  gateway: text(
-    'IPv4 gateway. If you pass --ip more than once, set each gateway by adding ,gw=ADDRESS to the IP address.',
-    'ADDRESS',
-  ),
-  ip6: list('IPv6 address in CIDR notation, dhcp or auto (SLAAC). --ip6 uses the same syntax as --ip', 'ADDRESS'),
-  gateway6: text(
-    'IPv6 gateway. If you pass --ip6 more than once, set each gateway by adding ,gw6=ADDRESS to the IPv6 address.',
-    'ADDRESS',
-  ),
+  gateway: text('IPv4 gateway. With several --ip, add ,gw=ADDRESS to each instead.', 'ADDRESS'),
+  ip6: list('IPv6 address in CIDR notation, dhcp or auto (SLAAC). Same syntax as --ip', 'ADDRESS'),
+  gateway6: text('IPv6 gateway. With several --ip6, add ,gw6=ADDRESS to each instead.', 'ADDRESS'),
   dns: list('IP addresses of the DNS servers', 'ADDRESS[,ADDRESS]', {api: 'nameserver'}),
   search: text('DNS search domain.', 'DOMAIN', {key: 'searchDomain', api: 'searchdomain'}),
   cicustom: list('Use a custom cloud-init file, e.g. user=local:snippets/web.yml', 'KIND=VOLUME', {key: 'custom'}),

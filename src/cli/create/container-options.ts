@@ -13,21 +13,17 @@ export const containerOptions = {
   ...bootOptions(asIs),
   ...inGroup('SOURCE', {
     oci: text(
-      'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. OCI images require Proxmox VE 9.1 or later.',
+      'Create the container from an OCI image, e.g. docker.io/library/nginx:1.27. Requires Proxmox VE 9.1 or later.',
       'REFERENCE',
     ),
-    download: yesNo('Download the template if it is not on any storage yet. Downloading is on by default.'),
+    download: yesNo('Download the template if it is not on any storage yet. Default: on.'),
     'template-storage': text('Storage to download the template or OCI image to.', 'STORAGE'),
   }),
   cores: count('Number of CPU cores. Default: all cores of the node.', {max: 8192}),
   memory: memory('Amount of memory, e.g. 2GiB. Default: 512MiB.'),
-  swap: option(
-    memoryFlag({description: 'Amount of swap, e.g. 512MiB. Use 0 to disable swap.'}),
-    specField.memoryOrNone,
-    {
-      send: (bytes: number) => wholeMib(bytes, 'swap'),
-    },
-  ),
+  swap: option(memoryFlag({description: 'Amount of swap, e.g. 512MiB, or 0 for none.'}), specField.memoryOrNone, {
+    send: (bytes: number) => wholeMib(bytes, 'swap'),
+  }),
   'disk-size': disk('Size of the root disk, e.g. 16GiB. Default: 8GiB.', {exclusive: ['rootfs']}),
   rootfs: text('Storage, size and options of the root disk, e.g. local-lvm:16GiB,mountoptions=noatime.', 'DISK'),
   mount: list('Add a mount point, e.g. local-lvm:32GiB,mp=/data,backup', 'DISK', {
@@ -35,9 +31,7 @@ export const containerOptions = {
     api: String.raw`mp\d+`,
   }),
   privileged: only('Create a privileged container, whose root user is also root on the node.'),
-  nesting: yesNo(
-    'Enable the container feature "nesting", which systemd needs. Nesting is on by default for unprivileged containers.',
-  ),
+  nesting: yesNo('Enable nesting, which systemd needs. Default: on for unprivileged containers.'),
   feature: list('Enable a container feature, e.g. keyctl or mount=nfs (root@pam only)', 'FEATURE', {
     key: 'features',
     api: 'features',
@@ -45,7 +39,7 @@ export const containerOptions = {
   timezone: text("Time zone, e.g. Europe/Berlin, or host to use the node's time zone.", 'ZONE', {send: timeZoneValue}),
   ...inGroup('NETWORK', {
     net: list(
-      'Define a network interface in one value, e.g. name=eth0,bridge=vmbr1,ip=dhcp. The first one is net0, also in a clone. Use "none" to create the guest without a network interface',
+      'Define a network interface in one value, e.g. name=eth0,bridge=vmbr1,ip=dhcp. The first one is net0, also in a clone. Use "none" for no network',
       'NET',
       {
         key: 'nets',

@@ -39,8 +39,7 @@ export const guestOptions = {
 export const creationFlags = {
   file: Flags.string({
     char: 'f',
-    description:
-      'Read guest definitions from a YAML or JSON file, or - for stdin. Flags override the values in the guest file.',
+    description: 'Read guest definitions from a YAML or JSON file, or - for stdin. Flags take precedence.',
     helpGroup: 'SOURCE',
     helpValue: 'FILE',
   }),
@@ -51,8 +50,7 @@ export const creationFlags = {
   ...overcommitFlag,
   ...memoryCeilingFlag,
   'allow-duplicate': Flags.boolean({
-    description:
-      'Allow a name or static IP address that another guest already uses. --allow-duplicate also allows guest names that contain only digits.',
+    description: 'Allow a name or static IP address that another guest already uses, or a name of only digits.',
   }),
   ...ifNotExistsFlag,
   ...waitFlags,

@@ -41,20 +41,20 @@ export const vmOptions = {
     firmware: option(
       Flags.string({
         aliases: ['bios'],
-        description: 'Firmware type. Choosing uefi firmware also adds an EFI disk to the VM.',
+        description: 'Firmware type; uefi also adds an EFI disk.',
         options: ['bios', 'uefi'] as const,
       }),
       z.optional(z.enum(['bios', 'uefi'])),
       {api: 'bios'},
     ),
-    'secure-boot': yesNo('Enroll the Secure Boot keys. The Secure Boot keys are enrolled by default only for Windows.'),
-    tpm: only('Add a TPM 2.0 device. Windows 11 VMs get a TPM by default.'),
+    'secure-boot': yesNo('Enroll the Secure Boot keys. Default: on for Windows.'),
+    tpm: only('Add a TPM 2.0 device. Default: on for Windows 11.'),
     cpu: text('CPU type, e.g. host. Default: x86-64-v2-AES.', 'TYPE', {send: asIs}),
     cores: count('Number of CPU cores. Default: 2.', {max: 128}),
     sockets: count('Number of CPU sockets.', {max: 4}, {send: asIs}),
     numa: yesNo('Enable NUMA.', {send: asNumber}),
     memory: memory('Amount of memory, e.g. 4GiB. Default: 2GiB.'),
-    balloon: text('Minimum memory for ballooning, e.g. 1GiB. Use "off" to disable ballooning.', 'SIZE|off', {
+    balloon: text('Minimum memory for ballooning, e.g. 1GiB, or "off".', 'SIZE|off', {
       send: balloonValue,
     }),
     'disk-size': disk('Size of the boot disk, e.g. 40GiB. Default: 32GiB.'),
@@ -67,12 +67,12 @@ export const vmOptions = {
       {},
     ),
     disk: list(
-      'Add a disk, e.g. local-lvm:32GiB,ssd,discard,iothread. Other disk options include bus=sata, slot=scsi3 and import=VOLUME. Use "none" to create the VM without a disk',
+      'Add a disk, e.g. local-lvm:32GiB,ssd,discard,iothread. Other disk options include bus=sata, slot=scsi3 and import=VOLUME. Use "none" for no disk',
       'DISK',
       {key: 'disks', api: String.raw`(?:ide|sata|scsi|virtio)\d+`},
     ),
     net: list(
-      'Define a network interface, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall. The first one is net0, also in a clone. Use "none" to create the guest without a network interface',
+      'Define a network interface, e.g. bridge=vmbr0,vlan=20,model=virtio,firewall. The first one is net0, also in a clone. Use "none" for no network',
       'NET',
       {
         key: 'nets',
@@ -97,10 +97,8 @@ export const vmOptions = {
       {send: asIs},
     ),
     vga: text('Display type: std, virtio, qxl, serial0 or none.', 'DISPLAY', {send: asIs}),
-    serial: yesNo(
-      'Add a serial port for a text console. A VM created from a disk image gets a serial port by default.',
-    ),
-    agent: yesNo('Enable the QEMU guest agent. The QEMU guest agent must also be installed inside the VM.', {
+    serial: yesNo('Add a serial port for a text console. Default: on with --image.'),
+    agent: yesNo('Enable the QEMU guest agent, which must be installed in the VM.', {
       send: (on: boolean) => ok(on ? '1' : '0'),
     }),
   }),

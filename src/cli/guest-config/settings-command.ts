@@ -11,10 +11,7 @@ const settingFlags = {
   cores: countFlag({description: 'Number of CPU cores.'}),
   memory: memoryFlag({description: 'Amount of memory, e.g. 8GiB.'}),
   name: textFlag('New name of the guest.', 'NAME'),
-  description: textFlag(
-    'Description, shown as notes in the Proxmox VE web UI. Use @FILE to read the description from a file.',
-    'TEXT',
-  ),
+  description: textFlag('Description, shown as notes in the Proxmox VE web UI. Use @FILE to read a file.', 'TEXT'),
   tags: textFlag("Replace the guest's tags with this comma-separated list.", 'a,b'),
   'on-boot': Flags.boolean({allowNo: true, description: 'Start the guest when its node boots.'}),
   protection: Flags.boolean({allowNo: true, description: 'Protect the guest and its disks from deletion.'}),

@@ -32,7 +32,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
     ...nativeFlag,
     'older-than': durationFlag({
       description:
-        'Delete only guests older than this duration, e.g. 2h. --older-than skips guests not created by homelab, because their age is unknown.',
+        'Delete only guests older than this duration, e.g. 2h. Skips guests not created by homelab, because their age is unknown.',
     }),
     force: Flags.boolean({description: 'Wait for a running backup, and stop running guests before deleting them.'}),
     purge: Flags.boolean({description: 'Also remove the guest from backup jobs, replication jobs and HA.'}),

@@ -42,11 +42,11 @@ export const migrateFlags = {
     helpValue: 'NODE|auto',
   }),
   'target-storage': textFlag(
-    'Storage for the disks on the target node. To move the disks on storage OLD to storage NEW, pass OLD:NEW pairs, e.g. local-lvm:ceph,nas:ceph.',
+    'Storage for the disks on the target node, or OLD:NEW pairs, e.g. local-lvm:ceph,nas:ceph.',
     'STORAGE|PAIRS',
   ),
   bandwidth: bandwidthFlag({
-    description: 'Limit the bandwidth per second, e.g. 50MiB. A bandwidth limit without a unit means KiB per second.',
+    description: 'Limit the bandwidth per second, e.g. 50MiB. The default unit is KiB.',
   }),
   ...memoryCeilingFlag,
   ...overcommitFlag,

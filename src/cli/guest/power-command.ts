@@ -24,8 +24,7 @@ export const powerFlags = {
   order: Flags.boolean({
     allowNo: true,
     default: true,
-    description:
-      "Follow the guests' configured startup order. Use --no-order to ignore the startup order of the guests and its delays.",
+    description: "Follow the guests' configured startup order and delays. Default: on.",
   }),
 }
 

@@ -39,21 +39,21 @@ export const jobFlags = {
     options: [...BACKUP_MODES],
   }),
   compress: Flags.string({
-    description: 'Compression algorithm for backups. Proxmox Backup Server ignores the compression setting.',
+    description: 'Compression algorithm for backups. Ignored by Proxmox Backup Server.',
     options: ['zstd', 'gzip', 'lzo', 'none'],
   }),
   ...keepFlags,
   notes: textFlag(
-    'Notes to save with each backup. Backup notes can contain the variables {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
+    'Notes to save with each backup. Can contain {{guestname}}, {{vmid}}, {{node}} and {{cluster}}.',
     'TEMPLATE',
   ),
   protected: Flags.boolean({allowNo: true, description: 'Protect the backups from pruning and deletion.'}),
   fleecing: textFlag(
-    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Backup fleecing requires Proxmox VE 8.2 or later.',
+    'Enable backup fleecing on this storage, so that a slow backup does not slow down the VM. Requires Proxmox VE 8.2 or later.',
     'STORAGE',
   ),
   bandwidth: bandwidthFlag({
-    description: 'Limit the bandwidth per second, e.g. 50MiB. A bandwidth limit without a unit means KiB per second.',
+    description: 'Limit the bandwidth per second, e.g. 50MiB. The default unit is KiB.',
   }),
   'repeat-missed': Flags.boolean({
     allowNo: true,

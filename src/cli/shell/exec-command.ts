@@ -23,8 +23,7 @@ export const execFlags = {
   }),
   stdin: Flags.boolean({
     allowNo: true,
-    description:
-      'Pass stdin to the command in the guest. By default, stdin is passed to the guest when it is not a terminal.',
+    description: 'Pass stdin to the command in the guest. Default: on unless it is a terminal.',
   }),
   ...selectorFlags,
   ...parallelFlags,

@@ -32,7 +32,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
     type: Flags.string({description: 'Filter by guest type.', options: ['qemu', 'lxc']}),
     protected: Flags.boolean({
       allowNo: true,
-      description: 'Show only protected backups. Use --no-protected to show only unprotected backups.',
+      description: 'Show only protected backups, or only unprotected ones.',
     }),
   }
 

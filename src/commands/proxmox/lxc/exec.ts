@@ -34,8 +34,7 @@ ${SEVERAL_GUESTS_HELP}`
     ...execFlags,
     tty: Flags.boolean({
       allowNo: true,
-      description:
-        'Allocate a pseudo-terminal for the command in the guest. By default, a pseudo-terminal is allocated when stdin and stdout are terminals.',
+      description: 'Allocate a pseudo-terminal. Default: on if stdin and stdout are terminals.',
     }),
   }
 

@@ -10,7 +10,7 @@ export default class LxcSet extends GuestSetCommand {
     '<%= config.bin %> <%= command.id %> dns nameserver=192.0.2.53',
   ]
   static override flags = {
-    swap: memoryFlag({description: 'Amount of swap, e.g. 512MiB. Use 0 to disable swap.'}),
+    swap: memoryFlag({description: 'Amount of swap, e.g. 512MiB, or 0 for none.'}),
     ...GuestSetCommand.flags,
   }
 }

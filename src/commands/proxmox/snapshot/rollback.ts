@@ -37,8 +37,7 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
     ...nativeFlag,
     start: Flags.boolean({
       allowNo: true,
-      description:
-        'Start the guest after the rollback. By default, the guest is started only if it was running before the rollback.',
+      description: 'Start the guest after the rollback. Default: only if it was running.',
     }),
   }
 

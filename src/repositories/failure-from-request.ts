@@ -93,7 +93,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       )
 
     case 'aborted':
-      return failure('interrupted', `Interrupted: ${what}`, {
+      return failure('interrupted', `Interrupted while trying to ${what}`, {
         details: {sent: problem.sent},
         ...(write &&
           problem.sent && {hint: 'The request was sent and may have been carried out. See: homelab proxmox task list'}),

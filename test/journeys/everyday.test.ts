@@ -89,7 +89,7 @@ describe('everyday work on an overcommitted mini-PC', () => {
   it('creates, snapshots, backs up, deletes and restores guests without further flags', async () => {
     await run('vm create web ubuntu-22.04 --start')
     const {stderr} = await run('lxc create dns debian-12 --start')
-    expect(stderr).to.contain('using local-lvm (change with --storage: nas)')
+    expect(stderr).to.contain('using local-lvm (or choose nas with --storage)')
     await run('snapshot create web before-upgrade')
     await run(`task wait ${await value('backup run web dns --jq .results[0].task.upid')}`)
     expect(await value('cluster status')).to.match(/pve .*online/)

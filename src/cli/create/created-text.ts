@@ -13,7 +13,7 @@ export function placementLines({node, reason, rejected, storages = []}: Placemen
   return [
     `on ${node}: ${reason}${known ? '' : ` (not ${others})`}`,
     ...storages.map(
-      ({alternatives, flag, storage}) => `using ${storage} (change with ${flag}: ${alternatives.join(', ')})`,
+      ({alternatives, flag, storage}) => `using ${storage} (or choose ${alternatives.join(' or ')} with ${flag})`,
     ),
   ]
 }

@@ -83,12 +83,17 @@ export async function changeGuests<Preview extends object, Change extends GuestC
   const about = (guest: Guest) => ({action: verb, ...guestOnNode(guest), status: guest.status})
   return runChanges<Guest, Preview, Change>(command, {...change, nameOf, about}, flags, {
     planned,
-    refused: ({message}, guest) => `would not ${verb} ${guestLabel(guest)}: ${message}`,
+    refused: ({message}, guest) => `would not ${verbInProse(verb)} ${guestLabel(guest)}: ${message}`,
     done,
     summary: (results, started) => summaryLine(results, started, past),
-    ...(change.several && {progress: verb}),
+    ...(change.several && {progress: verbInProse(verb)}),
     ...(question !== undefined && {question}),
   })
+}
+
+/** Spells an action as a verb. Command names and JSON keep `shutdown`. */
+export function verbInProse(action: string): string {
+  return action === 'shutdown' ? 'shut down' : action
 }
 
 function summaryLine({results, summary}: Results<GuestChange>, started: number, past: string): string {
@@ -209,7 +214,8 @@ export abstract class GuestActionCommand<
         ? guestLabel(first.target)
         : `${plans.length} ${guestNoun(this.selectedType)}s`
     for (const {target} of plans) this.note(`  ${guestLabel(target)} on ${target.node}, ${target.status}`)
-    await confirm(this, `${this.verb[0]?.toUpperCase()}${this.verb.slice(1)} ${what}?`, flags)
+    const verb = verbInProse(this.verb)
+    await confirm(this, `${verb[0]?.toUpperCase()}${verb.slice(1)} ${what}?`, flags)
   }
 
   /** Asks for a guest if none is given. Commands with further arguments ask their own questions. */

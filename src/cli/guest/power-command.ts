@@ -14,6 +14,7 @@ import {
   type AskWhen,
   type GuestActionFlags,
   type ReadWords,
+  verbInProse,
 } from './action-command.js'
 import {metConditions, waitForFlag, type WaitForFlagValues} from './wait-for-flag.js'
 
@@ -93,7 +94,7 @@ export abstract class GuestPowerCommand extends GuestActionCommand<PowerFlags, S
 
   protected override planned(guest: Guest, {changed, status}: PowerPreview): string {
     return changed
-      ? `would ${this.verb} ${guestLabel(guest)} on ${guest.node} (${status})`
+      ? `would ${verbInProse(this.verb)} ${guestLabel(guest)} on ${guest.node} (${status})`
       : this.sentence(changeOf(guest, status, false))
   }
 

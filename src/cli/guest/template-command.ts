@@ -12,7 +12,7 @@ export abstract class GuestTemplateCommand extends GuestActionCommand<GuestActio
   static override flags = {...guestActionFlags, ...nativeFlag}
 
   protected readonly verb = 'make a template of'
-  protected readonly past = 'made a template'
+  protected readonly past = 'converted to a template'
   protected override readonly ask = 'always'
 
   protected async plan(guest: Guest) {

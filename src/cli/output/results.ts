@@ -50,10 +50,15 @@ export function showResults<T extends object>(
   return command.present<object, object>({...more, ...document}, {...view, rows: document.results})
 }
 
+/** Starts a message with its target, unless it already starts with that guest's label. */
+function withTarget(target: string, {message}: Failure): string {
+  return message.startsWith(`${target} (`) ? message : `${target}: ${message}`
+}
+
 /** Returns the failures among several results, each with its target at the start of the message. */
 export function targetErrors(done: readonly TargetResult<unknown>[]): Failure[] {
   return done.flatMap((result) =>
-    result.ok ? [] : {...result.error, message: `${result.target}: ${result.error.message}`},
+    result.ok ? [] : {...result.error, message: withTarget(result.target, result.error)},
   )
 }
 
@@ -62,7 +67,7 @@ export function targetErrors(done: readonly TargetResult<unknown>[]): Failure[] 
  * a missing privilege.
  */
 export function failedText({error, target}: {readonly error: Failure; readonly target: string}): string {
-  const line = `${target}: ${error.message}`
+  const line = withTarget(target, error)
   const more = error.upid === undefined ? undefined : (error.hint ?? `task: ${error.upid}`)
   const grant = error.details?.reason === 'privilege-missing' ? error.hint : undefined
   return [line, more ?? grant ?? []].flat().join('\n  ')

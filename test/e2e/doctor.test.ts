@@ -65,16 +65,16 @@ describe('doctor', () => {
 
     const {exitCode, findings, summary} = await examine([], ROOT)
     expect(seen(findings)).to.deep.equal([
-      'error locks: git',
-      'error backups: db, git, ci, scratch, dns, proxy, playground',
-      'error services: pve3',
-      'error certificates: pve2',
+      'problem locks: git',
+      'problem backups: db, git, ci, scratch, dns, proxy, playground',
+      'problem services: pve3',
+      'problem certificates: pve2',
       'warning updates: pve1, pve2, pve3',
-      'info disks: nas:999/vm-999-disk-0.qcow2',
-      'info disks: scratch',
-      'info snapshots: git',
+      'notice disks: nas:999/vm-999-disk-0.qcow2',
+      'notice disks: scratch',
+      'notice snapshots: git',
     ])
-    expect(summary).to.deep.include({errors: 4, warnings: 1, infos: 3})
+    expect(summary).to.deep.include({problems: 4, warnings: 1, notices: 3})
     expect(exitCode).to.equal(10)
 
     for (const argv of findings.flatMap(({fix = ''}) => commandsOf(fix))) {
@@ -91,7 +91,7 @@ describe('doctor', () => {
     await cluster.simulator.faults.add({kind: 'daemon-down', node: 'pve2'})
     await cluster.simulator.faults.add({kind: 'lock', vmid: 100})
     const {findings} = await examine(['--skip', 'backups,clocks,updates'])
-    expect(seen(findings)).to.deep.equal(['error connection: pve2', 'error locks: db'])
+    expect(seen(findings)).to.deep.equal(['problem connection: pve2', 'problem locks: db'])
     expect(findings[1]?.fix).to.equal("ssh -t root@127.0.0.1 'qm unlock 100'")
   })
 
@@ -103,7 +103,7 @@ describe('doctor', () => {
     const checks = ['--check', 'permissions,quorum,clocks,backups']
     const {findings} = await examine(checks, separated)
     expect(seen(findings)).to.deep.equal([
-      'error permissions: automation@pve!separated',
+      'problem permissions: automation@pve!separated',
       'warning quorum: quorum',
       'warning backups: backups',
       'warning clocks: clocks',
@@ -128,7 +128,7 @@ describe('doctor', () => {
       const {exitCode, findings, summary} = await examine(['--check', check])
       cluster.meddle = undefined
       expect(findings[0]).to.include({check, unchecked: true})
-      expect(summary).to.include({errors: 0, unchecked: findings.length})
+      expect(summary).to.include({problems: 0, unchecked: findings.length})
       expect(exitCode).to.equal(10)
     })
   }
@@ -149,7 +149,7 @@ describe('doctor', () => {
 
   it('doctor has one finding without a connection', async () => {
     const {exitCode, findings} = await examine([], {HOMELAB_ENDPOINTS: 'https://127.0.0.1:1'})
-    expect(seen(findings)).to.deep.equal(['error connection: server'])
+    expect(seen(findings)).to.deep.equal(['problem connection: server'])
     expect(exitCode).to.equal(10)
   })
 })

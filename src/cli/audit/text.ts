@@ -1,8 +1,8 @@
 import {UNKNOWN_CODES} from '../../domain/audit/codes.js'
-import type {AuditFinding} from '../../domain/audit/finding.js'
 import type {AuditReport, GuestAudit} from '../../domain/audit/report.js'
 import {counted} from '../../domain/text/lines.js'
 import type {Column} from '../output/columns.js'
+import {findingLines, paintFindings} from '../output/findings.js'
 import type {View} from '../output/format.js'
 import {asList, asTime, asUptime} from '../output/human.js'
 import {printable} from '../output/text-width.js'
@@ -30,12 +30,14 @@ const COLUMNS: readonly Column<GuestAudit>[] = [
 /** A headline, one row per guest, then the findings and the skipped checks. */
 export function auditView(report: AuditReport): View<GuestAudit> {
   const {findings, guests, skipped} = report
-  const blocks = findings.map(findingLines)
+  const blocks = findings.map((finding) =>
+    findingLines(UNKNOWN_CODES.has(finding.code) ? {...finding, severity: 'unknown'} : finding),
+  )
   if (skipped.length > 0) blocks.push(['Not checked:', ...skipped.map(({check, reason}) => `  ${check}: ${reason}`)])
   if (findings.length > 0) blocks.push(['If a finding is intended, silence it with --ignore CODE[:GUEST].'])
   // Each line is cleaned separately, so that a line break from the server cannot start a fake fix.
   const footer = blocks.map((lines) => lines.map((line) => printable(line)).join('\n')).join('\n\n')
-  return {rows: guests, columns: COLUMNS, headline: headlineOf(report), footer, paint}
+  return {rows: guests, columns: COLUMNS, headline: headlineOf(report), footer, paint: paintFindings}
 }
 
 function headlineOf({findings, guests, ignored, skipped}: AuditReport): string {
@@ -52,19 +54,4 @@ function headlineOf({findings, guests, ignored, skipped}: AuditReport): string {
   if (ignored.length > 0) sentences.push(`${counted(ignored.length, 'finding')} ignored.`)
   if (skipped.length > 0) sentences.push('Some checks were skipped.')
   return sentences.join(' ')
-}
-
-function findingLines({advice, code, fix, message, severity}: AuditFinding): string[] {
-  const lines = [`${UNKNOWN_CODES.has(code) ? 'unknown' : severity} [${code}] ${message}`]
-  if (advice !== undefined) lines.push(`  ${advice}`)
-  if (fix !== undefined) lines.push(`  ${fix}`)
-  return lines
-}
-
-async function paint(text: string): Promise<string> {
-  const {Chalk} = await import('chalk')
-  const {red, yellow} = new Chalk({level: 1})
-  return text.replaceAll(/^(?:problem|unknown|warning)(?= \[)/gm, (label) =>
-    (label === 'problem' ? red : yellow)(label),
-  )
 }

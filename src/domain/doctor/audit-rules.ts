@@ -18,7 +18,7 @@ export function auditFindings(
   const found = findings.flatMap(({advice, code, fix, reason, severity, subject}): Diagnosis[] => {
     if (UNKNOWN_CODES.has(code)) return [notChecked(check, failure('unexpected', reason), subject)]
     if (checkOf(code) !== check) return []
-    // The server's error follows the colon. It is printed in parentheses.
+    // The server's error follows the colon. It is printed on its own line.
     const [message = reason, ...cause] = reason.split(': ')
     const evidence = [cause.join(': '), advice].filter(Boolean).join('. ') || undefined
     return [{code, severity, subject: subject || check, message, ...defined({evidence, fix})}]

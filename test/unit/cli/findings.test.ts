@@ -13,33 +13,42 @@ const finding = (subject: string, more: Partial<CheckedDiagnosis> = {}): Checked
 })
 
 describe('findings', () => {
-  const text = (findings: readonly CheckedDiagnosis[], most = 9, width?: number): string[] =>
-    findingsText(findings, {most, width})
+  const text = (findings: readonly CheckedDiagnosis[], most = 9): string[] =>
+    findingsText(findings, most)
       .split('\n')
-      .map((line) => line.replaceAll(/ +/g, ' '))
+      .filter((line) => line !== '')
 
   it('identical findings without a fix share one line', () => {
     const others = [finding('x', {message: 'old'}), finding('y', {severity: 'notice'}), finding('z', {fix: 'run'})]
     const same = ['a', 'b', 'c', 'd', 'e'].map((subject) => finding(subject))
     expect(text([...same, ...others])).to.deep.equal([
-      ...['warning a, b, c and 2 more: no backup', 'warning x: old', 'info y: no backup', 'warning z: no backup'],
-      ...[' run', '', '7 warnings, 1 info'],
+      ...[
+        'warning [no-job] a, b, c and 2 more: no backup',
+        'warning [no-job] x: old',
+        'notice [no-job] y: no backup',
+        'warning [no-job] z: no backup',
+      ],
+      ...['  run', '7 warnings, 1 notice'],
     ])
-    expect(text(same.slice(0, 4))[0]).to.equal('warning a, b, c, d: no backup')
+    expect(text(same.slice(0, 4))[0]).to.equal('warning [no-job] a, b, c, d: no backup')
   })
 
   it('findings name a fix once, and count those that are not shown', () => {
     const fixed = ['a', 'b', 'c', 'd'].map((subject) => finding(subject, {severity: 'problem', fix: 'repair'}))
     expect(text(fixed, 2)).to.deep.equal([
-      ...['error a: no backup', ' repair', 'error b: no backup', ' 2 more: homelab doctor --check backups'],
-      ...['', '4 errors'],
+      ...[
+        'problem [no-job] a: no backup',
+        '  repair',
+        'problem [no-job] b: no backup',
+        '2 more: homelab doctor --check backups',
+      ],
+      '4 problems',
     ])
   })
 
-  it('a finding has its evidence on the same line if it fits', () => {
-    const known = [finding('a', {evidence: 'searched nas'})]
-    expect(text(known, 9, 44)[0]).to.equal('warning a: no backup (searched nas)')
-    expect(text(known, 9, 35).slice(0, 2)).to.deep.equal(['warning a: no backup', ' searched nas'])
+  it('a finding has its evidence on one line of its own', () => {
+    const known = [finding('a', {evidence: 'searched\nnas'})]
+    expect(text(known).slice(0, 2)).to.deep.equal(['warning [no-job] a: no backup', '  searched nas'])
     expect(text([])).to.deep.equal(['no problems found'])
   })
 

@@ -128,3 +128,6 @@ Module._extensions['.js'] = (module, file) => {
 const typeOf = packageType.sync
 packageType.sync = (file) => (SOURCE.test(file) ? 'commonjs' : typeOf(file))
 process.setSourceMapsEnabled(true)
+
+// oclif would lay out help for the terminal that runs the tests.
+process.env.OCLIF_COLUMNS = '80'

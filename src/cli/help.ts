@@ -1,10 +1,14 @@
 import {CommandHelp, Help, type Command, type Interfaces} from '@oclif/core'
 import fs from 'node:fs'
 import path from 'node:path'
+import {stripVTControlCharacters} from 'node:util'
 
+import {COMMON_FLAGS, commonFlags} from './common-flags.js'
 import {BACKUP_CHOICE, CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
 import {wrapProse} from './output/wrap.js'
 import {resultFieldsOf} from './result-fields.js'
+
+const SHORT_HELP_LINES = 40
 
 interface Content {
   readonly args: Command.Arg.Any[]
@@ -35,6 +39,7 @@ export class ProgramHelp extends Help {
       if (text !== undefined) return this.log(text)
     }
 
+    if (argv.includes('-h') && !argv.includes('--help')) this.CommandHelpClass = ShortPage
     await super.showHelp(argv)
   }
 
@@ -47,14 +52,15 @@ export class ProgramHelp extends Help {
     const firstSteps = Object.entries(FIRST_STEPS).map(([heading, rows]) => this.#taskSection(heading, rows, width))
     const usage = this.section('USAGE', `$ ${bin} COMMAND [flags]`)
     const variables = this.section('CONNECT FROM A SCRIPT OR CI', CI_VARIABLES)
+    const isShort = this.CommandHelpClass === ShortPage
     const sections = [
       PROGRAM_SUMMARY,
       usage,
       ...firstSteps,
-      this.section('WHICH BACKUP COMMAND?', BACKUP_CHOICE),
+      ...(isShort ? [] : [this.section('WHICH BACKUP COMMAND?', BACKUP_CHOICE)]),
       this.formatTopics(topics),
       this.formatCommands(commands),
-      variables,
+      isShort ? `More: ${bin} --help` : variables,
     ]
     this.log(`${sections.join('\n\n')}\n`)
   }
@@ -106,6 +112,17 @@ function withSummary(topic: Interfaces.Topic): Interfaces.Topic {
 
 /** Usage, description and examples, then the flags by group, without the global flags. */
 export class CommandPage extends CommandHelp {
+  constructor(command: Command.Loadable, config: Interfaces.Config, options: Interfaces.HelpOptions) {
+    // The order of definition keeps related flags together.
+    super(command, config, {...options, flagSortOrder: 'none'})
+  }
+
+  /** oclif trims the list, which misaligns a first flag that has no short form. */
+  override renderList(...[rows, options]: Parameters<CommandHelp['renderList']>): string {
+    const padding = /^ */.exec(stripVTControlCharacters(rows[0]?.[0] ?? ''))?.[0] ?? ''
+    return padding + super.renderList(rows, options)
+  }
+
   /** oclif would also break commands and links. */
   override wrap(body: string, spacing = this.indentSpacing): string {
     return wrapProse(this.render(body), this.opts.maxWidth - spacing, '')
@@ -171,11 +188,16 @@ export class CommandPage extends CommandHelp {
     })
   }
 
-  private jsonFields(): string | undefined {
-    const {flags, relativePath = []} = this.command
-    // The ID may be that of an alias, but the file is the command's own.
+  /** The command's ID may be that of an alias, but the file is its own. */
+  protected get canonicalId(): string {
+    const {relativePath = []} = this.command
     const file = relativePath.slice(relativePath.indexOf('commands') + 1).join(':')
-    const fields = resultFieldsOf({...this.command, id: path.parse(file).name})
+    return path.parse(file).name
+  }
+
+  private jsonFields(): string | undefined {
+    const {flags} = this.command
+    const fields = resultFieldsOf({...this.command, id: this.canonicalId})
     if (fields.length === 0) return undefined
     const isChange = 'dry-run' in flags
     const hasSeveralTargets = isChange && ('count' in flags || 'selector' in flags)
@@ -187,18 +209,70 @@ export class CommandPage extends CommandHelp {
     return this.wrap([fields.join(', '), '', ...notes].join('\n'))
   }
 
-  private argumentSections(args: Command.Arg.Any[], header: string) {
+  protected argumentSections(args: Command.Arg.Any[], header: string) {
     const body = this.args(args)
     return body === undefined ? [] : [{header, body}]
   }
 
   /** The common flags, followed by each group with its name. */
   private flagSections(flags: Command.Flag.Any[], header: string) {
-    const {flagGroups, mainFlags} = this.groupFlags(flags.filter(({helpGroup}) => helpGroup !== 'Global'))
+    // Without an explicit choice, flags stay in their groups.
+    const isChosen = this.canonicalId in COMMON_FLAGS
+    const common = commonFlags(this.canonicalId, flags).filter(({helpGroup}) => isChosen || helpGroup === undefined)
+    const others = flags.filter((flag) => flag.helpGroup !== 'Global' && !common.includes(flag))
+    const {flagGroups, mainFlags} = this.groupFlags(others)
     const groups = Object.entries(flagGroups).map(([name, group]) => ({header: name.toUpperCase(), body: group}))
-    return [{header, body: mainFlags}, ...groups].flatMap((group) =>
+    return [{header, body: common}, ...groups, {header: 'OTHER FLAGS', body: mainFlags}].flatMap((group) =>
       group.body.length === 0 ? [] : [{header: group.header, body: this.flags(group.body)}],
     )
+  }
+}
+
+/** The page for `-h`: usage, a few examples, and as many common flags as fit on a screen. */
+class ShortPage extends CommandPage {
+  #maxExamples = 3
+  #maxFlags = Object.keys(this.command.flags).length
+
+  override generate(): string {
+    const page = super.generate()
+    // oclif prints the summary above the page, and an empty line below it.
+    const height = this.#height(`${this.command.summary}\n\n${page}\n`)
+    if (height <= SHORT_HELP_LINES || this.#maxFlags === 0) return page
+    if (this.#maxExamples > 2) this.#maxExamples -= 1
+    else this.#maxFlags -= 1
+    return this.generate()
+  }
+
+  protected override sections() {
+    const more = `Details and all flags: ${this.config.bin} ${this.command.id} --help`
+    return [
+      {header: 'USAGE', generate: () => this.usage()},
+      {header: 'EXAMPLES', generate: () => this.examples(this.#shortExamples())},
+      {header: 'ARGUMENTS', generate: ({args}: Content, header: string) => this.argumentSections(args, header)},
+      {header: 'COMMON FLAGS', generate: ({flags}: Content, header: string) => this.#commonSection(flags, header)},
+      {header: 'LEARN MORE', generate: () => more},
+    ]
+  }
+
+  #commonSection(flags: Command.Flag.Any[], header: string) {
+    const shown = commonFlags(this.canonicalId, flags).slice(0, this.#maxFlags)
+    this.#maxFlags = shown.length
+    return shown.length === 0 ? [] : [{header, body: this.flags(shown)}]
+  }
+
+  /** The first example, and further ones that the terminal would not wrap. */
+  #shortExamples(): Command.Example[] {
+    const fitting = (this.command.examples ?? []).filter((example, index) => {
+      const text = this.indent(this.render(this.examples([example]) ?? ''))
+      return index === 0 || text.split('\n').every((line) => line.length <= this.opts.maxWidth)
+    })
+    return fitting.slice(0, this.#maxExamples)
+  }
+
+  /** Counts terminal rows, including those of wrapped lines. */
+  #height(text: string): number {
+    const lines = stripVTControlCharacters(text).split('\n')
+    return lines.reduce((rows, line) => rows + Math.max(1, Math.ceil(line.length / this.opts.maxWidth)), 0)
   }
 }
 

@@ -16,7 +16,7 @@ The settings of a new guest come from these sources, highest priority first: fla
   static override hiddenAliases = ['proxmox:ct:create']
   static override args = {
     name: Args.string({
-      description: 'Name of the new container. The name is optional if the guest file passed with -f sets it.',
+      description: 'Name of the new container, unless --file sets it.',
       required: false,
     }),
     template: Args.string({

@@ -27,7 +27,7 @@ The settings of a new guest come from these sources, highest priority first: fla
 
   static override args = {
     name: Args.string({
-      description: 'Name of the new VM. The name is optional if the guest file passed with -f sets it.',
+      description: 'Name of the new VM, unless --file sets it.',
       required: false,
     }),
     template: Args.string({description: 'Name or VMID of the template to clone.', required: false}),

@@ -101,7 +101,7 @@ const TOPICS = [
     'audit',
     'backup-test',
   ],
-  ...['resource', 'history', 'migration', 'top', 'doctor', 'completion', 'context', 'simulator'],
+  ...['resource', 'history', 'migration', 'overview', 'top', 'doctor', 'completion', 'context', 'simulator'],
 ]
 
 /** The folders of the autopilot. A file may import its own folder and earlier ones. */

@@ -54,7 +54,7 @@ for (const pveVersion of RELEASES) {
         expect(shown.config).to.deep.equal(read)
         expect(shown.config).to.include({onboot: true, cipassword: '**********'})
         expect(shown.digest).to.equal(digest)
-        expect((await cluster.run(['proxmox', 'vm', 'show', 'db'])).stdout).to.match(/^VMID +100\n[^]*^onboot +yes$/m)
+        expect((await cluster.run(['proxmox', 'vm', 'show', 'db'])).stdout).to.match(/^Start at boot +yes$/m)
       })
 
       it('config show prints a table of keys and values', async () => {

@@ -1,0 +1,112 @@
+import {ResultAsync} from 'neverthrow'
+import type {Backup} from '../../domain/backup/backup.js'
+import {defined} from '../../domain/defined.js'
+import {disksOf, type GuestDisk} from '../../domain/device/disks.js'
+import {nicsOf, type GuestNic} from '../../domain/device/nics.js'
+import type {Failure} from '../../domain/failure.js'
+import {readConfig, type ConfigValues} from '../../domain/guest-config/config.js'
+import type {Guest, GuestStatus, GuestType} from '../../domain/guest.js'
+import {
+  cardsOf,
+  chooseAddresses,
+  configuredInterfaces,
+  type ConfiguredCard,
+  type GuestAddress,
+} from '../../domain/guest/address.js'
+import {isUserName, reachableAddress} from '../../domain/guest/hosts.js'
+import type {Snapshot} from '../../domain/snapshot/snapshot.js'
+import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import {loginUser} from '../../domain/template/login-user.js'
+import {ConfigRepository} from '../../repositories/guest/config.js'
+import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
+import {BackupInventoryService} from '../backup/find.js'
+import {followingMigration} from '../lookup/follow-guest.js'
+import {GuestService} from '../lookup/guests.js'
+import {within} from '../operation/within.js'
+import {Service} from '../service.js'
+import {AddressService} from '../guest/addresses.js'
+
+/** Each detail is absent if it could not be read in time. */
+interface GuestDetails {
+  /** The main address. */
+  readonly address?: string
+  readonly ipAddresses?: readonly string[]
+  /** The user that has the guest's SSH keys. */
+  readonly user?: string
+  readonly disks?: readonly GuestDisk[]
+  readonly nics?: readonly GuestNic[]
+  /** Oldest first. */
+  readonly snapshots?: readonly Snapshot[]
+  readonly lastBackup?: Pick<Backup, 'storage' | 'volume'> & {readonly createdAt: string}
+}
+
+/** A guest with its details, its configuration, and the digest of the configuration file. */
+export type ShownGuest = Guest & GuestDetails & {readonly config: ConfigValues; readonly digest?: string}
+
+type Images = Readonly<Record<string, CloudImage>>
+
+/** A silent guest agent or a sleeping NAS must not hold up the rest. */
+const DETAIL_TIMEOUT_MS = 2000
+
+/** Shows one guest. It is separate from `GuestService` so that `vm list` does not load the configuration parser. */
+export class ShowGuestService extends Service {
+  private readonly names = this.pve.service(GuestService)
+
+  /**
+   * The current state of a guest, and its configuration in readable form, with flags as booleans and hidden secrets.
+   * Fails only if the guest, its status or its configuration cannot be read.
+   * @param images the user's own images, for their default users
+   */
+  show(type: GuestType, nameOrId: string, images?: Images): ResultAsync<ShownGuest, Failure> {
+    return this.names.find(type, nameOrId).andThen((found) =>
+      followingMigration(this.cluster, found, (listed) =>
+        ResultAsync.combine([this.guests.config(listed), this.guests.status(listed)] as const).map(
+          async ([fields, status]) => {
+            const guest = {...listed, status: status as GuestStatus}
+            return {
+              ...guest,
+              ...(await this.details(guest, fields, images)),
+              config: readConfig(guest.type, fields),
+              ...(typeof fields.digest === 'string' && {digest: fields.digest}),
+            }
+          },
+        ),
+      ),
+    )
+  }
+
+  private async details(
+    guest: Guest,
+    config: Readonly<Record<string, unknown>>,
+    images?: Images,
+  ): Promise<GuestDetails> {
+    const [addresses, settings, snapshotSet, inventory] = await Promise.all([
+      this.addresses(guest, cardsOf(guest.type, config)),
+      ifQuick(this.pve.repository(ConfigRepository).settings(guest)),
+      ifQuick(this.pve.repository(SnapshotRepository).list(guest)),
+      ifQuick(this.pve.service(BackupInventoryService).list({}, [guest])),
+    ])
+    const backup = inventory?.backups.find(({safetyCopy}) => !safetyCopy)
+    const user = loginUser(guest.type, config, images)
+    return defined({
+      address: reachableAddress(addresses)?.address,
+      ipAddresses: addresses.length === 0 ? undefined : [...new Set(addresses.map(({address}) => address))],
+      user: user !== undefined && isUserName(user) ? user : undefined,
+      disks: settings && disksOf(guest.type, settings),
+      nics: settings && nicsOf(guest.type, settings),
+      snapshots: snapshotSet?.snapshots,
+      lastBackup: backup && {createdAt: backup.time, storage: backup.storage, volume: backup.volume},
+    })
+  }
+
+  /** The addresses that the guest reports, or else its static ones. */
+  private async addresses(guest: Guest, cards: readonly ConfiguredCard[]): Promise<GuestAddress[]> {
+    const reported = guest.status === 'running' ? await ifQuick(this.pve.service(AddressService).ask(guest)) : undefined
+    if (reported === undefined) return chooseAddresses(configuredInterfaces(cards), cards, 'config', {})
+    return chooseAddresses(reported, cards, guest.type === 'qemu' ? 'agent' : 'interfaces', {})
+  }
+}
+
+function ifQuick<T>(request: ResultAsync<T, Failure>): Promise<T | undefined> {
+  return within(request, DETAIL_TIMEOUT_MS).unwrapOr(undefined)
+}

@@ -55,7 +55,7 @@ export const TOPIC_GROUPS = new Map<string, Readonly<Record<string, readonly str
     'proxmox',
     {
       'EVERYDAY COMMANDS': ['vm', 'lxc', 'snapshot', 'backup', 'cluster', 'node', 'task'],
-      'STORAGE, TEMPLATES AND BACKUP JOBS': ['storage', 'template', 'iso', 'image', 'job'],
+      'STORAGE, TEMPLATES AND BACKUP JOBS': ['storage', 'template', 'iso', 'image', 'snippet', 'job'],
       'CONFIGURATION AS FILES': ['export', 'diff', 'apply', 'history', 'undo'],
       NETWORKING: ['network', 'firewall', 'sdn'],
       'AVAILABILITY AND PLACEMENT': ['ha', 'replication', 'placement'],
@@ -121,6 +121,7 @@ export const TOPICS: ReadonlyMap<string, string> = new Map(
     'proxmox sdn vnet': 'Manage virtual networks (VNets).',
     'proxmox sdn zone': 'Manage SDN zones, which contain virtual networks.',
     'proxmox snapshot': 'Create, roll back and delete guest snapshots.',
+    'proxmox snippet': 'Upload hook scripts and other snippets.',
     'proxmox storage': 'Manage storage, and show its usage and content.',
     'proxmox storage add': 'Add storage, such as an NFS share or a ZFS pool.',
     'proxmox task': 'List, inspect and stop Proxmox VE tasks.',

@@ -235,8 +235,6 @@ for (const pveVersion of RELEASES) {
         ['--ssh-key cannot be used for a clone', 2, ['thin', '--ssh-key', folder.write('key.pub', `${KEY}\n`)]],
         ['--no-net cannot be used for a clone', 2, ['thin', '--no-net']],
         ['smaller than the boot disk of the template (8 GiB)', 2, ['thin', '--disk-size', '1GiB']],
-        ['the feature keyctl', 4, ['thin', '--feature', 'keyctl']],
-        ['the mount of /srv', 4, ['thin', '--mount', '/srv,mp=/srv']],
         ['already', 2, ['thin', '--net', 'vmbr0', '--net', 'name=eth0,bridge=vmbr0,ip=dhcp']],
         ['needs a static address', 2, ['thin', '--gateway', '192.0.2.1']],
       ]

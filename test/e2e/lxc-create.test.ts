@@ -154,8 +154,6 @@ for (const pveVersion of RELEASES) {
       ['a VM template', 5, 'container template "ubuntu-22.04-x" not found', ['web', 'ubuntu-22.04-x', ...ON_LVM]],
       ['a container as source', 5, 'is a container, not a container template file', ['web', 'dns', ...ON_LVM]],
       ['a mount without a path', 2, 'has no mount path', ['web', 'debian-12', ...ON_LVM, '--mount', 'nas:8']],
-      ['what only root may', 4, 'only root@pam', ['web', 'debian-12', ...ON_LVM, '--mount', '/srv,mp=/srv']],
-      ['a root feature', 4, 'the feature keyctl', ['web', 'debian-12', ...ON_LVM, '--feature', 'keyctl']],
       ['a gateway alone', 2, 'needs a static address', ['web', 'debian-12', ...ON_LVM, '--gateway', '192.0.2.1']],
     ]
     it('refuses before anything is sent, and says why', async () => {
@@ -169,13 +167,6 @@ for (const pveVersion of RELEASES) {
       const {result} = await create('web', 'nosuch', ...ON_LVM)
       expect(result.error.hint).to.contain('homelab proxmox template files')
       expect(writes()).to.deep.equal([])
-    })
-
-    it('explains settings that need root, with the command for the node', async () => {
-      await start()
-      const {result} = await create('web', 'debian-12', ...ON_LVM, '--mount', '/srv,mp=/srv')
-      expect(result.error.details.native).to.contain(`pct create VMID ${DEBIAN} --hostname web`)
-      expect(result.error.details.native).to.contain('--mp0 /srv,mp=/srv')
     })
 
     it('concurrent container creations each get their own VMID', async () => {

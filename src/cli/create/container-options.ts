@@ -2,7 +2,7 @@ import {Flags} from '@oclif/core'
 import * as z from 'zod/mini'
 import {timeZoneValue} from '../../domain/create/container-setup.js'
 import {wholeMib} from '../../domain/create/memory.js'
-import {memoryFlag} from '../flags.js'
+import {memoryFlag, textsFlag} from '../flags.js'
 import {accessFlags, keyOption} from './access-flags.js'
 import {specField} from './description-file.js'
 import {bootOptions, creationFlags, guestOptions} from './guest-options.js'
@@ -32,7 +32,7 @@ export const containerOptions = {
   }),
   privileged: only('Create a privileged container, whose root user is also root on the node.'),
   nesting: yesNo('Enable nesting, which systemd needs. Default: on for unprivileged containers.'),
-  feature: list('Enable a container feature, e.g. keyctl or mount=nfs (root@pam only)', 'FEATURE', {
+  feature: list('Enable a container feature, e.g. keyctl or mount=nfs (needs SSH)', 'FEATURE', {
     key: 'features',
     api: 'features',
   }),
@@ -64,6 +64,7 @@ export const containerOptions = {
 
 export const containerFlags = {
   ...flagsOf(containerOptions),
+  set: textsFlag('Set any other Proxmox VE option, e.g. dev0=/dev/net/tun; repeatable.', 'KEY=VALUE'),
   'no-net': Flags.boolean({
     description: 'Create the container without a network interface.',
     helpGroup: 'NETWORK',

@@ -1,4 +1,4 @@
-import {ok, Result, type ResultAsync} from 'neverthrow'
+import {ok, Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {parseDiskSpec, withBackupDefault, type DiskSpec} from '../../domain/device/disk-spec.js'
 import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
@@ -14,6 +14,8 @@ import type {ContextSettings, MachineClass} from '../../config/configuration.js'
 import type {ContainerSetup} from '../../domain/create/container-setup.js'
 import type {ContainerSource} from '../../services/create/container-source.js'
 import type {ContainerCreateRequest} from '../../services/create/request.js'
+import {readPairs} from '../guest-config/pairs.js'
+import {othersOf} from './set-flag.js'
 
 /** Values of a request that are not options of the container. */
 export interface ContainerInputEnvironment extends InputEnvironment {
@@ -179,7 +181,7 @@ function checkPassword({password}: InputEnvironment): Result<void, Failure> {
  */
 export function readContainerCreate(
   args: GuestArgs,
-  flags: ReadFlags & {readonly 'no-net'?: boolean},
+  flags: ReadFlags & {readonly 'no-net'?: boolean; readonly set?: string[] | undefined},
   context: ContextSettings,
   input: GuestCreateInput,
 ): ResultAsync<GuestCreateRequests<ContainerCreateRequest>, Failure> {
@@ -189,8 +191,12 @@ export function readContainerCreate(
   return readOrders(
     {typed, schema: containerSpec, merge: mergeContainerOptions, flags},
     input,
-    () => readAccess(flags, input),
-    ({ask, machineClass}, {password, sshKeys: typedKeys}) =>
+    () =>
+      ResultAsync.combine([
+        readAccess(flags, input),
+        readPairs(flags.set ?? [], input.runtime).andThen((pairs) => othersOf('lxc', pairs)),
+      ]),
+    ({ask, machineClass}, [{password, sshKeys: typedKeys}, others]) =>
       keysOfFile(ask.sshKeys, 'sshKeys')
         .andThen((keys) => {
           const waitFor = flags['wait-for'] ?? []
@@ -202,7 +208,11 @@ export function readContainerCreate(
         })
         .map((request) => ({
           ...request,
-          setup: {...request.setup, nets: numberedNets(request.setup.nets)},
+          setup: {
+            ...request.setup,
+            nets: numberedNets(request.setup.nets),
+            options: {...request.setup.options, ...others},
+          },
           fetch: {...request.fetch, download: ask.download ?? ('auto' as const)},
           fieldOf,
         })),

@@ -43,6 +43,10 @@ export const creationFlags = {
     helpGroup: 'SOURCE',
     helpValue: 'FILE',
   }),
+  'allow-root-options': Flags.boolean({
+    description: 'Let the guest file set root-only options over SSH. This gives its author root access to the node.',
+    helpGroup: 'SOURCE',
+  }),
   'no-ssh-key': Flags.boolean({
     description: 'Do not add your default SSH public key to a guest that has no other key or password.',
     exclusive: ['ssh-key', 'ssh-key-agent', 'ssh-key-url'],

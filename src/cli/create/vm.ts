@@ -1,12 +1,10 @@
-import {err, ok, Result, ResultAsync} from 'neverthrow'
+import {ok, Result, ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {parseDiskSpec} from '../../domain/device/disk-spec.js'
 import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseChecksum, parseImage, type Checksum} from '../../domain/file/image.js'
 import {windowsOn} from '../../domain/create/windows.js'
-import {wireValue} from '../../domain/guest-config/config.js'
-import {isRequestParameter, isSecretKey, unknownKey} from '../../domain/guest-config/keys.js'
 import {formatPropertyString} from '../../domain/text/property-string.js'
 import {GIB} from '../../domain/units.js'
 import {readPairs} from '../guest-config/pairs.js'
@@ -22,6 +20,7 @@ import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import type {VmCreateRequest, VmSourceRequest} from '../../services/create/request.js'
 import {readUserData, withUserData} from './user-data-flag.js'
+import {othersOf} from './set-flag.js'
 
 /** Values of a request that are not options of the VM. */
 export interface VmInputEnvironment extends InputEnvironment {
@@ -107,7 +106,7 @@ function hardwareOf(ask: VmOptions, set: Readonly<Record<string, string>>): Resu
     none(disks) ? ok([]) : Result.combine(disks.map((spec) => parseDiskSpec(spec, 'qemu'))),
     none(nets) ? ok([]) : Result.combine(nets.map((spec) => parseNetSpec(spec, 'qemu'))),
     sentOptions(vmOptions, {osType: windowsOn(ask.iso ?? ''), ...ask}),
-    othersOf({...ask.options, ...set}),
+    othersOf('qemu', {...ask.options, ...set}),
     firstNicOf(ask),
   ]).map(([diskSpecs, netSpecs, options, others, firstNic]) => ({
     disks: diskSpecs,
@@ -129,25 +128,6 @@ export function firstNicOf({mac, nicModel, vlan}: VmOptions): Result<NetSpec | u
 function withNumberedNets(request: VmCreateRequest): VmCreateRequest {
   const {hardware, source} = request
   return source.kind === 'template' ? {...request, hardware: {...hardware, nets: numberedNets(hardware.nets)}} : request
-}
-
-/** Converts the options given by `--set`, for which there are no separate flags. Options that identify the VM are refused. */
-function othersOf(
-  options: Readonly<Record<string, boolean | number | string>>,
-): Result<Record<string, string>, Failure> {
-  return Result.combine(
-    Object.entries(options).map(([key, value]): Result<readonly [string, string], Failure> => {
-      if (isRequestParameter(key)) return err(unknownKey('qemu', key))
-      if (key === 'name' || isSecretKey(key)) {
-        return fail('usage', `${key} cannot be set this way`, {
-          hint: isSecretKey(key) ? 'Pass the password with --password-stdin' : 'Use the NAME argument',
-          details: {field: key},
-        })
-      }
-
-      return wireValue('qemu', key, String(value)).map((text) => [key, text] as const)
-    }),
-  ).map((entries) => Object.fromEntries(entries))
 }
 
 /**

@@ -4,6 +4,7 @@ import type {RequestedDisk} from '../../domain/device/requested-disk.js'
 import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
+import {nodeShellOf} from '../node/node-shell.js'
 
 export const vmPlaceFlags = {
   ...deviceFlags,
@@ -56,6 +57,6 @@ export abstract class GuestDiskPlaceCommand extends DeviceChangeCommand<{name: s
   ) {
     const action = this.commandWords.at(-1) as RequestedDisk['action']
     const requested = {text: disk, action, overcommit, ...defined({mount, slot, storage, workingStorage})}
-    return (await this.use(DiskPlaceService)).place(this.guestType, name, requested)
+    return (await this.use(DiskPlaceService)).place(this.guestType, name, requested, await nodeShellOf(this))
   }
 }

@@ -20,6 +20,7 @@ import {
 } from '../guest/action-command.js'
 import {changedSentence, plannedSentence} from './change-text.js'
 import {namesAndPairs, readPairs} from './pairs.js'
+import {nodeShellOf} from '../node/node-shell.js'
 
 export interface ConfigSetFlags extends GuestActionFlags {
   readonly unset?: string[] | undefined
@@ -102,7 +103,7 @@ export async function setConfig(
     past: 'configured',
     targets: guests,
     several: isSelection(flags) || names.length > 1,
-    plan: async (guest) => config.plan(guest, request),
+    plan: async (guest) => config.plan(guest, {...request, ssh: await nodeShellOf(command)}),
     planned: (preview, guest) => plannedSentence(guest, preview, 'configure'),
     question: () => confirmDiskDeletion(command, guests, request, flags),
     done: (changed) => changedSentence(changed, 'configured'),

@@ -8,8 +8,11 @@ import {StorageService} from '../../services/storage/storages.js'
 import type {BaseCommand} from '../base-command.js'
 import {applyOptions, type ChangeFlags} from '../change.js'
 
-/** What each content type holds, and the first release whose API can store such files. */
-const CONTENT_TYPES = {import: {files: 'images to import', since: '8.4'}} as const
+/** What each content type holds, and the first release in which homelab can store such files. */
+const CONTENT_TYPES = {
+  import: {files: 'images to import', since: '8.4'},
+  snippets: {files: 'snippets', since: '7.0'},
+} as const
 
 /**
  * Offers to add a content type to a directory storage, if no storage has it. Ends the command with `refused` and the

@@ -1,4 +1,4 @@
-import {rootOnlyOptions} from '../create/root-options.js'
+import {rootOnlyOptions} from '../guest-config/root-options.js'
 import {readDisk} from '../device/disks.js'
 import type {GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'

@@ -7,6 +7,7 @@ import type {GuestOptions} from '../guest-config/options.js'
 import type {StorageNeed} from '../placement/new-guest.js'
 import {DEFAULT_BRIDGE, netValue, type NetSpec} from '../device/net-spec.js'
 import type {Secret} from '../text/secret.js'
+import {rootOptionsIn, type RootOptions} from '../guest-config/root-options.js'
 
 /** The defaults of Proxmox VE for a container. */
 export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB
@@ -90,8 +91,16 @@ export function newContainerOptions({
     ...Object.fromEntries(disks),
     ...Object.fromEntries(nets),
     ...(all.length > 0 && {features: all.join(',')}),
+    // As for VMs, `--set` overrides the flags and their defaults.
+    ...setup.options,
     ...(creation.pool !== undefined && {pool: creation.pool}),
     ...(sshKeys.length > 0 && {'ssh-public-keys': sshKeys.join('\n')}),
     ...(password !== undefined && {password}),
   }
+}
+
+/** The options of a new container that are reserved for root@pam. Defaults and machine classes have no part in them. */
+export function containerRootOptions(setup: ContainerSetup): RootOptions {
+  const options = newContainerOptions({setup, creation: {}, name: '', storage: '', volume: ''})
+  return rootOptionsIn('lxc', options, {unprivileged: options['unprivileged']})
 }

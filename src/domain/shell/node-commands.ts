@@ -58,6 +58,19 @@ const QUIET = sh('"$@" >/dev/null')
 const PRINT_IF_PRESENT = sh('cat "$1" 2>/dev/null || test ! -e "$1"')
 const PASSTHROUGH = String.raw`(?:(?:args|hookscript|ivshmem|(?:dev|hostpci|ide|mp|parallel|sata|scsi|serial|usb|virtio|virtiofs)\d+),?)+`
 
+/** Prints the SHA-256 of the volume `$1`, and then `executable` if it is. Prints nothing if it does not exist. */
+export const INSPECT_SNIPPET = `file=$(pvesm path "$1") || exit
+if [ -e "$file" ]; then sha256sum <"$file" || exit; fi
+if [ -x "$file" ]; then echo executable; fi`
+/**
+ * Stores stdin as the volume `$1` with the mode `$2`, if its SHA-256 is `$3`: a lost connection looks like the end of
+ * the input. Renaming replaces a link instead of following it. `pvesm list` mounts the storage and creates its folders.
+ */
+export const WRITE_SNIPPET = `pvesm list "\${1%%:*}" --content snippets >/dev/null && file=$(pvesm path "$1") || exit
+part=$(mktemp "\${file%/*}/.upload.XXXXXX") || exit
+trap 'rm -f "$part"' EXIT
+cat >"$part" && test "$(sha256sum <"$part")" = "$3  -" && chmod "$2" "$part" && mv -fT "$part" "$file"`
+
 /** Lists the failed units of systemd, one per line. */
 export const FAILED_UNITS = "systemctl list-units --failed --plain --no-legend | sed 's/ .*/ failed/'"
 export const FAILED_UNITS_IF_SYSTEMD = namedScript(
@@ -121,6 +134,9 @@ export const NODE_OPERATIONS = {
 
   restore: {words: [...QUIET, oneOf('pct|qm|qmrestore'), (scope) => `restore|create|${vmBackup(scope)}`], rest: 'any'},
   configureGuest: {words: [oneOf('qm|pct'), 'set', vmid], rest: 'any'},
+  // No policy allows these two, because a hook script runs as root.
+  inspectSnippet: {words: sh(INSPECT_SNIPPET), rest: 'any'},
+  writeSnippet: {words: sh(WRITE_SNIPPET), rest: 'any'},
   testPath: {words: ['test', '-e', oneOf('/.*')]},
   probePath: {words: ['sh', '-c', 'test -e "$0" && echo yes || echo no', oneOf('/.*')]},
   readIdRanges: {words: ['cat', oneOf('/etc/sub[ug]id')]},

@@ -9,7 +9,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import type {PreparedRestore} from './restore-request.js'
-import {setArgv} from './restore-route.js'
+import {setArgv} from '../node/node-shell.js'
 
 /** Makes the changes that a restore request cannot express. Changes that are already made are skipped. */
 export class RestoreCompletion extends Service {

@@ -7,7 +7,8 @@ import type {BackupTest} from '../../domain/restore-test/result.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {PlacementReport} from '../create/placement.js'
 import type {BackupPlaces} from './find.js'
-import type {NodeShell, RestoreRoute} from './restore-route.js'
+import type {RestoreRoute} from './restore-route.js'
+import type {NodeShell} from '../node/node-shell.js'
 
 export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   /** A volume, `GUEST@WHEN` or `GUEST`. */

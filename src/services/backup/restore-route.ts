@@ -1,5 +1,5 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import {nodeCommand} from '../../domain/shell/node-commands.js'
 import {hasOnNode} from '../../domain/access/privileges.js'
 import {ungrantedRanges} from '../../domain/backup/id-maps.js'
 import {
@@ -19,9 +19,15 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
-
-/** Runs a program as root on a node over SSH, and returns its output. Fails unless the program exits with 0. */
-export type NodeShell = (node: string, command: NodeCommand) => PromiseLike<Result<string, Failure>>
+import {
+  isRootLogin,
+  missingPath,
+  optionWords,
+  setArgv,
+  shellObstacle,
+  wordOf,
+  type NodeShell,
+} from '../node/node-shell.js'
 
 type Parameters = Readonly<Record<string, boolean | number | string>>
 
@@ -49,11 +55,6 @@ export interface RouteOptions {
   /** Keys that are removed after the restore. `lxc` stands for all raw LXC options. */
   readonly without?: readonly string[]
 }
-
-/**
- * The reason given if the SSH test succeeds without output, so that a root shell is neither confirmed nor ruled out.
- */
-export const SSH_UNCONFIRMED = 'a root shell over SSH could not be confirmed: the test command printed nothing'
 
 /** The options of `qmrestore`. `qm create --archive` also accepts settings. */
 const QMRESTORE_OPTIONS = new Set([
@@ -131,22 +132,11 @@ export function settingsNeedingRoot(pve: Pve, lines: readonly string[]): ResultA
   })
 }
 
-/** True for root@pam with a password. Its tokens do not count. */
-export async function isRootLogin(pve: Pve): Promise<boolean> {
-  const {login} = await pve.connection.session()
-  return login?.kind === 'password' && login.name === 'root@pam'
-}
-
 /** Returns why a restore cannot run as root on a node, or undefined if it can. Opens one SSH connection. */
 export async function rootObstacle(pve: Pve, node: string, ssh: NodeShell | undefined): Promise<string | undefined> {
   if (ssh === undefined) return 'SSH is not used for this restore'
-  const answer = await ssh(node, nodeCommand('identify'))
-  if (answer.isErr()) return `SSH to ${node} failed: ${answer.error.message}`
-  if (answer.value.trim() === '') return SSH_UNCONFIRMED
-  // A wrong address in the SSH settings must not lead to a restore on another machine.
-  const [user, host = ''] = answer.value.trim().split(/\r?\n/).slice(-2)
-  if (user !== 'root' || host.split('.')[0]?.toLowerCase() !== node.toLowerCase())
-    return `SSH does not reach a root shell on ${node}`
+  const obstacle = await shellObstacle(node, ssh)
+  if (obstacle !== undefined) return obstacle
   const permissions = await pve.repository(AccessRepository).permissions(`/nodes/${node}`)
   const seesTasks = permissions.isErr() || hasOnNode(permissions.value, node, 'Sys.Audit')
   return seesTasks ? undefined : `the login needs Sys.Audit on /nodes/${node} to follow a restore over SSH`
@@ -165,19 +155,6 @@ export function restoreArgv(type: GuestType, volume: string, vmid: number | stri
   return Object.keys(parameters).every((key) => QMRESTORE_OPTIONS.has(key))
     ? ['qmrestore', volume, id, ...options]
     : ['qm', 'create', id, '--archive', volume, ...options]
-}
-
-/** Returns the command that changes the configuration of a guest on its node. */
-export function setArgv(type: GuestType, vmid: number | string, changes: Parameters): NodeCommand {
-  return nodeCommand('configureGuest', type === 'qemu' ? 'qm' : 'pct', vmid, ...optionWords(changes))
-}
-
-function optionWords(parameters: Parameters): string[] {
-  return Object.entries(parameters).flatMap(([key, value]) => [`--${key}`, wordOf(value)])
-}
-
-function wordOf(value: Parameters[string]): string {
-  return String(typeof value === 'boolean' ? Number(value) : value)
 }
 
 function rootOnly({command, needs}: RootRestore, node: string, obstacle: string): Failure {
@@ -205,12 +182,5 @@ async function missingIdRanges(idmap: string | undefined, node: string, ssh?: No
   return failure('refused', `lxc.idmap uses IDs that /etc/subuid or /etc/subgid of ${node} does not grant to root`, {
     hint: `Run on ${node}, then try again: ${commands.join('; ')}`,
     details: {reason: 'missing-id-range', node},
-  })
-}
-
-function missingPath(key: string, path: string, node: string): Failure {
-  return failure('refused', `${key} mounts ${path}, which does not exist on ${node}`, {
-    hint: `Mount its disk, or create it on ${node}: ${shellLine(['mkdir', '-p', path])}`,
-    details: {reason: 'missing-path', node, key, path},
   })
 }

@@ -4,7 +4,7 @@ import {nodeCommand} from '../../domain/shell/node-commands.js'
 import type {Pve} from '../../repositories/pve.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import {findLostTask} from '../operation/repeat.js'
-import type {NodeShell} from './restore-route.js'
+import type {NodeShell} from '../node/node-shell.js'
 
 const POLL_MS = 500
 

@@ -11,7 +11,8 @@ import {GIB} from '../../domain/units.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
-import {isRootLogin, restoreRoute, withoutKeys} from './restore-route.js'
+import {restoreRoute, withoutKeys} from './restore-route.js'
+import {isRootLogin} from '../node/node-shell.js'
 
 /** Storage types on which a container volume can be a folder without a size limit. */
 const WITH_SUBVOLUMES = new Set(['btrfs', 'dir', 'nfs', 'zfspool'])

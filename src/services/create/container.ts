@@ -3,13 +3,14 @@ import {checkContainerClone, containerCloneOptions} from '../../domain/create/co
 import {creationOn} from '../../domain/create/defaults.js'
 import {containerSettings} from '../../domain/create/differences.js'
 import {checkMemory} from '../../domain/create/memory.js'
-import {needsDefaultStorage} from '../../domain/create/new-container.js'
+import {containerRootOptions, needsDefaultStorage} from '../../domain/create/new-container.js'
 import {defined} from '../../domain/defined.js'
 import {findGuestsByName} from '../../domain/guest.js'
 import {namedNeeds} from '../../domain/placement/needs.js'
 import type {GuestKind, TemplateClone} from './kind.js'
 import {findContainerFile} from './new-container.js'
 import type {ContainerCreateRequest} from './request.js'
+import {laterRootSteps} from './root-options.js'
 
 /** What is specific to creating containers: from a template, a template file or an OCI image. */
 export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
@@ -29,6 +30,7 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
   templateOf,
   findFiles: findContainerFile,
   needsDefaultStorage: ({layers, setup}) => needsDefaultStorage({creation: creationOn(undefined, layers), setup}),
+  remainingSteps: ({setup}) => laterRootSteps(containerRootOptions(setup)),
   settings: ({setup}) => containerSettings(setup),
 }
 

@@ -30,6 +30,7 @@ import {nativeCommands} from './native.js'
 import {createdReport, previewOf, type CreatedGuest, type GuestPreview} from './report.js'
 import {vmidsFor, type GuestBatch, type GuestCreateRequest} from './request.js'
 import {cloneTask, createTask, NewGuestService, type RunningCreation} from './submit.js'
+import {planRootOptions} from './root-options.js'
 
 export type GuestCreatePlan = Plan<GuestPreview, CreatedGuest> & {readonly guest: NumberedGuest}
 
@@ -73,7 +74,8 @@ export function planGuests<R extends GuestCreateRequest>(
       placed.push(...guests)
     }
 
-    const guests = yield* allocateVmids(pve, placed, resources)
+    const guests: NumberedGuest[] = []
+    for (const guest of yield* allocateVmids(pve, placed, resources)) guests.push(yield* planRootOptions(pve, guest))
     for (const guest of guests) yield* checkSeed(pve, guest, resources)
 
     const apply = (guest: NumberedGuest, options: ApplyOptions) =>
@@ -225,6 +227,7 @@ function migrateAndConfigure(pve: Pve, {fresh, guest}: MadeGuest, options: Apply
   const {allowDuplicate = false, handover, removeOnFailure, waitFor} = guest.request
   const finish = {
     ...guest.setup,
+    ssh: guest.request.ssh,
     start: guest.request.start,
     firstBoot: guest.request.firstBoot,
     waitFor,

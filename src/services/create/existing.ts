@@ -25,11 +25,16 @@ import {GuestFinishService, type Finish, type FinishStep, type SetupSteps} from 
 import {remainingCloneSteps} from './from-template.js'
 import type {GuestKind, UnfinishedGuest} from './kind.js'
 import type {GuestCreateRequest} from './request.js'
+import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
+import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 
 type Config = Readonly<Record<string, unknown>>
 
 /** What a command with `--if-not-exists` expects of an existing guest. */
-export interface Expected extends Pick<GuestCreateRequest, 'firstBoot' | 'handover' | 'name' | 'start' | 'waitFor'> {
+export interface Expected extends Pick<
+  GuestCreateRequest,
+  'firstBoot' | 'handover' | 'name' | 'ssh' | 'start' | 'waitFor'
+> {
   /** Absent: the settings are not compared. */
   readonly settings?: RequestedSettings | undefined
   /** Returns the steps that complete an unfinished guest. Absent if the command cannot resume a creation. */
@@ -68,7 +73,7 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
       ? err(otherSource(guest, mark))
       : ok(kind.remainingSteps?.(request, unfinished) ?? {})
   }
-  return {firstBoot, handover, name, start, waitFor, settings, resume}
+  return {firstBoot, handover, name, start, waitFor, settings, resume, ssh: request.ssh}
 }
 
 /** Finds the existing guests of commands with `--if-not-exists`, and completes or starts them if necessary. */
@@ -138,7 +143,7 @@ export class ExistingGuests extends Service {
    * @param current the guest's configuration, for notes about the defaults that it gets
    */
   resume(guest: Guest, mark: Unfinished, expected: Expected, current: Config = {}): ResultAsync<ExistingPlan, Failure> {
-    const {firstBoot, resume, start, waitFor} = expected
+    const {firstBoot, resume, ssh, start, waitFor} = expected
     if (resume === undefined) {
       return failAsync('conflict', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
         hint: finishHint(guest),
@@ -149,13 +154,14 @@ export class ExistingGuests extends Service {
     return checkUserDataResumable(guest, mark, firstBoot !== undefined)
       .asyncAndThen(() => this.cluster.resources())
       .andThen((resources) => resume({guest, mark, resources}))
-      .map((setup) => {
+      .andThen((setup) => {
         const finish: Finish = {
           ...setup,
           configure: (config) =>
             (setup.configure?.(config) ?? ok<GuestOptions, Failure>({})).map((all) =>
               changedOptions(guest, all, config),
             ),
+          ssh,
           start,
           firstBoot,
           waitFor,
@@ -164,8 +170,11 @@ export class ExistingGuests extends Service {
           // The guest may have been used since the first attempt, so it is never removed.
           removeOnFailure: false,
         }
-        const notes = setup.defaults?.(current).notes ?? []
-        return makePlan({
+        const set = rootOptionsIn(guest.type, finish.configure?.(current).unwrapOr({}) ?? {}, current)
+        const change = {guest: onFinalNode(guest, setup), set}
+        const usesSsh = ssh !== undefined && rootKeys(change).length > 0
+        const notes = [...(setup.defaults?.(current).notes ?? []), ...(usesSsh ? [rootNote(change)] : [])]
+        const plan: ExistingPlan = makePlan({
           preview: {
             ...changeOf(onFinalNode(guest, setup), guest.status, true),
             resumed: true as const,
@@ -173,6 +182,7 @@ export class ExistingGuests extends Service {
           },
           apply: (options) => new ResultAsync(this.complete(guest, mark, finish, expected, options)),
         })
+        return usesSsh ? checkAsRoot(this.pve, ssh, change).map(() => plan) : okAsync(plan)
       })
   }
 

@@ -23,6 +23,9 @@ import {SeedImages} from '../guest/seed-images.js'
 import type {FirstBoot} from './cloud-init-wait.js'
 import {attachSeed, completeFirstBoot} from './first-boot.js'
 import {migrateClone} from './migrate-clone.js'
+import {rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
+import {setAsRoot} from '../guest-config/as-root.js'
+import type {NodeShell} from '../node/node-shell.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -57,6 +60,8 @@ export interface SetupSteps {
 }
 
 export interface Finish extends SetupSteps {
+  /** Sets those options of `configure` that are reserved for root@pam. Without it, all go to the API. */
+  readonly ssh?: NodeShell | undefined
   /** True if the guest is marked as unfinished. The marker is removed after the last step. */
   readonly isMarked?: boolean
   /** True if other guests have the same name, so that `--if-not-exists` cannot find this one. */
@@ -188,7 +193,7 @@ export class GuestFinishService extends Service {
     }
 
     if (configure !== undefined) {
-      const configured = await this.setOptions(setup, configure, config)
+      const configured = await this.setRequested(setup, configure, config)
       if (configured.isErr()) return err(configured.error)
     }
 
@@ -206,6 +211,21 @@ export class GuestFinishService extends Service {
     if (last === undefined) return ok(undefined)
     setup.at = last.step
     return (await last.run(guest, options)).map((task) => completeStep(setup, task))
+  }
+
+  /** Sets root's options over SSH, and then the others through the API. */
+  private async setRequested(
+    setup: Setup,
+    configure: NonNullable<Finish['configure']>,
+    config: Readonly<Record<string, unknown>>,
+  ): Promise<Result<void, Failure>> {
+    const {finish, guest} = setup
+    const set = rootOptionsIn(guest.type, configure(config).unwrapOr({}), config)
+    if (finish.ssh === undefined || Object.keys(set).length === 0) return this.setOptions(setup, configure, config)
+    const changed = await setAsRoot(this.pve, finish.ssh, {guest, set}).andThen(() => this.guests.config(guest))
+    if (changed.isErr()) return err(changed.error)
+    completeStep(setup)
+    return this.setOptions(setup, (now) => configure(now).map((all) => withoutRootOptions(all, set)), changed.value)
   }
 
   /** Uses a request of its own, so that a refusal does not affect the requested options. */

@@ -4,7 +4,7 @@ import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {cloneDefaults, defaultsCommand, NO_DEFAULTS, type AccessDefaults} from '../../domain/create/access-defaults.js'
 import {cloneObstacle} from '../../domain/create/clone-check.js'
 import {creationOn} from '../../domain/create/defaults.js'
-import {rootOnlyContainerOptions, rootOnlyOptions} from '../../domain/create/root-options.js'
+import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {otherSource, remainingOptions, unfinishedClone} from '../../domain/create/unfinished.js'
 import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
@@ -34,7 +34,7 @@ import {findTemplate} from './find-template.js'
 import type {SetupSteps} from './finish.js'
 import type {CloneSettings, CreationSource, PlacedGuest, TemplateClone, UnfinishedGuest} from './kind.js'
 import {migrationRoutes, nativeMigration} from './migrate-clone.js'
-import {checkRootOnly, nativeOptions, nativeResize, setLine} from './native.js'
+import {nativeOptions, nativeResize} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
 import {memoryFor, requirementsOf, type GuestCreateRequest, type NamedGuest} from './request.js'
 
@@ -202,7 +202,7 @@ function migrationOf({migration, node, source, storage}: Candidate): CloneMigrat
   return {from: source.node, to: node, storage: storage === migration.cloneStorage ? undefined : storage}
 }
 
-/** Describes the clone on its chosen node. Fails if an option is invalid, or needs root@pam. */
+/** Describes the clone on its chosen node. Fails if an option is invalid. */
 function placedClone(
   pve: Pve,
   clones: Clones,
@@ -218,8 +218,6 @@ function placedClone(
     // Additional disks follow the boot disk, whose storage may have another name on the final node.
     const arrived = migration === undefined || storage === undefined ? config : withDisksOn(storage, source, config)
     const parameters = yield* clones.options(node, arrived)
-    const line = setLine(type, guest.vmid, parameters)
-    yield* checkRootOnly(rootOnly(type, parameters, config), {node: source.node, rootLogin: request.rootLogin, line})
     const target = node === source.node || migration !== undefined ? undefined : node
     const {pool} = creationOn(undefined, request.layers)
     const options = defined({
@@ -282,6 +280,7 @@ function placedClone(
       making: `${linked ? 'linked' : 'full'} clone of ${guestLabel(source)}`,
       after: [...moves, ...optionSteps(allOptions)],
       parameters: allOptions,
+      rootOptions: rootOptionsIn(type, parameters, config),
       warnings: access.warnings,
       notes: [...storageNotes, ...access.notes],
       native,
@@ -354,11 +353,6 @@ function optionsIn({options}: CloneSettings, {storages}: ClusterResources): Clon
 
 function bootDiskKey(type: GuestType, config: Config): string {
   return type === 'lxc' ? 'rootfs' : (bootDisk(config) ?? 'scsi0')
-}
-
-function rootOnly(type: GuestType, options: GuestOptions, config: Config) {
-  if (type === 'qemu') return rootOnlyOptions(options)
-  return rootOnlyContainerOptions(options, Number(config['unprivileged'] ?? 0) !== 1)
 }
 
 /** Describes the options that are set in a clone. */

@@ -13,6 +13,7 @@ import type {FinishStep, SetupSteps} from './finish.js'
 import type {GuestPlace} from './placement.js'
 import type {GuestCreateRequest, NamedGuest} from './request.js'
 import type {CloneRequest} from './submit.js'
+import type {RootOptions} from '../../domain/guest-config/root-options.js'
 
 /** What differs between creating VMs (`vm.ts`), creating containers (`container.ts`) and importing VMs. */
 export interface GuestKind<R extends GuestCreateRequest> {
@@ -113,6 +114,8 @@ export interface PlacedGuest extends NamedGuest, GuestPlace {
   readonly after: readonly string[]
   /** The options for the preview: all options of a new guest, or those to set in a clone. */
   readonly parameters: GuestOptions
+  /** Those of `parameters` that are reserved for root@pam. */
+  readonly rootOptions?: RootOptions
   readonly warnings: readonly string[]
   /** Notes for the user before the guest is created. */
   readonly notes?: readonly string[]

@@ -4,22 +4,22 @@ import {loginDefaults, NO_DEFAULTS} from '../../domain/create/access-defaults.js
 import {creationOn} from '../../domain/create/defaults.js'
 import {
   containerBridges,
+  containerRootOptions,
   containerStorageNeeds,
   DEFAULT_CONTAINER_MEMORY_BYTES,
   needsDefaultStorage,
   newContainerOptions,
 } from '../../domain/create/new-container.js'
-import {rootOnlyContainerOptions} from '../../domain/create/root-options.js'
 import {defined} from '../../domain/defined.js'
 import {failAsync, type Failure} from '../../domain/failure.js'
-import {guestCommand, pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
+import {pveshCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
 import type {Pve} from '../../repositories/pve.js'
 import {checkNode} from '../lookup/node.js'
 import {ContainerSourceService, type ContainerSource, type FoundSource} from './container-source.js'
 import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
-import {checkRootOnly, nativeOptions} from './native.js'
+import {nativeOptions} from './native.js'
 import {placeNewGuest, withChoices} from './placement.js'
 import {memoryFor, type ContainerCreateRequest, type NamedGuest} from './request.js'
 
@@ -49,11 +49,11 @@ function placeContainer(
   guest: NamedGuest,
   resources: ClusterResources,
 ): ResultAsync<PlacedGuest, Failure> {
-  const {defaultKey, password, rootLogin, setup, source} = request
+  const {defaultKey, password, setup, source} = request
   // An OCI image runs a single application, usually without an SSH server.
   const needsLogin = password === undefined && (setup.sshKeys ?? []).length === 0 && source.kind !== 'oci'
   const access = needsLogin && defaultKey !== undefined ? loginDefaults(defaultKey) : NO_DEFAULTS
-  const {name, vmid} = guest
+  const {name} = guest
   return safeTry(async function* () {
     const {defaults, ...place} = yield* placeNewGuest(
       pve,
@@ -74,8 +74,6 @@ function placeContainer(
       ...access.options,
     }
     const {ostemplate: _, ...flags} = parameters
-    const line = () => guestCommand('lxc', 'create', [vmid ?? 'VMID', volume], flags)
-    yield* checkRootOnly(rootOnlyContainerOptions(parameters, setup.privileged ?? false), {node, rootLogin, line})
     const isMissing = found.volumeOn(node) === undefined
     const download = isMissing ? found.fetchTo?.(node).unwrapOr(undefined) : undefined
     const isImplicit = isMissing && source.kind === 'appliance' && request.fetch.download === 'auto'
@@ -100,6 +98,7 @@ function placeContainer(
       making: `create from ${volume}`,
       after: [],
       parameters,
+      rootOptions: containerRootOptions(setup),
       notes: [...notes, ...access.notes],
       warnings: [...place.warnings, ...access.warnings],
       native: (id) => [

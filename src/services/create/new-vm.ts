@@ -10,7 +10,7 @@ import {
   storageNeeds,
   type NewVmSource,
 } from '../../domain/create/new-vm.js'
-import {rootOnlyOptions} from '../../domain/create/root-options.js'
+import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {DEFAULT_CPU, flavourOf, type VmHardware} from '../../domain/create/vm-hardware.js'
 import {isDriverDisc, lacksDrivers, windowsNotes} from '../../domain/create/windows.js'
 import {defined} from '../../domain/defined.js'
@@ -33,7 +33,7 @@ import type {ApplyOptions} from '../operation/plan.js'
 import type {FinishStep, SetupSteps} from './finish.js'
 import {importStorage, ImageService, type ImageFile, type ImageUrl} from './image.js'
 import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
-import {checkRootOnly, nativeOptions, nativeResize, setLine} from './native.js'
+import {nativeOptions, nativeResize} from './native.js'
 import {placeNewGuest, withChoices} from './placement.js'
 import {memoryFor, type NamedGuest, type VmCreateRequest, type VmSourceRequest} from './request.js'
 
@@ -122,7 +122,7 @@ function placeVm(
   resources: ClusterResources,
 ): ResultAsync<PlacedGuest, Failure> {
   const {access, cloudInit, knowsCpu, refused, request, source} = vms
-  const {name, vmid} = guest
+  const {name} = guest
   const {devices, snippets = []} = guestNeeds('qemu', {...cloudInit, ...request.hardware.options})
   const usualMemory = flavourOf(request.hardware).memoryBytes
   return safeTry(async function* () {
@@ -146,8 +146,6 @@ function placeVm(
     const uuid = uuidFrom(() => pve.clock.random())
     const vm = {name, source: sourceOn(source, file), hardware, creation: defaults, cloudInit, storage, uuid, knowsCpu}
     const parameters = withDiskFormats(yield* newVmOptions(vm), resources.storages)
-    const line = setLine('qemu', vmid, parameters)
-    yield* checkRootOnly(rootOnlyOptions(parameters), {node, rootLogin: request.rootLogin, line})
     const isImage = source.kind === 'image'
     const growth = imageGrowth(request, node)
     const skipsGrowth = request.detach === true && growth.allowsLargerDisk === true
@@ -179,6 +177,7 @@ function placeVm(
       making: `create the VM ${describeSource(source)}`,
       after: [],
       parameters: withoutIdentity(parameters, hardware),
+      rootOptions: rootOptionsIn('qemu', parameters),
       warnings,
       notes: [...access.notes, ...(source.kind === 'iso' ? windowsNotes(parameters) : [])],
       native: (id) => [

@@ -13,6 +13,7 @@ import type {NodeRequirements} from '../../domain/placement/placement.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {ContainerSource, FetchOptions} from './container-source.js'
 import type {FirstBoot} from './cloud-init-wait.js'
+import type {NodeShell} from '../node/node-shell.js'
 
 /** A request for one or more new guests. */
 export interface GuestCreateRequest {
@@ -50,6 +51,10 @@ export interface GuestCreateRequest {
   readonly fieldOf?: (option: string) => string
   /** True if root@pam is logged in with a ticket (docs/proxmox/api.md, "Only root@pam"). */
   readonly rootLogin: boolean
+  /** Sets the options that are reserved for root@pam. Only for requests that the user has typed or allowed. */
+  readonly ssh?: NodeShell | undefined
+  /** Why there is no `ssh`, for the refusal. */
+  readonly whyNoSsh?: string
 }
 
 /** The data to store in the guest's marker when the caller finishes the guest itself. */

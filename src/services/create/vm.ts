@@ -13,6 +13,8 @@ import {ReleaseGate} from '../access/release.js'
 import type {GuestKind, TemplateClone} from './kind.js'
 import {findVmFiles, imageGrowth, sourceOn} from './new-vm.js'
 import type {VmCreateRequest} from './request.js'
+import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
+import {laterRootSteps} from './root-options.js'
 
 /** What is specific to creating VMs: from a template, a cloud image, an ISO image or without a source. */
 export const VMS: GuestKind<VmCreateRequest> = {
@@ -41,7 +43,11 @@ export const VMS: GuestKind<VmCreateRequest> = {
       hardware,
       source: sourceOn(source, undefined),
     }),
-  remainingSteps: (request, {guest, mark}) => ({expected: mark.devices, ...imageGrowth(request, guest.node)}),
+  remainingSteps: (request, {guest, mark}) => ({
+    expected: mark.devices,
+    ...imageGrowth(request, guest.node),
+    ...laterRootSteps(rootOptionsIn('qemu', request.hardware.options)),
+  }),
   settings: ({cloudInit, hardware}) => vmSettings(hardware, cloudInit),
 }
 

@@ -1,4 +1,4 @@
-import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {checkBus, diskValue, type DiskSpec} from '../../domain/device/disk-spec.js'
@@ -20,6 +20,9 @@ import {checkUnlocked, DeviceChanges, type DevicePlan, type DeviceTarget, type P
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
 import {StorageCheck} from '../storage/check.js'
+import {isRootLogin, type NodeShell} from '../node/node-shell.js'
+import {checkAsRoot, rootNote, setAsRoot} from '../guest-config/as-root.js'
+import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 
 interface Placed {
   readonly key: string
@@ -37,27 +40,52 @@ export class DiskPlaceService extends Service {
   private readonly storages = this.pve.service(StorageCheck)
   private readonly releases = this.pve.service(ReleaseGate)
 
-  place(type: GuestType, nameOrId: string, desired: RequestedDisk): ResultAsync<DevicePlan, Failure> {
+  /** @param ssh adds a folder or device of the node, which is reserved for root@pam */
+  place(type: GuestType, nameOrId: string, desired: RequestedDisk, ssh?: NodeShell): ResultAsync<DevicePlan, Failure> {
     return this.changes.plan(type, nameOrId, (target) => {
       const {guest, settings} = target
       return checkUnlocked(target, `${desired.action} a disk`, {protection: type === 'lxc'})
         .andThen(() => readRequestedDisk(guest, settings, desired))
         .asyncAndThen((spec): ResultAsync<PlannedChange, Failure> => {
           const held = spec.source.kind === 'volume' ? diskWithVolume(type, settings, spec.source.volume) : undefined
-          if (held !== undefined && !held.unused) return this.alreadyThere(target, held, desired)
-          return this.check(target, spec, desired).map((placed) => this.planned(target, placed, desired))
+          if (held !== undefined && !held.unused) return this.alreadyThere(target, held, spec, desired)
+          return this.check(target, spec, desired)
+            .map((placed) => this.planned(target, placed, desired))
+            .andThen((planned) => this.withRootRoute(target, planned, ssh))
         })
+    })
+  }
+
+  private withRootRoute(
+    {guest, settings}: DeviceTarget,
+    planned: PlannedChange,
+    ssh: NodeShell | undefined,
+  ): ResultAsync<PlannedChange, Failure> {
+    const {pve} = this
+    const change = {guest, set: rootOptionsIn(guest.type, planned.set ?? {})}
+    return safeTry(async function* () {
+      if (ssh === undefined || !(planned.key in change.set) || (await isRootLogin(pve))) return ok(planned)
+      yield* checkAsRoot(pve, ssh, change)
+      const send = () => setAsRoot(pve, ssh, change, settings.digest).map(() => undefined)
+      return ok({...planned, send, warnings: [...(planned.warnings ?? []), rootNote(change)]})
     })
   }
 
   private alreadyThere(
     {guest}: DeviceTarget,
     held: GuestDisk,
+    spec: DiskSpec,
     desired: RequestedDisk,
   ): ResultAsync<PlannedChange, Failure> {
     if (desired.slot !== undefined && held.key !== desired.slot && held.key.replace(/\d+$/, '') !== desired.slot) {
       return failAsync('conflict', `${held.volume} is already attached to ${guestLabel(guest)} as ${held.key}`, {
         hint: `Detach it first: homelab proxmox ${topicOf(guest.type)} disk detach ${guest.name ?? guest.vmid} ${held.key}`,
+        details: {reason: 'attached-elsewhere', disk: held.key, volume: held.volume},
+      })
+    }
+
+    if (held.volume.startsWith('/') && held.mountPath !== spec.options.get('mp')) {
+      return failAsync('conflict', `${held.volume} is already mounted at ${held.mountPath} as ${held.key}`, {
         details: {reason: 'attached-elsewhere', disk: held.key, volume: held.volume},
       })
     }
@@ -73,6 +101,7 @@ export class DiskPlaceService extends Service {
     const {source} = spec
     const requirements = {node, content, overcommit: desired.overcommit}
     if (source.kind === 'volume') {
+      if (source.volume.startsWith('/')) return slotFor(target, spec, desired).asyncAndThen((placed) => okAsync(placed))
       return this.storages
         .volume(node, source.volume)
         .andThen((volume) => checkAttachable(target, volume))

@@ -1,4 +1,4 @@
-import {err, errAsync, ok, okAsync, type ResultAsync, type Result} from 'neverthrow'
+import {err, errAsync, ok, okAsync, safeTry, ResultAsync, type Result} from 'neverthrow'
 import {cloudInitSlot} from '../../domain/device/slots.js'
 import {cloudInitDrive} from '../../domain/guest-config/cloud-init.js'
 import {
@@ -44,6 +44,9 @@ import {VolumeUseService} from '../guest/volume-use.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
+import {needsRoot, rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
+import {isRootLogin, type NodeShell} from '../node/node-shell.js'
+import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
 
 /** A guest with its configuration. */
 export interface ConfigReading {
@@ -72,6 +75,8 @@ export interface ConfigRequest {
   readonly revert?: readonly string[]
   /** Allow a name that another guest has, or that is a number. */
   readonly allowDuplicate?: boolean
+  /** Changes the options that are reserved for root@pam. Without it, the server refuses them. */
+  readonly ssh?: NodeShell
 }
 
 export interface ConfigPreview {
@@ -88,6 +93,8 @@ interface ConfigDelta extends ConfigPreview {
   readonly warnings?: readonly string[]
   readonly reading: ConfigReading
   readonly update: GuestOptions
+  /** The changes that go over SSH. They are not in `update`. */
+  readonly root?: RootChange & {readonly ssh: NodeShell}
   /** True if no other guest may have the new name. */
   readonly isUnique?: boolean
   /** True if the change must run in a task, because changing a disk may take longer than a request. */
@@ -189,19 +196,62 @@ export class ConfigService extends Service {
       .andThen((waiting) => this.checkName(deltaOf(reading, request, waiting), request.allowDuplicate ?? false))
       .andThen((delta) => this.checkDeletedVolumes(delta))
       .map((delta) => this.withObjections(delta, request))
+      .andThen((delta) => this.withRootChange(delta, request))
       .map((delta): ConfigPlan => {
-        const {changes} = delta
+        const {changes, root} = delta
         const warnings = [...(delta.warnings ?? []), ...backupWarnings(reading, request)]
+        if (root !== undefined) warnings.push(rootNote(root))
         return {
           ...makePlan<ConfigPreview, ConfigChange>({
             preview: {changes},
             changes: changes.length > 0,
             warnings,
-            apply: (options) => retryIfLocked(() => this.execute(delta, options), isGuestLockTimeout),
+            apply: (options) =>
+              root === undefined
+                ? retryIfLocked(() => this.execute(delta, options), isGuestLockTimeout)
+                : this.executeWithRoot(delta, root, options),
           }),
           reading,
         }
       })
+  }
+
+  /** Moves the options that the API would refuse from `update` to `root`. */
+  private withRootChange(delta: ConfigDelta, {ssh}: ConfigRequest): ResultAsync<ConfigDelta, Failure> {
+    const {pve} = this
+    const {guest, values} = delta.reading
+    const {delete: deleted, digest: _digest, ...options} = delta.update
+    const deletions = deleted?.toString().split(',') ?? []
+    const remove = deletions.filter((key) => needsRoot(guest.type, key, values, {}))
+    const change = {guest, set: rootOptionsIn(guest.type, options, values), remove}
+    return safeTry(async function* () {
+      if (ssh === undefined || rootKeys(change).length === 0 || (await isRootLogin(pve))) return ok(delta)
+      yield* checkAsRoot(pve, ssh, change)
+      const others = deletions.filter((key) => !remove.includes(key))
+      const update = {...withoutRootOptions(options, change.set), ...(others.length > 0 && {delete: others.join(',')})}
+      return ok({...delta, update, root: {...change, ssh}})
+    })
+  }
+
+  /** Root's options come first, because others may refer to them, as a boot order does. */
+  private executeWithRoot(
+    delta: ConfigDelta,
+    root: NonNullable<ConfigDelta['root']>,
+    options: ApplyOptions,
+  ): ResultAsync<ConfigChange, Failure> {
+    const {changes, reading, update} = delta
+    const {guest} = reading
+    return setAsRoot(this.pve, root.ssh, root, reading.digest).andThen(() => {
+      if (Object.keys(update).length === 0)
+        return new ResultAsync(this.report(guest, {...changeOf(guest, guest.status, true), changes}, changes))
+      return this.read(guest)
+        .map((now) => ({...delta, reading: now, update: {...update, ...defined({digest: now.digest})}}))
+        .andThen((rest) => retryIfLocked(() => this.execute(rest, options), isGuestLockTimeout))
+        .mapErr((failed) => ({
+          ...failed,
+          message: `changed ${rootKeys(root).join(', ')}, but the other options failed: ${failed.message}`,
+        }))
+    })
   }
 
   /** Warns about values that a newer server may reject. An unknown key that the guest already has is evidently valid. */

@@ -6,7 +6,7 @@ import {connections, passthroughKeys, unknownKeys} from '../../domain/restore-te
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
-import {setArgv} from '../backup/restore-route.js'
+import {setArgv} from '../node/node-shell.js'
 import {ConfigService} from '../guest-config/config.js'
 import {onNode, type TestAccess} from './scripts.js'
 

@@ -1,4 +1,4 @@
-import {errorText} from '../kernel/pve-error.js'
+import {errorText, PveError} from '../kernel/pve-error.js'
 import {type CommandResult, failed, success} from './shell.js'
 
 import type {ApiRequest, Router} from '../kernel/router.js'
@@ -73,6 +73,8 @@ async function callAsRoot(world: World, router: Router, node: string, request: T
     const status = world.tasks.get(upid)?.status ?? 'unexpected status'
     return /^(?:OK|WARNINGS: \d+)$/.test(status) ? success() : failed(status, TOOL_FAILED)
   } catch (error) {
-    return failed(errorText(error), TOOL_FAILED)
+    const invalid = Object.entries(error instanceof PveError ? (error.errors ?? {}) : {})
+    const lines = [errorText(error), ...invalid.map(([key, text]) => `${key}: ${text}`)]
+    return failed(lines.join('\n'), TOOL_FAILED)
   }
 }

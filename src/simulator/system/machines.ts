@@ -18,6 +18,7 @@ import {
 import type {GuestTools} from './guest-tools.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
+import {runSnippetScript} from './snippets.js'
 
 type Program = (args: readonly string[], input: Input) => CommandResult
 type Programs = Readonly<Record<string, Program>>
@@ -91,7 +92,7 @@ export function nodeMachine(world: World, node: string, tools?: GuestTools): Mac
 
   const machine: Machine = {
     name: node,
-    run: (words, input) => runProgram(machine, programs, words, input),
+    run: (words, input) => runSnippetScript(world, node, words, input) ?? runProgram(machine, programs, words, input),
     readFile: noFiles,
     writeFile: noFiles,
   }

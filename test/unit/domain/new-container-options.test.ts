@@ -6,11 +6,11 @@ import {parseDiskSpec} from '../../../src/domain/device/disk-spec.js'
 import {parseNetSpec} from '../../../src/domain/device/net-spec.js'
 import {
   containerBridges,
+  containerRootOptions,
   containerStorageNeeds,
   needsDefaultStorage,
   newContainerOptions,
 } from '../../../src/domain/create/new-container.js'
-import {rootOnlyContainerOptions} from '../../../src/domain/create/root-options.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 
 const GIB = 2 ** 30
@@ -78,12 +78,11 @@ describe('a container from a template file', () => {
   })
 
   it('privileged settings require root', () => {
-    const keys = (setup: Partial<ContainerSetup>) =>
-      rootOnlyContainerOptions(options(setup), setup.privileged ?? false).map(({why}) => why)
+    const keys = (setup: Partial<ContainerSetup>) => Object.keys(containerRootOptions({...nothing, ...setup}))
     expect(keys({})).to.deep.equal([])
-    expect(keys({features: ['keyctl=1', 'mount=nfs']})).to.deep.equal(['the feature keyctl', 'the feature mount'])
-    expect(keys({privileged: true, nesting: true})).to.deep.equal(['the feature nesting of a privileged container'])
-    expect(keys({mounts: [disk('/srv,mp=/srv')]})).to.deep.equal(['the mount of /srv'])
+    expect(keys({features: ['keyctl=1', 'mount=nfs']})).to.deep.equal(['features'])
+    expect(keys({privileged: true, nesting: true})).to.deep.equal(['features'])
+    expect(keys({mounts: [disk('/srv,mp=/srv')]})).to.deep.equal(['mp0'])
   })
 
   it("a container's time zone must exist", () => {

@@ -1,6 +1,7 @@
 import {ok, safeTry} from 'neverthrow'
 import {settingNames} from '../../../domain/backup/root-settings.js'
-import {settingsNeedingRoot, rootObstacle, SSH_UNCONFIRMED} from '../../../services/backup/restore-route.js'
+import {settingsNeedingRoot, rootObstacle} from '../../../services/backup/restore-route.js'
+import {SSH_UNCONFIRMED} from '../../../services/node/node-shell.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {RestoreDemand, Unrestorable} from '../../core/drivers/source.js'
 import {deployAllows} from '../../core/settings/settings.js'

@@ -1,7 +1,7 @@
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import type {NodeShell} from '../../../services/backup/restore-route.js'
+import type {NodeShell} from '../../../services/node/node-shell.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {sinkFailure, unreadable, type ReadFailure, type Sink} from '../../core/drivers/payload.js'

@@ -1,6 +1,6 @@
 import {BACKUP_TIMEOUT_MS, backupTimeoutFlag} from '../../../cli/backup/run-flags.js'
 import {restoreFlags, restoreRequest} from '../../../cli/backup/restore-flags.js'
-import {nodeShell} from '../../../cli/backup/node-shell.js'
+import {nodeShell} from '../../../cli/node/node-shell.js'
 import {backupArg} from '../../../cli/backup/backup-command.js'
 import {restoreQuestions} from '../../../cli/backup/restore-questions.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'

@@ -14,7 +14,7 @@ import {
 } from '../../../domain/resource/guest/disk-changes.js'
 import {hasFixedSize, isSlot} from '../../../domain/resource/guest/disks.js'
 import {isNetKey, parseNet} from '../../../domain/resource/guest/nets.js'
-import {needsRoot} from '../../../domain/resource/guest/root-only.js'
+import {needsRoot} from '../../../domain/guest-config/root-options.js'
 import {textOf} from '../../../domain/resource/guest/values.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {applyPatch, type Settings} from '../../../domain/resource/settings.js'

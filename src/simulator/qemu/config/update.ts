@@ -23,6 +23,7 @@ import {checkMetaUntouched} from '../../guest/identity.js'
 import type {Call} from '../../kernel/call.js'
 import type {Task} from '../../kernel/tasks.js'
 import type {Progress} from '../copy.js'
+import {snippetFacts} from '../../system/snippets.js'
 
 interface Change {
   readonly options: Readonly<Record<string, number | string>>
@@ -165,6 +166,7 @@ function checkHookscript({world, node}: Call, volid: string): void {
 
   if (content !== 'snippets') wrong(`hookscript must be in the snippets directory`)
   if (!findVolume(world, volid, node)) wrong(`script '${volid}' does not exist`)
+  if (snippetFacts(world, node, volid)?.executable === false) wrong(`script '${volid}' is not executable`)
 }
 
 /** Encrypts a password, unless it is already a hash of crypt(3). */

@@ -1,23 +1,36 @@
+import {Readable} from 'node:stream'
 import {ok} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import {rootLine, sshLabel, type SshSettings} from '../../domain/shell/ssh-command.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Pve} from '../../repositories/pve.js'
-import type {NodeShell} from '../../services/backup/restore-route.js'
+import type {NodeShell} from '../../services/node/node-shell.js'
 import {NodeSshService} from '../../services/node/ssh.js'
 import type {Runtime} from '../process/runtime.js'
 import {Ssh} from '../shell/ssh.js'
+import type {BaseCommand} from '../base-command.js'
 
-/** Runs commands as root on the nodes. It never asks for a password, because a restore needs several connections. */
+/** Runs commands as root on the nodes. It never asks for a password, because a change needs several connections. */
 export function nodeShell(runtime: Runtime, pve: Pve, settings: SshSettings | undefined): NodeShell {
-  return (node, words) =>
+  return (node, words, input) =>
     new NodeSshService(pve, settings).target(node).andThen((target) =>
       new Ssh(runtime, pve)
-        .run(target, {line: rootLine(target, words), batch: true, stdin: 'none', stdout: 'keep', stderr: 'keep'})
+        .run(target, {
+          line: rootLine(target, words),
+          batch: true,
+          stdin: input === undefined ? 'none' : Readable.from([input]),
+          stdout: 'keep',
+          stderr: 'keep',
+        })
         .andThen(({exitCode, stderr, stdout}) => {
           if (exitCode === 0) return ok(Buffer.from(stdout).toString())
           const said = trimmedLines(Buffer.from(stderr).toString()).slice(-3).join('; ')
           return fail('task-failed', `${sshLabel(target)}: ${said || `exit code ${exitCode}`}`)
         }),
     )
+}
+
+/** `nodeShell` for the cluster and the SSH settings of a command. */
+export async function nodeShellOf(command: BaseCommand): Promise<NodeShell> {
+  return nodeShell(command.runtime, await command.pve(), (await command.settings()).ssh)
 }

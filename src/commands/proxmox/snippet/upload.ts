@@ -1,0 +1,44 @@
+import {basename, resolve} from 'node:path'
+import {Args, Flags} from '@oclif/core'
+import {BaseCommand} from '../../../cli/base-command.js'
+import {runChange} from '../../../cli/change.js'
+import {dryRunFlag, textFlag} from '../../../cli/flags.js'
+import {nodeShellOf} from '../../../cli/node/node-shell.js'
+import {readTextFile} from '../../../cli/process/read-file.js'
+import {offerContent} from '../../../cli/storage/offer-content.js'
+import {planSnippetUpload} from '../../../services/file/snippets.js'
+
+export default class SnippetUpload extends BaseCommand {
+  static override summary = 'Upload a hook script or another snippet over SSH.'
+  static override description =
+    'The API cannot upload snippets, so this needs SSH as root to the nodes. A file that starts with #! becomes executable. An unchanged file is not sent again.'
+  static override examples = [
+    '<%= config.bin %> <%= command.id %> hook.sh',
+    '<%= config.bin %> <%= command.id %> config.ign --storage local --node pve1 --jq .volume',
+  ]
+  static override args = {file: Args.string({description: 'Local text file to upload.', required: true})}
+  static override flags = {
+    name: textFlag('File name on the storage. Default: that of the local file.', 'NAME'),
+    storage: textFlag('Storage to upload to. Default: one that accepts snippets, preferably shared.', 'STORAGE'),
+    node: textFlag('Node to upload to. Default: all nodes that have the storage.', 'NODE'),
+    force: Flags.boolean({description: 'Replace a snippet with the same name and other content.'}),
+    ...dryRunFlag,
+  }
+
+  async run(): Promise<object> {
+    const {args, flags} = await this.parse(SnippetUpload)
+    const {force, name = basename(args.file), node, storage} = flags
+    const text = await this.unwrap(readTextFile(resolve(this.runtime.cwd, args.file)))
+    await offerContent(this, 'snippets', flags, storage)
+    const request = {force, name, node, storage, text}
+    const plan = await this.unwrap(planSnippetUpload(await this.pve(), await nodeShellOf(this), request))
+    const {changed, nodes, volume} = plan.preview
+    const sentence = (verb: string) =>
+      changed ? `${verb} ${volume} as root over SSH to ${nodes.join(', ')}` : `${volume} is up to date`
+    return runChange(this, plan, flags, {
+      progress: `upload ${name}`,
+      planned: () => sentence('would upload'),
+      done: () => sentence('uploaded'),
+    })
+  }
+}

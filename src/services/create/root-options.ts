@@ -1,0 +1,54 @@
+import {errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
+import {creationOn} from '../../domain/create/defaults.js'
+import type {Failure} from '../../domain/failure.js'
+import {isDiskKey} from '../../domain/guest-config/keys.js'
+import {withoutRootOptions, type RootOptions} from '../../domain/guest-config/root-options.js'
+import type {Pve} from '../../repositories/pve.js'
+import {checkAsRoot, rootKeys, rootNote, rootRefusal} from '../guest-config/as-root.js'
+import type {SetupSteps} from './finish.js'
+import type {NumberedGuest} from './kind.js'
+
+/**
+ * Plans to set a guest's root-only options over SSH, between its creation and its start. The API login still creates
+ * the guest, so the server checks all other options. Fails like `checkAsRoot`.
+ */
+export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<NumberedGuest, Failure> {
+  const {creation, firstVmid, node, request, rootOptions = {}, type} = guest
+  const {layers, rootLogin, ssh, whyNoSsh = 'this command does not use SSH'} = request
+  const change = {guest: {node, type, vmid: firstVmid}, set: rootOptions, pool: creationOn(node, layers).pool}
+  const keys = rootKeys(change)
+  if (rootLogin || keys.length === 0) return okAsync(guest)
+  if (ssh === undefined) return errAsync(rootRefusal(change, whyNoSsh))
+  const early = creation.kind === 'create' && type === 'qemu' ? keys.find(isNeededAtCreation) : undefined
+  if (early !== undefined) return errAsync(rootRefusal(change, `${early} of a new VM cannot be set over SSH`))
+
+  return checkAsRoot(pve, ssh, change).map(() => {
+    const noted = {...guest, notes: [...(guest.notes ?? []), rootNote(change)]}
+    // A clone gets all its options after the creation anyway.
+    if (creation.kind === 'clone') return noted
+    // Without nesting, the creation task warns about systemd.
+    const keepsNesting =
+      creation.parameters['unprivileged'] === true && /\bnesting=1/.test(rootOptions['features'] ?? '')
+    const parameters = {
+      ...withoutRootOptions(creation.parameters, rootOptions),
+      ...(keepsNesting && {features: 'nesting=1'}),
+    }
+    return {
+      ...noted,
+      creation: {...creation, parameters},
+      setup: {...guest.setup, ...laterRootSteps(rootOptions)},
+      after: [...guest.after, `set ${keys.join(', ')}`],
+    }
+  })
+}
+
+/** The step that sets the root-only options of a guest that is not a clone; empty if there are none. */
+export function laterRootSteps(options: RootOptions): SetupSteps {
+  const later = Object.entries(options).filter(([key]) => !isNeededAtCreation(key))
+  return later.length === 0 ? {} : {configure: () => ok(Object.fromEntries(later))}
+}
+
+/** A VM's boot order depends on its disks, and its EFI disk on the architecture. */
+function isNeededAtCreation(key: string): boolean {
+  return key === 'arch' || isDiskKey('qemu', key)
+}

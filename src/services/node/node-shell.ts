@@ -1,0 +1,57 @@
+import type {Result} from 'neverthrow'
+import {failure, type Failure} from '../../domain/failure.js'
+import type {GuestType} from '../../domain/guest.js'
+import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
+import {shellLine} from '../../domain/text/shell-words.js'
+import type {Pve} from '../../repositories/pve.js'
+
+/** Runs a program as root on a node over SSH, and returns its output. Fails unless the program exits with 0. */
+export type NodeShell = (node: string, command: NodeCommand, input?: Uint8Array) => PromiseLike<Result<string, Failure>>
+
+type Parameters = Readonly<Record<string, boolean | number | string>>
+
+/**
+ * The reason given if the SSH test succeeds without output, so that a root shell is neither confirmed nor ruled out.
+ */
+export const SSH_UNCONFIRMED = 'a root shell over SSH could not be confirmed: the test command printed nothing'
+
+/** True for root@pam with a password. Its tokens do not count. */
+export async function isRootLogin(pve: Pve): Promise<boolean> {
+  const {login} = await pve.connection.session()
+  return login?.kind === 'password' && login.name === 'root@pam'
+}
+
+/** Returns why SSH gives no root shell on a node, or undefined if it does. Opens one SSH connection. */
+export async function shellObstacle(node: string, ssh: NodeShell): Promise<string | undefined> {
+  const answer = await ssh(node, nodeCommand('identify'))
+  if (answer.isErr()) return `SSH to ${node} failed: ${answer.error.message}`
+  if (answer.value.trim() === '') return SSH_UNCONFIRMED
+  // A wrong address in the SSH settings must not lead to a change on another machine.
+  const [user, host = ''] = answer.value.trim().split(/\r?\n/).slice(-2)
+  if (user !== 'root' || host.split('.')[0]?.toLowerCase() !== node.toLowerCase())
+    return `SSH does not reach a root shell on ${node}`
+  return undefined
+}
+
+/** Returns the command that changes the configuration of a guest on its node. */
+export function setArgv(type: GuestType, vmid: number | string, changes: Parameters): NodeCommand {
+  return nodeCommand('configureGuest', type === 'qemu' ? 'qm' : 'pct', vmid, ...optionWords(changes))
+}
+
+/** Converts API parameters to arguments of `qm` or `pct`. */
+export function optionWords(parameters: Parameters): string[] {
+  return Object.entries(parameters).flatMap(([key, value]) => [`--${key}`, wordOf(value)])
+}
+
+/** A value as `qm` and `pct` take it. */
+export function wordOf(value: Parameters[string]): string {
+  return String(typeof value === 'boolean' ? Number(value) : value)
+}
+
+/** The refusal of a mount point whose folder the node does not have. */
+export function missingPath(key: string, path: string, node: string): Failure {
+  return failure('refused', `${key} mounts ${path}, which does not exist on ${node}`, {
+    hint: `Mount its disk, or create it on ${node}: ${shellLine(['mkdir', '-p', path])}`,
+    details: {reason: 'missing-path', node, key, path},
+  })
+}

@@ -1,0 +1,116 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import path from 'node:path'
+import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {ConfigFolder} from '../helpers/config-folder.js'
+import {fakeSsh, type FakeSsh} from '../helpers/fake-ssh.js'
+
+const MEDIA =
+  'lxc create media debian-12 --vmid 700 --feature keyctl --mount /srv,mp=/srv --mount local-lvm:1,mp=/data --set dev0=/dev/dri/renderD128,gid=104 --start --if-not-exists'
+const MEDIA_OPTIONS = {features: 'nesting=1,keyctl=1', mp0: '/srv,mp=/srv', dev0: '/dev/dri/renderD128,gid=104'}
+const AUDITOR = {HOMELAB_TOKEN_ID: 'auditor@pve!readonly', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002'}
+
+describe('root-only options and snippets with a token', () => {
+  let cluster: TestCluster
+  let folder: ConfigFolder
+  let brokenSsh: FakeSsh
+  beforeEach(async () => {
+    cluster = await startCluster({pveVersion: '9.3'})
+    folder = new ConfigFolder()
+    brokenSsh = fakeSsh()
+    brokenSsh.fail('Permission denied (publickey).')
+    write('hook.sh', '#!/bin/sh\n')
+  })
+  afterEach(async () => {
+    await cluster.stop()
+    folder.remove()
+    brokenSsh.remove()
+  })
+
+  const config = (vmid: number) => cluster.simulator.world.store.of('guests').get(vmid)?.config
+  const write = (name: string, text: string) => fs.writeFileSync(path.join(folder.path, name), text)
+  async function run(line: string, exitCode = 0, env: Readonly<Record<string, string>> = {}) {
+    const outcome = await cluster.run(['proxmox', ...line.split(' ')], {cwd: folder.path, env})
+    expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
+    return outcome.stdout + outcome.stderr
+  }
+
+  it('creates a container, and announces SSH in the plan', async () => {
+    expect(await run(`${MEDIA} --dry-run`)).to.contain('as root over SSH')
+    expect(config(700)).to.equal(undefined)
+    await run(MEDIA)
+    expect(config(700)).to.include(MEDIA_OPTIONS)
+    expect(await run(MEDIA, 0, brokenSsh.env)).not.to.contain('differs')
+  })
+
+  it('finishes a creation whose step over SSH has failed', async () => {
+    const line = `${MEDIA} --set hookscript=nas:snippets/hook.sh`
+    expect(await run(line, 7)).to.contain('--if-not-exists')
+    await run('snippet upload hook.sh')
+    await run(`${line} --dry-run`, 4, brokenSsh.env)
+    await run(line)
+    expect(config(700)).to.include({...MEDIA_OPTIONS, hookscript: 'nas:snippets/hook.sh'})
+  })
+
+  for (const source of ['--empty', 'ubuntu-22.04']) {
+    it(`gives a VM from ${source} a USB stick and a hook script`, async () => {
+      await run('snippet upload hook.sh --storage local')
+      await run(
+        `vm create ha ${source} --vmid 700 --cores 3 --set usb0=host=10c4:ea60 --set hookscript=local:snippets/hook.sh`,
+      )
+      expect(config(700)).to.include({cores: 3, usb0: 'host=10c4:ea60', hookscript: 'local:snippets/hook.sh'})
+    })
+  }
+
+  it('changes existing guests', async () => {
+    await run('lxc set 202 dev0=/dev/net/tun cores=3')
+    await run('lxc disk add 202 /srv --mount /srv')
+    await run('lxc disk add 202 /srv --mount /other', 6)
+    expect(config(202)).to.include({cores: 3, dev0: '/dev/net/tun', mp0: '/srv,mp=/srv'})
+    await run('lxc set 202 --delete dev0,cores')
+    expect(config(202)).not.to.have.any.keys('dev0', 'cores')
+  })
+
+  for (const line of [
+    MEDIA,
+    'lxc set 202 dev0=/dev/sda cores=3',
+    'lxc disk add 202 /srv --mount /srv',
+    'snippet upload hook.sh',
+  ]) {
+    it(`needs both SSH and the privilege: ${line}`, async () => {
+      const before = structuredClone(config(202))
+      for (const flag of ['', ' --dry-run'])
+        expect(await run(line + flag, 4, brokenSsh.env)).to.match(/pct set|install -m/)
+      expect(await run(line, 4, AUDITOR)).to.match(/needs (?:VM.Config|Datastore)/)
+      expect([config(202), config(700)]).to.deep.equal([before, undefined])
+    })
+  }
+
+  it('a guest file needs its own flag, and apply never uses SSH', async () => {
+    write('guest.yaml', '{kind: lxc, name: media, vmid: 700, template: debian-12, features: [keyctl]}')
+    expect(await run('lxc create -f guest.yaml', 4)).to.contain('--allow-root-options')
+    expect(await run('apply -f guest.yaml --yes', 4)).to.contain('does not use SSH')
+    expect(config(700)).to.equal(undefined)
+    await run('lxc create -f guest.yaml --allow-root-options')
+    expect(config(700)).to.include({features: MEDIA_OPTIONS.features})
+  })
+
+  it('withholds SSH if a project file has a path as its storage', async () => {
+    write('homelab.yaml', 'defaults: {storage: "/dev/sda,serial="}')
+    expect(await run(`${MEDIA} --storage local-lvm`, 4)).to.contain('storage is a path')
+  })
+
+  it('sends a snippet once, and replaces it only with --force', async () => {
+    await run('snippet upload hook.sh')
+    expect(await run('snippet upload hook.sh --jq .changed')).to.equal('false\n')
+    write('hook.sh', '{}')
+    await run('snippet upload hook.sh', 6)
+    await run('snippet upload hook.sh --force')
+    expect(await run('vm set 103 hookscript=nas:snippets/hook.sh', 7)).to.contain('not executable')
+  })
+
+  it('explains how to enable snippets', async () => {
+    for (const storage of ['local', 'nas']) await run(`storage set ${storage} --content iso`)
+    expect(await run('snippet upload hook.sh', 8)).to.contain('storage set local --content iso,snippets')
+  })
+})

@@ -3,6 +3,7 @@ import type {Failure} from '../domain/failure.js'
 import type {NetworkProbe} from '../domain/guest/network-probe.js'
 import type {Clock} from '../domain/time/clock.js'
 import type {Connection} from '../proxmox/connection.js'
+import type {ImageReader} from '../domain/file/published-image.js'
 
 /** Clock and random numbers, which tests can replace. */
 export interface Timing extends Clock {
@@ -12,6 +13,7 @@ export interface Timing extends Clock {
 
 /** Access to networks outside the cluster. Passed in, because services do no I/O themselves. */
 export interface ExternalNetwork {
+  readonly images: ImageReader
   /** Use only through `ProbeService`, which keeps probes of simulated guests off the real network. */
   readonly probe: NetworkProbe
   /** True if SSH and probes are real even for a simulator. */

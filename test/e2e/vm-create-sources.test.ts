@@ -420,7 +420,7 @@ for (const pveVersion of RELEASES) {
       ['an ISO on no storage', ['web', '--iso', 'locl:iso/a.iso'], 5, /no active storage "locl"/],
       [
         'an image that cannot be imported',
-        ['web', '--image', 'https://example.com/a.img.xz'],
+        ['web', '--image', 'https://example.com/a.img.zip'],
         2,
         /cannot import a file/,
       ],

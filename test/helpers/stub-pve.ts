@@ -6,6 +6,7 @@ import {TaskRepository} from '../../src/repositories/node/tasks.js'
 import {Pve, type Timing} from '../../src/repositories/pve.js'
 import {Inventory} from '../../src/services/lookup/inventory.js'
 import {FakeClock} from './fake-clock.js'
+import {imageReader} from '../../src/cli/process/image-reader.js'
 
 /** A class of anything; only its instances matter. */
 type Type<T> = abstract new (...args: never[]) => T
@@ -22,6 +23,7 @@ export class StubPve extends Pve {
   constructor(clock: Timing = new FakeClock(0)) {
     super({endpoints: {}, isSimulator: () => false, serverTime: () => clock.now()} as Connection, clock, {
       probe: {tcp: async () => ({ok: true, seen: ''}), http: async () => ({ok: true, seen: ''})},
+      images: imageReader,
       fetchText: () => okAsync(''),
     })
     const cluster = this.stub(Inventory)

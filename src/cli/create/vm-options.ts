@@ -17,11 +17,8 @@ export const vmOptions = {
   ...guestOptions,
   ...bootOptions(asNumber),
   ...inGroup('SOURCE', {
-    iso: text('Install from this ISO image, e.g. local:iso/debian.iso.', 'VOLUME'),
-    image: text(
-      'Create the VM from a disk image, given as a URL or a volume ID such as local:import/debian.qcow2. Creating a VM from a disk image requires Proxmox VE 8.4 or later.',
-      'VOLUME|URL',
-    ),
+    iso: text('Install from this ISO image: a file name on a storage, a volume ID, a local path or a URL.', 'FILE|URL'),
+    image: text('Import this disk image, given like --iso. Both unpack .xz, .gz, .bz2 and .zst.', 'FILE|URL'),
     'image-storage': text('Storage to download the image to.', 'STORAGE'),
     checksum: text('Verify the image against this checksum, e.g. sha256:9f86d0….', 'ALGORITHM:DIGEST'),
     empty: only('Create the VM with an empty disk and no operating system.'),
@@ -109,6 +106,7 @@ export const cloudInitKeys = {...cloudInitOptions, ...keyOption}
 export const vmFlags = {
   ...flagsOf(vmOptions),
   set: textsFlag('Set any other Proxmox VE option, e.g. hotplug=disk,network; repeatable.', 'KEY=VALUE', 'HARDWARE'),
+  cdrom: textsFlag('Add a CD-ROM drive with this ISO image, given like --iso; repeatable.', 'FILE|URL', 'SOURCE'),
   download: Flags.boolean({
     allowNo: true,
     default: true,

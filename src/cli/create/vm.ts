@@ -15,15 +15,17 @@ import {fieldNames, sentOptions} from './options.js'
 import {keysOfFile, readOrders, type GuestCreateInput, type GuestCreateRequests, type ReadFlags} from './read.js'
 import {cloudInitKeys, vmOptions, vmSpec, type VmOptions} from './vm-options.js'
 
-import type {ContextSettings, MachineClass} from '../../config/configuration.js'
+import type {ContextSettings} from '../../config/configuration.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import type {VmCreateRequest, VmSourceRequest} from '../../services/create/request.js'
 import {readUserData, withUserData} from './user-data-flag.js'
 import {othersOf} from './set-flag.js'
+import {typedImages, unresolvedImages, type TypedImages} from './vm-images.js'
+import type {UnresolvedImage} from '../../domain/file/published-image.js'
 
 /** Values of a request that are not options of the VM. */
-export interface VmInputEnvironment extends InputEnvironment {
+export interface VmInputEnvironment extends InputEnvironment, TypedImages {
   /** Options of `--set`, which override `options` in a file. */
   readonly options: Readonly<Record<string, string>>
   /** Cloud-init settings of the command line, which override those of a file. */
@@ -44,19 +46,21 @@ export function mergeVmOptions(typed: VmOptions, file: VmOptions): VmOptions {
  */
 export function vmRequest(ask: VmOptions, environment: VmInputEnvironment): Result<VmCreateRequest, Failure> {
   return guestRequest('qemu', ask, environment).andThen((request) =>
-    Result.combine([sourceOf(ask, environment.machineClass), hardwareOf(ask, environment.options)]).map(
-      ([source, hardware]) => ({
-        ...request,
-        source,
-        hardware,
-        cloudInit: {...defined(ask.cloudInit ?? {}), ...environment.cloudInit},
-      }),
-    ),
+    Result.combine([sourceOf(ask, environment), hardwareOf(ask, environment.options)]).map(([source, hardware]) => ({
+      ...request,
+      ...source,
+      hardware: {...hardware, ...defined({cdroms: environment.cdroms})},
+      cloudInit: {...defined(ask.cloudInit ?? {}), ...environment.cloudInit},
+    })),
   )
 }
 
 /** The only source on the command line or in the file, or else that of the machine class. */
-function sourceOf(ask: VmOptions, machineClass: MachineClass | undefined): Result<VmSourceRequest, Failure> {
+function sourceOf(
+  ask: VmOptions,
+  environment: VmInputEnvironment,
+): Result<Pick<VmCreateRequest, 'images' | 'source'>, Failure> {
+  const {cdroms, machineClass} = environment
   const {checksum, empty, image, imageStorage, iso, linked = false, template} = ask
   const given = [template, iso, image, empty === true ? '' : undefined].filter((source) => source !== undefined)
   if (given.length > 1) {
@@ -72,31 +76,33 @@ function sourceOf(ask: VmOptions, machineClass: MachineClass | undefined): Resul
     fail('usage', `${flag} needs ${what}`, {hint: 'Leave it out', details: {field: flag}})
   if (linked && from.template === undefined) return onlyFor('--linked', 'a template')
   if (linked && ask.diskFormat !== undefined) return onlyFor('--disk-format', 'a full clone')
-  if ((checksum !== undefined || imageStorage !== undefined) && from.image === undefined)
-    return onlyFor(checksum === undefined ? '--image-storage' : '--checksum', '--image')
-  if (from.template !== undefined) return ok({kind: 'template', template: from.template, linked})
-  if (from.image !== undefined) {
+  if ((checksum !== undefined || imageStorage !== undefined) && (from.image ?? iso) === undefined)
+    return onlyFor(checksum === undefined ? '--image-storage' : '--checksum', '--image or --iso')
+  if (cdroms !== undefined && from.template !== undefined) return onlyFor('--cdrom', '--iso, --image or --empty')
+  if (from.template !== undefined) return ok({source: {kind: 'template', template: from.template, linked}})
+  const files = {...ask, image: from.image}
+  return unresolvedImages(files, environment).andThen((images) =>
+    fileSourceOf(files, images).map((source) => ({source, ...(images.length > 0 && {images})})),
+  )
+}
+
+function fileSourceOf(
+  {checksum, empty, image, imageStorage, iso}: VmOptions,
+  images: readonly UnresolvedImage[],
+): Result<VmSourceRequest, Failure> {
+  if (image !== undefined) {
+    const source = {kind: 'image' as const, ...defined({imageStorage})}
+    if (images.some(({text}) => text === image)) return ok({...source, image: {kind: 'volume', volume: image}})
     const digest: Result<Checksum | undefined, Failure> =
       checksum === undefined ? ok(undefined) : parseChecksum(checksum)
-    return digest
-      .andThen((desired) => parseImage(from.image ?? '', desired))
-      .map((ref) => ({kind: 'image', image: ref, ...(imageStorage !== undefined && {imageStorage})}))
+    return digest.andThen((desired) => parseImage(image, desired)).map((ref) => ({...source, image: ref}))
   }
 
-  if (iso !== undefined) return isoOf(iso)
+  if (iso !== undefined) return ok({kind: 'iso', volume: iso})
   if (empty === true) return ok({kind: 'empty'})
   return fail('usage', 'no source given', {
     hint: 'Name a template, or use --iso, --image or --empty',
   })
-}
-
-function isoOf(volume: string): Result<VmSourceRequest, Failure> {
-  return /^[A-Za-z][\w.-]*:iso\/./.test(volume)
-    ? ok({kind: 'iso', volume})
-    : fail('usage', `--iso: "${volume}" is not an ISO image`, {
-        hint: 'Write local:iso/debian-12.7.0-amd64-netinst.iso',
-        details: {field: 'iso', value: volume},
-      })
 }
 
 function hardwareOf(ask: VmOptions, set: Readonly<Record<string, string>>): Result<VmHardware, Failure> {
@@ -136,7 +142,7 @@ function withNumberedNets(request: VmCreateRequest): VmCreateRequest {
  */
 export function readVmCreate(
   args: GuestArgs,
-  flags: ReadFlags & {readonly set?: string[] | undefined},
+  flags: ReadFlags & {readonly cdrom?: string[] | undefined; readonly set?: string[] | undefined},
   context: ContextSettings,
   input: GuestCreateInput,
 ): ResultAsync<GuestCreateRequests<VmCreateRequest>, Failure> {
@@ -155,6 +161,7 @@ export function readVmCreate(
       keysOfFile(ask.cloudInit?.sshKeys, 'cloudInit.sshKeys')
         .andThen((sshKeys) =>
           vmRequest(ask, {
+            ...typedImages(typed, flags.cdrom, input.runtime.cwd),
             context,
             options,
             waitFor: flags['wait-for'] ?? [],

@@ -6,5 +6,10 @@ export const outside: ExternalNetwork = {
     tcp: async (...target) => (await import('./network-probe.js')).networkProbe.tcp(...target),
     http: async (...target) => (await import('./network-probe.js')).networkProbe.http(...target),
   },
+  images: {
+    digest: async (...image) => (await import('./image-reader.js')).imageReader.digest(...image),
+    format: async (...image) => (await import('./image-reader.js')).imageReader.format(...image),
+    open: async (...image) => (await import('./image-reader.js')).imageReader.open(...image),
+  },
   fetchText: async (...source) => (await import('./fetch-text.js')).textFetcher()(...source),
 }

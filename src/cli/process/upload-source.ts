@@ -83,7 +83,8 @@ function plainFileSize(fd: number | undefined): number | undefined {
   return stats.isFile() ? stats.size : undefined
 }
 
-async function fromStream(
+/** Saves a stream of unknown size to a temporary file. Fails with `no-capacity` or `interrupted`; throws read errors. */
+export async function fromStream(
   stream: AsyncIterable<Uint8Array | string>,
   close: () => Promise<void>,
   {onSpool, signal, sizeBytes}: SourceOptions,

@@ -149,7 +149,8 @@ export function newVmOptions(vm: NewVmInput): Result<GuestOptions, Failure> {
   const disks = placeDisks(disksOf(vm), keys, flavour.bus, storage)
   if (disks.isErr()) return err(disks.error)
   add(Object.fromEntries(disks.value))
-  for (const volume of source.kind === 'iso' ? [source.volume, hardware.drivers] : []) {
+  const installers = source.kind === 'iso' ? [source.volume, hardware.drivers] : []
+  for (const volume of [...installers, ...(hardware.cdroms ?? [])]) {
     if (volume === undefined) continue
     const slot = cdromSlot(keys)
     if (slot.isErr()) return err(slot.error)

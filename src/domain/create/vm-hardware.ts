@@ -30,6 +30,8 @@ export interface VmHardware {
   readonly firstNic?: NetSpec
   /** ISO image with the VirtIO drivers, for a second CD-ROM drive: Windows does not include them. */
   readonly drivers?: string
+  /** ISO images for additional CD-ROM drives. */
+  readonly cdroms?: readonly string[]
   /** Create no NIC, not even the default one. */
   readonly netless?: boolean
   /** Boot order: keys of devices such as `scsi0`, or `disk`, `cdrom` and `net` for the first of a kind. */
@@ -70,10 +72,17 @@ const FLAVOURS = dictionary<Flavour>({
   win11: {...WINDOWS, firmware: 'uefi', tpm: true},
 })
 
-export function flavourOf({drivers, options}: Pick<VmHardware, 'drivers' | 'options'>): Flavour {
+export function flavourOf({
+  cdroms = [],
+  drivers,
+  options,
+}: Pick<VmHardware, 'cdroms' | 'drivers' | 'options'>): Flavour {
   const flavour = FLAVOURS[String(options['ostype'] ?? DEFAULT_OS)] ?? PLAIN
-  return drivers === undefined ? flavour : {...flavour, ...VIRTIO}
+  return drivers !== undefined || cdroms.some(isDriverDisc) ? {...flavour, ...VIRTIO} : flavour
 }
+
+/** The ISO image with the VirtIO drivers for Windows. */
+export const isDriverDisc = (name: string): boolean => /virtio[-_]?win/i.test(name)
 
 export const OS_TYPES = [
   'l26',

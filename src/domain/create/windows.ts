@@ -1,5 +1,5 @@
 import type {GuestOptions} from '../guest-config/options.js'
-import type {OS_TYPES, VmHardware} from './vm-hardware.js'
+import {isDriverDisc, type OS_TYPES, type VmHardware} from './vm-hardware.js'
 
 type OsType = (typeof OS_TYPES)[number]
 
@@ -30,14 +30,12 @@ export function windowsOn(iso: string): OsType | undefined {
   return OLDER.find(([pattern]) => pattern.test(name))?.[1] ?? 'win11'
 }
 
-/** The ISO image with the VirtIO drivers for Windows. */
-export const isDriverDisc = (name: string): boolean => /virtio[-_]?win/i.test(name)
-
 /** True if the setup of Windows would not see VirtIO disks and NICs, because no ISO image with their drivers is attached. */
-export function lacksDrivers({disks, options}: Pick<VmHardware, 'disks' | 'options'>): boolean {
+export function lacksDrivers({cdroms = [], disks, options}: Pick<VmHardware, 'cdroms' | 'disks' | 'options'>): boolean {
   const osType = options['ostype']
   return (
     (osType === 'win11' || osType === 'win10') &&
+    !cdroms.some(isDriverDisc) &&
     !disks.some(({source}) => source.kind === 'volume' && isDriverDisc(source.volume))
   )
 }

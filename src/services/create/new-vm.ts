@@ -1,4 +1,4 @@
-import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {cloudInitDefaults, NO_DEFAULTS, type AccessDefaults} from '../../domain/create/access-defaults.js'
 import {creationOn} from '../../domain/create/defaults.js'
@@ -11,8 +11,8 @@ import {
   type NewVmSource,
 } from '../../domain/create/new-vm.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
-import {DEFAULT_CPU, flavourOf, type VmHardware} from '../../domain/create/vm-hardware.js'
-import {isDriverDisc, lacksDrivers, windowsNotes} from '../../domain/create/windows.js'
+import {DEFAULT_CPU, flavourOf, isDriverDisc, type VmHardware} from '../../domain/create/vm-hardware.js'
+import {lacksDrivers, windowsNotes} from '../../domain/create/windows.js'
 import {defined} from '../../domain/defined.js'
 import {withDiskFormats} from '../../domain/device/disk-format.js'
 import {bootDisk, proxmoxSize} from '../../domain/device/disks.js'
@@ -36,6 +36,7 @@ import type {CreationSource, GuestSource, PlacedGuest} from './kind.js'
 import {nativeOptions, nativeResize} from './native.js'
 import {placeNewGuest, withChoices} from './placement.js'
 import {memoryFor, type NamedGuest, type VmCreateRequest, type VmSourceRequest} from './request.js'
+import {ImageResolver, type ImageOnNode, type ResolvedImage} from '../file/resolve-image.js'
 
 /** First release that supports volumes with the content `import`, and uploading and downloading disk images. */
 const IMPORT_SINCE = '8.4'
@@ -56,6 +57,7 @@ interface NewVms {
   readonly sizes: ReadonlyMap<string, number>
   /** The image to download on each node that was chosen so far. */
   readonly downloads: Map<string, Download>
+  readonly images: readonly ImageOnNode[]
 }
 
 interface Download {
@@ -78,7 +80,8 @@ export function findVmFiles(
     const question = {cloudInit, creation: layers.requested, hardware, source: sourceOn(source, undefined)}
     yield* checkNewVm(question, layers.requested)
     const releases = pve.service(ReleaseGate)
-    if (usesImportStorage(source)) {
+    const unresolved = request.images ?? []
+    if (usesImportStorage(source) || unresolved.some(({content}) => content === 'import')) {
       const instead = 'Make a template from the image in a shell on a node (qm importdisk), and clone that'
       yield* releases.require('the import of an image', IMPORT_SINCE, instead)
     }
@@ -87,6 +90,7 @@ export function findVmFiles(
     const refused = new Map<string, string>()
     const sizes = new Map<string, number>()
     for (const volume of namedVolumes(hardware, source)) {
+      if (unresolved.some(({text}) => text === volume)) continue
       const found = yield* await pve.service(VolumeFinder).nodesWith(volume, resources, request.node)
       sizes.set(volume, found.sizeBytes ?? 0)
       const owner = ownerNode(volume, resources)
@@ -96,7 +100,9 @@ export function findVmFiles(
       }
     }
 
-    const vms: NewVms = {request, source, cloudInit, access, knowsCpu, refused, sizes, downloads: new Map()}
+    const images: ImageOnNode[] = []
+    for (const image of unresolved) images.push(yield* await pve.service(ImageResolver).resolve(image, resources))
+    const vms: NewVms = {request, source, cloudInit, access, knowsCpu, refused, sizes, images, downloads: new Map()}
     return ok<CreationSource>({chooseNode: (guest, expected) => placeVm(pve, vms, guest, expected)})
   })
 }
@@ -121,7 +127,7 @@ function placeVm(
   guest: NamedGuest,
   resources: ClusterResources,
 ): ResultAsync<PlacedGuest, Failure> {
-  const {access, cloudInit, knowsCpu, refused, request, source} = vms
+  const {access, cloudInit, knowsCpu, refused, request} = vms
   const {name} = guest
   const {devices, snippets = []} = guestNeeds('qemu', {...cloudInit, ...request.hardware.options})
   const usualMemory = flavourOf(request.hardware).memoryBytes
@@ -142,7 +148,9 @@ function placeVm(
     const {choice, storage} = yield* storageOn(vms, node, resources)
     const download = yield* downloadOn(pve, vms, node, resources)
     const file = download?.file
-    const hardware = await withDrivers(pve, vms, node, resources)
+    const {cdroms, images, source} = yield* imagesOn(vms, node)
+    const transfers = images.filter(({transfer}) => transfer !== undefined).map(transferText)
+    const hardware = {...(await withDrivers(pve, vms, node, resources)), cdroms}
     const uuid = uuidFrom(() => pve.clock.random())
     const vm = {name, source: sourceOn(source, file), hardware, creation: defaults, cloudInit, storage, uuid, knowsCpu}
     const parameters = withDiskFormats(yield* newVmOptions(vm), resources.storages)
@@ -169,11 +177,11 @@ function placeVm(
       request,
       placement: withChoices(place.placement, [choice, file?.choice]),
       source: reportSource(source, file),
-      ...(download !== undefined && {fetchSource: (options) => fetchImage(pve, download, options)}),
+      fetchSource: async (options) => fetchImages(pve, download, images, options),
       creation: {kind: 'create', parameters},
       setup: {expected, ...(!skipsGrowth && growth)},
       marker: {template: [], devices: expected},
-      before: missing.map(({file: target, image}) => `download ${image.url} to ${target.volume}`),
+      before: [...missing.map(({file: target, image}) => `download ${image.url} to ${target.volume}`), ...transfers],
       making: `create the VM ${describeSource(source)}`,
       after: [],
       parameters: withoutIdentity(parameters, hardware),
@@ -182,6 +190,7 @@ function placeVm(
       notes: [...access.notes, ...(source.kind === 'iso' ? windowsNotes(parameters) : [])],
       native: (id) => [
         ...missing.map(downloadLine),
+        ...(transfers.length > 0 ? [{node, command: '# Not shown: the transfer of the images'}] : []),
         ...nativeOptions('qemu', node, 'create', [id], parameters),
         ...nativeResize('qemu', node, id, bootDisk(parameters), diskBytes),
       ],
@@ -216,7 +225,10 @@ async function withDrivers(
 
 /** The storages that the VM would use on a node, or why it cannot run there. */
 function needsOn(vms: NewVms, node: string, resources: ClusterResources): string | readonly StorageNeed[] {
-  const {cloudInit, request, sizes, source} = vms
+  const {cloudInit, request, sizes} = vms
+  const resolved = imagesOn(vms, node)
+  if (resolved.isErr()) return resolved.error.message
+  const {source} = resolved.value
   const {hardware, layers} = request
   const storage = storageOn(vms, node, resources)
   if (storage.isErr()) return storage.error.message
@@ -258,13 +270,46 @@ function downloadOn(
   })
 }
 
-async function fetchImage(
+/** The source and the additional CD-ROM drives, with the volume IDs that their images have on a node. */
+function imagesOn(
+  vms: NewVms,
+  node: string,
+): Result<{cdroms: string[]; images: ResolvedImage[]; source: NewSource}, Failure> {
+  return Result.combine(vms.images.map((imageOn) => imageOn(node))).map((images) => {
+    const volumeOf = (text: string) => images.find(({image}) => image.text === text)?.volume ?? text
+    let {source} = vms
+    if (source.kind === 'iso') source = {...source, volume: volumeOf(source.volume)}
+    if (source.kind === 'image' && source.image.kind === 'volume')
+      source = {...source, image: {kind: 'volume', volume: volumeOf(source.image.volume)}}
+    return {images, source, cdroms: vms.request.hardware.cdroms?.map(volumeOf) ?? []}
+  })
+}
+
+function transferText({image, volume}: ResolvedImage): string {
+  return `${image.kind === 'url' ? 'download' : 'upload'} ${image.text} to ${volume}`
+}
+
+function fetchImages(
   pve: Pve,
-  {file, image}: Download,
+  download: Download | undefined,
+  images: readonly ResolvedImage[],
   options: ApplyOptions,
-): Promise<Result<FinishStep[], Failure>> {
-  const fetched = await pve.service(ImageService).fetch(image, file, options)
-  return fetched.map((task) => (file.present ? [] : [{step: 'download', ...defined({task})}]))
+): ResultAsync<FinishStep[], Failure> {
+  return safeTry(async function* () {
+    const steps: FinishStep[] = []
+    if (download?.file.present === false) {
+      const task = yield* pve.service(ImageService).fetch(download.image, download.file, options)
+      steps.push({step: 'download', ...defined({task})})
+    }
+
+    for (const {transfer} of images) {
+      if (transfer === undefined) continue
+      const {task} = yield* transfer(options)
+      steps.push({step: 'download', ...defined({task})})
+    }
+
+    return ok(steps)
+  })
 }
 
 function usesImportStorage(source: NewSource): boolean {
@@ -284,7 +329,9 @@ function namedVolumes(hardware: VmHardware, source: NewSource): string[] {
   const disks = hardware.disks.flatMap((disk) =>
     disk.source.kind === 'import' ? [disk.source.from] : disk.source.kind === 'volume' ? [disk.source.volume] : [],
   )
-  return [...new Set([...own, ...image, ...disks])].filter((volume) => !volume.startsWith('/'))
+  return [...new Set([...own, ...image, ...disks, ...(hardware.cdroms ?? [])])].filter(
+    (volume) => !volume.startsWith('/'),
+  )
 }
 
 /** @param file downloaded image; its storage determines the volume ID */

@@ -14,6 +14,7 @@ import type {Secret} from '../../domain/text/secret.js'
 import type {ContainerSource, FetchOptions} from './container-source.js'
 import type {FirstBoot} from './cloud-init-wait.js'
 import type {NodeShell} from '../node/node-shell.js'
+import type {UnresolvedImage} from '../../domain/file/published-image.js'
 
 /** A request for one or more new guests. */
 export interface GuestCreateRequest {
@@ -122,6 +123,8 @@ export type VmSourceRequest =
 /** A request for one or more new VMs. */
 export interface VmCreateRequest extends GuestCreateRequest {
   readonly source: VmSourceRequest
+  /** Until the node is chosen, `source` and `hardware.cdroms` have the text of these images instead of a volume ID. */
+  readonly images?: readonly UnresolvedImage[]
   /** Size that the disk of an image grows to if no size is requested or configured. A larger image keeps its size. */
   readonly minDiskBytes?: number
   readonly hardware: VmHardware

@@ -69,7 +69,7 @@ describe('VM settings from flags and files', () => {
     expect(image).to.deep.equal({kind: 'image', image: {kind: 'volume', volume: 'local:import/a.raw'}})
     expect(wrong({template: 't', empty: true}).message).to.contain('TEMPLATE and --empty')
     expect(wrong({}).hint).to.contain('--iso')
-    expect(wrong({iso: 'debian.iso'}).message).to.contain('not an ISO image')
+    expect(wrong({iso: 'local:debian.iso'}).message).to.contain('not an ISO image')
     expect(wrong({empty: true, linked: true}).message).to.equal('--linked needs a template')
   })
 

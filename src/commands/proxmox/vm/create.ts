@@ -71,8 +71,9 @@ The settings of a new guest come from these sources, highest priority first: fla
   async run(): Promise<object> {
     const {args, flags} = await this.parse(VmCreate)
     const request = await this.unwrap(readVmCreate(args, flags, await this.settings(), this.input))
-    for (const {source} of request.orders.map((order) => order.request)) {
-      if (source.kind !== 'image' || source.image.kind !== 'url') continue
+    for (const {images = [], source} of request.orders.map((order) => order.request)) {
+      const isUploaded = images.some(({content, kind}) => content === 'import' && kind !== 'name')
+      if (source.kind !== 'image' || (source.image.kind !== 'url' && !isUploaded)) continue
       const {offerContent} = await import('../../../cli/storage/offer-content.js')
       await offerContent(this, 'import', flags, source.imageStorage)
     }

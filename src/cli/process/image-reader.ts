@@ -1,0 +1,191 @@
+import {spawn} from 'node:child_process'
+import {createHash} from 'node:crypto'
+import {createReadStream, statSync} from 'node:fs'
+import os from 'node:os'
+import {pipeline} from 'node:stream/promises'
+import {err, ok, type Result} from 'neverthrow'
+import {fail, failure, type Failure} from '../../domain/failure.js'
+import type {ImageReader, ImageReadOptions, PublishedImage} from '../../domain/file/published-image.js'
+import {formatSize} from '../../domain/text/size.js'
+import {fromStream, type UploadSource} from './upload-source.js'
+
+const PROGRAMS = {bz2: 'bzip2', gz: 'gzip', xz: 'xz', zst: 'zstd'}
+/** gzip exits with this code if data follows the archive, as the signature of an OpenWrt image does. */
+const GZIP_WARNING = 2
+const QCOW2_MAGIC = Buffer.from('514649fb', 'hex')
+const MAX_REDIRECTS = 10
+const REPORT_BYTES = 4 * 2 ** 20
+
+type Chunks = AsyncIterable<Uint8Array>
+
+/** Carries a failure through streams, which can only throw. */
+class StreamError extends Error {
+  constructor(readonly failed: Failure) {
+    super(failed.message)
+  }
+}
+
+/** Downloads images, and unpacks them with the installed programs. */
+export const imageReader: ImageReader = {
+  digest: (image) =>
+    reading(image, {}, async () => ({
+      algorithm: 'sha256',
+      value: await hashOf(createReadStream(image.location), 'sha256'),
+    })),
+
+  format: (image) =>
+    reading(image, {}, async () => {
+      const stop = new AbortController()
+      const {signal} = stop
+      const chunks = image.kind === 'url' ? download(image, {signal}) : createReadStream(image.location)
+      let head = Buffer.alloc(0)
+      for await (const chunk of unpack(image, chunks)) {
+        head = Buffer.concat([head, chunk])
+        if (head.length >= QCOW2_MAGIC.length) break
+      }
+
+      stop.abort()
+      return QCOW2_MAGIC.equals(head.subarray(0, QCOW2_MAGIC.length)) ? 'qcow2' : 'raw'
+    }),
+
+  async open(image, options) {
+    const opened = await reading(image, options, () => publishedFile(image, options))
+    if (opened.isErr()) return opened
+    const file = opened.value
+    const size = await reading(image, options, async () => {
+      await verify(image, file, options)
+      return unpackedSize(image, file, options)
+    })
+    if (size.isErr()) await file.close()
+    return size.map((sizeBytes) => ({...file, sizeBytes, pieces: () => unpack(image, file.pieces())}))
+  },
+}
+
+async function reading<T>(
+  {stem}: PublishedImage,
+  {signal}: ImageReadOptions,
+  read: () => Promise<T>,
+): Promise<Result<T, Failure>> {
+  try {
+    return ok(await read())
+  } catch (error) {
+    if (signal?.aborted === true) return fail('interrupted', `interrupted while reading ${stem}; nothing was stored`)
+    if (error instanceof StreamError) return err(error.failed)
+    // fetch reports network errors as the cause.
+    const {cause, message} = error as Error
+    if (cause instanceof Error) return fail('unreachable', `cannot download ${stem}: ${cause.message}`)
+    return fail('refused', `cannot read ${stem}: ${message}`)
+  }
+}
+
+/** Opens the local file, or downloads the URL to a temporary file. */
+async function publishedFile(image: PublishedImage, options: ImageReadOptions): Promise<UploadSource> {
+  const {kind, location, stem} = image
+  const close = async () => {}
+  if (kind === 'local')
+    return {sizeBytes: statSync(location).size, repeatable: true, pieces: () => createReadStream(location), close}
+  const {signal = new AbortController().signal} = options
+  const saved = await fromStream(download(image, options), close, {signal})
+  if (saved.isOk()) return saved.value
+  const hint = 'Set TMPDIR to a folder with more space'
+  throw new StreamError(failure('no-capacity', `not enough space in ${os.tmpdir()} to download ${stem}`, {hint}))
+}
+
+async function* download({location, stem}: PublishedImage, options: ImageReadOptions): Chunks {
+  let url = new URL(location)
+  for (let hop = 0; hop <= MAX_REDIRECTS; hop++) {
+    const {body, headers, status} = await fetch(url, {
+      headers: {'accept-encoding': 'identity'},
+      redirect: 'manual',
+      signal: options.signal ?? null,
+    })
+    if (status === 200 && body !== null) {
+      yield* withProgress(body, `download ${stem}`, Number(headers.get('content-length')), options)
+      return
+    }
+
+    await body?.cancel()
+    const target = headers.get('location')
+    if (target === null) throw new Error(`${url.host} returned ${status}`)
+    const next = new URL(target, url)
+    if (!['https:', url.protocol].includes(next.protocol)) throw new Error(`${url.host} redirects to an insecure URL`)
+    url = next
+  }
+
+  throw new Error(`more than ${MAX_REDIRECTS} redirects`)
+}
+
+async function verify({checksum, stem}: PublishedImage, file: UploadSource, options: ImageReadOptions): Promise<void> {
+  if (checksum === undefined) return
+  const {algorithm, value} = checksum
+  const actual = await hashOf(withProgress(file.pieces(), `verify ${stem}`, file.sizeBytes, options), algorithm)
+  if (actual !== value) throw new Error(`its ${algorithm} checksum is ${actual} instead of ${value}`)
+}
+
+/** An upload needs its size first. Unpacking twice avoids a temporary file as large as the whole disk. */
+async function unpackedSize(image: PublishedImage, file: UploadSource, options: ImageReadOptions): Promise<number> {
+  if (image.compression === undefined) return file.sizeBytes
+  const compressed = withProgress(file.pieces(), `unpack ${image.stem}`, file.sizeBytes, options)
+  let sizeBytes = 0
+  for await (const chunk of unpack(image, compressed)) sizeBytes += chunk.length
+  return sizeBytes
+}
+
+async function* unpack({compression}: PublishedImage, chunks: Chunks): Chunks {
+  if (compression === undefined) {
+    yield* chunks
+    return
+  }
+
+  const program = PROGRAMS[compression]
+  const child = spawn(program, ['-dc'], {stdio: ['pipe', 'pipe', 'ignore']})
+  const ended = new Promise<Error | number | null>((resolve) => child.on('error', resolve).on('close', resolve))
+  let readError: Error | undefined
+  async function* input(): Chunks {
+    try {
+      // The source may reuse its buffer while the pipe still holds it.
+      for await (const chunk of chunks) yield Buffer.from(chunk)
+    } catch (error) {
+      readError = error as Error
+    }
+  }
+
+  // If the program closes its input early, its exit code decides.
+  pipeline(input(), child.stdin).catch(() => {})
+  try {
+    yield* child.stdout
+    const end = await ended
+    if (end instanceof Error) {
+      const hint = `Install ${program} on this machine, or use an unpacked image`
+      throw new StreamError(failure('not-supported', `cannot start ${program}: ${end.message}`, {hint}))
+    }
+
+    if (readError !== undefined) throw readError
+    const isIntact = end === 0 || (compression === 'gz' && end === GZIP_WARNING)
+    if (!isIntact) throw new Error(`${program} cannot unpack it, so it may be damaged or incomplete`)
+  } finally {
+    child.kill()
+  }
+}
+
+async function hashOf(chunks: Chunks, algorithm: string): Promise<string> {
+  const hash = createHash(algorithm)
+  for await (const chunk of chunks) hash.update(chunk)
+  return hash.digest('hex')
+}
+
+/** @param totalBytes 0 if unknown */
+async function* withProgress(chunks: Chunks, text: string, totalBytes: number, options: ImageReadOptions): Chunks {
+  let bytes = 0
+  let nextReport = 0
+  for await (const chunk of chunks) {
+    options.signal?.throwIfAborted()
+    bytes += chunk.length
+    if (bytes >= nextReport) {
+      options.onStep?.({text, detail: formatSize(bytes), ...(totalBytes > 0 && {fraction: bytes / totalBytes})})
+      nextReport = bytes + REPORT_BYTES
+    }
+
+    yield chunk
+  }
+}

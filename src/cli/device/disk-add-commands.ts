@@ -8,6 +8,7 @@ import {nodeShellOf} from '../node/node-shell.js'
 
 export const vmPlaceFlags = {
   ...deviceFlags,
+  'if-not-exists': Flags.boolean({description: 'Succeed without a change if --slot already has a disk.'}),
   bus: Flags.option({
     description: "Bus to attach the disk to. Default: the bus of the VM's other disks.",
     exclusive: ['slot'],
@@ -18,6 +19,7 @@ export const vmPlaceFlags = {
 
 export const containerPlaceFlags = {
   ...deviceFlags,
+  'if-not-exists': Flags.boolean({description: 'Succeed without a change if the mount path already has a volume.'}),
   mount: textFlag('Path inside the container to mount the volume at.', 'PATH'),
   slot: textFlag('Slot for the mount point, e.g. mp3. Default: the next free slot.', 'mpN'),
 }
@@ -27,7 +29,8 @@ export const storageFlag = {
 }
 
 type PlaceFlags = Partial<
-  Record<'bus' | 'mount' | 'slot' | 'storage' | 'working-storage', string> & {readonly overcommit: boolean}
+  Record<'bus' | 'mount' | 'slot' | 'storage' | 'working-storage', string> &
+    Record<'if-not-exists' | 'overcommit', boolean>
 >
 
 export const newDiskArgs = {
@@ -53,10 +56,18 @@ export abstract class GuestDiskPlaceCommand extends DeviceChangeCommand<{name: s
 
   protected async plan(
     {disk, name}: {name: string; disk: string},
-    {bus, mount, overcommit = false, slot = bus, storage, 'working-storage': workingStorage}: PlaceFlags,
+    {
+      bus,
+      'if-not-exists': keepExisting,
+      mount,
+      overcommit = false,
+      slot = bus,
+      storage,
+      'working-storage': workingStorage,
+    }: PlaceFlags,
   ) {
     const action = this.commandWords.at(-1) as RequestedDisk['action']
-    const requested = {text: disk, action, overcommit, ...defined({mount, slot, storage, workingStorage})}
+    const requested = {text: disk, action, overcommit, ...defined({keepExisting, mount, slot, storage, workingStorage})}
     return (await this.use(DiskPlaceService)).place(this.guestType, name, requested, await nodeShellOf(this))
   }
 }

@@ -21,8 +21,13 @@ interface NicArgs {
   readonly nic: string
 }
 
+interface AddFlags {
+  readonly slot?: string
+  readonly 'if-not-exists'?: boolean
+}
+
 /** Adds a NIC. */
-export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs> {
+export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs, AddFlags> {
   static override args = {
     name: guestArg,
     nic: Args.string({
@@ -31,10 +36,17 @@ export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs> {
       required: true,
     }),
   }
-  static override flags = deviceFlags
+  static override flags = {
+    ...deviceFlags,
+    slot: textFlag('Slot for the interface, e.g. net1. Default: the next free slot.', 'netN'),
+    'if-not-exists': Flags.boolean({
+      dependsOn: ['slot'],
+      description: 'Succeed without a change if --slot already has an interface.',
+    }),
+  }
 
-  protected plan({name, nic}: NicArgs) {
-    return this.use(NicService).then((nics) => nics.add(this.guestType, name, nic))
+  protected plan({name, nic}: NicArgs, {'if-not-exists': keepExisting, slot}: AddFlags) {
+    return this.use(NicService).then((nics) => nics.add(this.guestType, name, nic, {keepExisting, slot}))
   }
 }
 

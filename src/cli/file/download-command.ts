@@ -23,6 +23,9 @@ export const downloadFlags = {
     description:
       'Skip TLS certificate verification for the download. If you skip certificate verification, use --checksum to verify the downloaded file.',
   }),
+  'if-not-exists': Flags.boolean({
+    description: 'Keep an existing file with the same name without verifying it, unless its size differs.',
+  }),
   ...dryRunFlag,
   ...waitFlags,
   ...warningsFlag,
@@ -67,7 +70,8 @@ If you pass a checksum, a download that does not match is discarded. Without a c
     const checksum = await this.unwrap(checksumFrom(this.runtime, flags, [own, name]))
     const anyCertificate = flags['any-certificate']
     const {content} = this
-    return service.planUrl({content, url, node, storage, name, compression, checksum, preview, anyCertificate})
+    const target = {content, node, storage, name, keepExisting: flags['if-not-exists']}
+    return service.planUrl({...target, url, compression, checksum, preview, anyCertificate})
   }
 }
 

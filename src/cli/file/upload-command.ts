@@ -31,6 +31,10 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
         'Exact size of the data to upload from stdin. With --size, an upload from stdin needs no temporary file.',
     }),
     force: Flags.boolean({description: 'Overwrite an existing file with the same name.'}),
+    'if-not-exists': Flags.boolean({
+      description: 'Keep an existing file with the same name and size, without verifying it.',
+      exclusive: ['force'],
+    }),
     'ignore-space': Flags.boolean({description: 'Upload even if the storage reports too little free space.'}),
     ...dryRunFlag,
     ...waitFlags,
@@ -60,8 +64,9 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
       this.fail('usage', 'a pipe cannot be read twice for --verify', {hint: 'Leave out --verify or --size'})
     const uploads = await this.use(FileUploadService)
     const {content} = this
+    const keepExisting = flags['if-not-exists']
     const plan = await this.unwrap(
-      uploads.plan({content, name, source, node, storage, checksum, verify, overwrite, ignoreSpace}),
+      uploads.plan({content, name, source, node, storage, checksum, verify, overwrite, ignoreSpace, keepExisting}),
     )
     if (!plan.preview.volume.endsWith(`/${name}`)) this.note(`the file will be stored as ${plan.preview.volume}`)
     if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
@@ -73,7 +78,8 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
   }
 }
 
-function plannedText({node, receiver = node, replaces, sizeBytes, volume}: UploadPreview): string {
+function plannedText({changes, node, receiver = node, replaces, sizeBytes, volume}: UploadPreview): string {
+  if (changes === false) return `${volume} on ${node} already exists`
   const via = receiver === node ? '' : ` through ${receiver}`
   return `would upload ${formatSize(sizeBytes)} to ${volume} on ${node}${via}${replaces ? ', replacing the existing file' : ''}`
 }

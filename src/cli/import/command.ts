@@ -14,6 +14,8 @@ import {ceilingOf} from '../placement-flags.js'
 import {IMPORT_TIMEOUT_MS, importFlags, type ImportFlags} from './flags.js'
 import {remoteOva} from './ova.js'
 import {importedText, importPlanText, transferPlanText} from './text.js'
+import {ExistingGuests} from '../../services/create/existing.js'
+import {createdText, previewText} from '../create/created-text.js'
 
 const QUESTION = 'Import this VM?'
 /** The prompts are loaded only on a terminal. */
@@ -39,6 +41,13 @@ export abstract class VmImportCommand extends BaseCommand {
       storages: this.unwrap(parseStorageChoices(flags.disk ?? [])),
       isUnique: flags.unique,
     }
+    if (flags['if-not-exists'] && flags.name !== undefined) {
+      const expected = {name: flags.name, start: flags.start, waitFor: []}
+      const guests = await this.use(ExistingGuests)
+      const existing = await this.unwrap(guests.plan('qemu', expected, applyOptions(this, flags)))
+      if (existing !== undefined) return runChange(this, existing, flags, {planned: previewText, done: createdText})
+    }
+
     const context = {runtime: this.runtime, signal: this.signal, onClose: this.onClose.bind(this)}
     const ova = await this.unwrap(remoteOva(wanted ?? '', flags, context))
     if (ova === undefined) return this.importVm(await this.findSource(wanted, flags.node), choices, flags)

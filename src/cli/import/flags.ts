@@ -28,6 +28,11 @@ export const importFlags = {
   ),
   unique: Flags.boolean({description: 'Generate new MAC addresses and a new SMBIOS UUID instead of keeping them.'}),
   'allow-duplicate': Flags.boolean({description: 'Allow a name or MAC address that another guest already uses.'}),
+  'if-not-exists': Flags.boolean({
+    dependsOn: ['name'],
+    description: 'Succeed without importing if the VM of --name already exists.',
+    exclusive: ['allow-duplicate', 'print-native'],
+  }),
   start: Flags.boolean({description: 'Start the VM after its disks are verified.'}),
   checksum: textFlag('Expected checksum of a local or downloaded OVA file.', 'ALGORITHM:DIGEST', 'OVA'),
   'image-storage': textFlag(

@@ -18,6 +18,8 @@ import {readUserData} from '../create/user-data-flag.js'
 import {firstNicOf} from '../create/vm.js'
 import type {Runtime} from '../process/runtime.js'
 import {localBuilder} from './builder.js'
+import {readSshKeys} from '../process/ssh-keys.js'
+import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 
 /** Flags that decide whether the downloaded file is kept. */
 export const imageFileFlags = {
@@ -71,6 +73,16 @@ const nodesFlag = Flags.custom<'all' | readonly string[]>({
 
 export const templateBuildFlags = {
   name: text('Name of the template. Default: the image name.', 'NAME'),
+  vmid: countFlag({description: 'VMID of the template. Default: a free VMID.', min: 0}),
+  'if-not-exists': Flags.boolean({
+    description: 'Keep an existing template with this name. Settings are not compared.',
+    exclusive: ['print-native'],
+  }),
+  firmware: Flags.option({options: ['bios', 'uefi'] as const})({
+    description: 'Firmware type; uefi has Secure Boot off. Default: that of the image.',
+  }),
+  user: text('Cloud-init user of the clones. Default: that of the image.', 'NAME'),
+  'ssh-key': texts('Give the clones the SSH public keys in this file, or - for stdin; repeatable.', 'FILE'),
   nodes: nodesFlag({
     aliases: ['node'],
     description:
@@ -118,6 +130,7 @@ export function readTemplateBuild(
   flags: BootFlags & FlagValues<typeof templateBuildFlags>,
   {defaults, nodes}: Pick<ContextSettings, 'defaults' | 'nodes'>,
   runtime: Runtime,
+  signal: AbortSignal,
 ): ResultAsync<TemplateBuildRequest, Failure> {
   const {bridge, cores, memory, pool, storage, tag} = flags
   const requested = defined({
@@ -132,6 +145,11 @@ export function readTemplateBuild(
   return safeTry(async function* () {
     const checksum = flags.checksum === undefined ? undefined : yield* parseChecksum(flags.checksum)
     const boot = yield* readTemplateBoot(flags)
+    const files = flags['ssh-key'] ?? []
+    if (flags['user-data'] === '-' && files.includes('-'))
+      return fail('usage', 'stdin can only be used once', {hint: 'Use a file: --user-data FILE'})
+    const sshKeys = yield* readSshKeys({files, agent: false, urls: []}, runtime, signal)
+    const login = yield* cloudInitValues(defined({user: flags.user, sshKeys}))
     const userData = yield* readUserData(flags, runtime)
     if (userData !== undefined && boot === undefined)
       return fail('usage', '--user-data needs the boot that --no-agent skips', {hint: 'Omit one of the two flags'})
@@ -142,14 +160,16 @@ export function readTemplateBuild(
     }
 
     return ok({
-      image,
+      image: {...image, ...defined({firmware: flags.firmware})},
+      ...(Object.keys(login).length > 0 && {login}),
+      keepExisting: flags['if-not-exists'],
       name: flags.name ?? image.name,
       boot: boot && {...boot, userData},
       builder: localBuilder(),
       nics: yield* readNics(flags),
       keepImage: flags['keep-image'],
       layers: templateLayers(requested, defaults, nodes),
-      ...defined({checksum, nodes: flags.nodes, imageStorage: flags['image-storage']}),
+      ...defined({checksum, vmid: flags.vmid, nodes: flags.nodes, imageStorage: flags['image-storage']}),
     })
   })
 }

@@ -17,6 +17,8 @@ export interface RequestedDisk {
   /** Storage of a new volume whose text names none. Default: that of the guest's first disk. */
   readonly storage?: string
   readonly overcommit: boolean
+  /** Change nothing if the slot or the mount path already has a disk. */
+  readonly keepExisting?: boolean
   /** Import only: where to unpack a file if the target storage cannot hold it. */
   readonly workingStorage?: string
 }

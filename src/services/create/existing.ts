@@ -10,7 +10,7 @@ import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {readConfigValue, sameConfigValue} from '../../domain/guest-config/config.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {readOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
-import {guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {findGuestsByName, guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {until} from '../../domain/time/until.js'
@@ -27,6 +27,7 @@ import type {GuestKind, UnfinishedGuest} from './kind.js'
 import type {GuestCreateRequest} from './request.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -35,6 +36,8 @@ export interface Expected extends Pick<
   GuestCreateRequest,
   'firstBoot' | 'handover' | 'name' | 'ssh' | 'start' | 'waitFor'
 > {
+  /** True if a template with the name can be the guest, converted after an earlier run. Default: it cannot. */
+  readonly acceptsTemplate?: (template: Guest, resources: ClusterResources) => boolean
   /** Absent: the settings are not compared. */
   readonly settings?: RequestedSettings | undefined
   /** Returns the steps that complete an unfinished guest. Absent if the command cannot resume a creation. */
@@ -73,7 +76,12 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
       ? err(otherSource(guest, mark))
       : ok(kind.remainingSteps?.(request, unfinished) ?? {})
   }
-  return {firstBoot, handover, name, start, waitFor, settings, resume, ssh: request.ssh}
+  const acceptsTemplate = (template: Guest, resources: ClusterResources): boolean => {
+    const source = kind.templateOf?.(request, resources)?.template
+    const isSource = source !== undefined && findGuestsByName([template], source).length > 0
+    return !start && !isSource && handover === undefined && template.vmid === (vmid ?? template.vmid)
+  }
+  return {acceptsTemplate, firstBoot, handover, name, start, waitFor, settings, resume, ssh: request.ssh}
 }
 
 /** Finds the existing guests of commands with `--if-not-exists`, and completes or starts them if necessary. */
@@ -84,11 +92,11 @@ export class ExistingGuests extends Service {
 
   /**
    * Plans the remaining steps of an unfinished guest. For a finished one, lists the differences and plans only the requested start
-   * and wait. Undefined if no guest has this type and name; templates are ignored.
+   * and wait. Undefined if no guest has this type and name.
    * @returns `locked` if the task that created the guest was interrupted; `conflict` if this command cannot complete the guest
    */
   plan(type: GuestType, expected: Expected, options: WaitOptions): ResultAsync<ExistingPlan | undefined, Failure> {
-    return new ResultAsync(this.find(type, expected.name, options)).andThen((listed) => {
+    return new ResultAsync(this.find(type, expected, options)).andThen((listed) => {
       if (listed === undefined) return okAsync(undefined)
       // A clone moves to its node and joins its pool when its task ends, which may have been after the list was read.
       const mayBeOutdated =
@@ -226,14 +234,21 @@ export class ExistingGuests extends Service {
     })
   }
 
-  private async find(type: GuestType, name: string, options: WaitOptions): Promise<Result<Guest | undefined, Failure>> {
+  private async find(
+    type: GuestType,
+    {acceptsTemplate, name}: Expected,
+    options: WaitOptions,
+  ): Promise<Result<Guest | undefined, Failure>> {
     const what = 'a guest that is being created'
     return until(
       async () => {
         const current = await this.cluster.current({type})
         if (current.isErr()) return err(current.error)
         const guests = current.value.guests.filter((guest) => guest.type === type && !guest.template)
-        const [guest, ...others] = guests.filter((candidate) => candidate.name === name)
+        const template = current.value.guests
+          .filter((guest) => guest.type === type && guest.template && guest.name === name)
+          .find((guest) => acceptsTemplate?.(guest, current.value))
+        const [guest = template, ...others] = guests.filter((candidate) => candidate.name === name)
         if (others.length > 0 && guest !== undefined) return err(ambiguousGuest(name, [guest, ...others], type))
         if (!(await (guest === undefined ? this.isCloning(guests) : this.isCreating(guest)))) return ok(guest)
         options.onStep?.({text: `waiting for ${what}`})

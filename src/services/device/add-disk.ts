@@ -49,9 +49,13 @@ export class DiskPlaceService extends Service {
         .asyncAndThen((spec): ResultAsync<PlannedChange, Failure> => {
           const held = spec.source.kind === 'volume' ? diskWithVolume(type, settings, spec.source.volume) : undefined
           if (held !== undefined && !held.unused) return this.alreadyThere(target, held, spec, desired)
-          return this.check(target, spec, desired)
-            .map((placed) => this.planned(target, placed, desired))
-            .andThen((planned) => this.withRootRoute(target, planned, ssh))
+          return diskToKeep(target, spec, desired).asyncAndThen((kept) =>
+            kept === undefined
+              ? this.check(target, spec, desired)
+                  .map((placed) => this.planned(target, placed, desired))
+                  .andThen((planned) => this.withRootRoute(target, planned, ssh))
+              : this.alreadyThere(target, kept, spec, desired),
+          )
         })
     })
   }
@@ -201,6 +205,21 @@ export class DiskPlaceService extends Service {
       set: values,
     }
   }
+}
+
+/** The disk that satisfies `--if-not-exists`. Fails with `usage` if the request does not identify a disk. */
+function diskToKeep(
+  {guest, settings}: DeviceTarget,
+  spec: DiskSpec,
+  {keepExisting, slot = spec.slot}: RequestedDisk,
+): Result<GuestDisk | undefined, Failure> {
+  // An existing volume is identified by its ID, so another volume in its slot is a conflict.
+  if (keepExisting !== true || spec.source.kind === 'volume') return ok(undefined)
+  const disks = disksOf(guest.type, settings).filter(({pending, unused}) => !unused && pending !== 'remove')
+  if (guest.type === 'lxc') return ok(disks.find(({mountPath}) => mountPath === spec.options.get('mp')))
+  if (slot === undefined || !/\d$/.test(slot))
+    return fail('usage', '--if-not-exists needs --slot', {hint: 'Name the disk, e.g. --slot scsi1'})
+  return ok(disks.find(({key, kind}) => key === slot && kind === 'disk'))
 }
 
 /** Chooses a free slot, on a bus that supports the disk's options. */

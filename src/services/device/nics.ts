@@ -1,7 +1,7 @@
 import {err, errAsync, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
-import {fail, failure, type Failure} from '../../domain/failure.js'
+import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {
   freeInterface,
   freeNic,
@@ -23,6 +23,12 @@ import {Service} from '../service.js'
 /** Options of a NIC to change, by their names in Proxmox VE; undefined removes an option. */
 export type NicChanges = Readonly<Record<string, string | undefined>>
 
+interface NicSlot {
+  readonly slot?: string | undefined
+  /** Change nothing if the slot already has a NIC. */
+  readonly keepExisting?: boolean | undefined
+}
+
 /** Manages the NICs of VMs and containers. */
 export class NicService extends Service {
   private readonly changes = this.pve.service(DeviceChanges)
@@ -33,17 +39,33 @@ export class NicService extends Service {
   }
 
   /**
-   * Adds a NIC with the next free key.
+   * Adds a NIC in the given slot, or the next free one. Fails with `already-exists` if the slot is in use.
    * @param text `bridge=vmbr0,vlan=20,model=virtio,firewall`; default: the bridge of the guest's first NIC, or vmbr0
    */
-  add(type: GuestType, nameOrId: string, text: string): ResultAsync<DevicePlan, Failure> {
+  add(
+    type: GuestType,
+    nameOrId: string,
+    text: string,
+    {keepExisting, slot}: NicSlot = {},
+  ): ResultAsync<DevicePlan, Failure> {
+    if (slot !== undefined && !/^net(?:0|[1-9]\d?)$/.test(slot))
+      return failAsync('usage', `invalid slot "${slot}"`, {hint: 'Use e.g. --slot net1'})
     return parseNetSpec(text, type).asyncAndThen((spec) =>
-      this.changes.plan(type, nameOrId, (target) =>
-        checkUnlocked(target, 'add a NIC')
-          .andThen(() => freeNic(target.guest, target.settings))
+      this.changes.plan(type, nameOrId, (target): ResultAsync<PlannedChange, Failure> => {
+        const nic = nicsOf(type, target.settings).find(({key}) => key === slot)
+        if (nic?.pending === 'remove') return errAsync(pendingRemoval(target, nic.key))
+        if (nic !== undefined && keepExisting === true) return okAsync({action: 'add', key: nic.key, facts: {nic}})
+        if (nic !== undefined) {
+          return failAsync('already-exists', `${guestLabel(target.guest)} already has ${nic.key}`, {
+            hint: 'Choose another slot, or add --if-not-exists',
+          })
+        }
+
+        return checkUnlocked(target, 'add a NIC')
+          .andThen(() => (slot === undefined ? freeNic(target.guest, target.settings) : ok(slot)))
           .andThen((key) => completed(target, spec).map((net) => ({key, net})))
-          .asyncAndThen(({key, net}) => this.planSet(target, 'add', key, net)),
-      ),
+          .asyncAndThen(({key, net}) => this.planSet(target, 'add', key, net))
+      }),
     )
   }
 

@@ -26,7 +26,12 @@ import {
 import type {Checksum} from '../../domain/file/image.js'
 import type {Volume} from '../../repositories/storage/node-storages.js'
 
-export interface UrlRequest extends PlacementRequest {
+interface DownloadRequest extends PlacementRequest {
+  /** Accept an existing file with this name, unless its size is known to differ. */
+  readonly keepExisting?: boolean | undefined
+}
+
+export interface UrlRequest extends DownloadRequest {
   readonly content: FileContent
   readonly url: string
   readonly name?: string | undefined
@@ -59,7 +64,7 @@ export interface DownloadedFile extends TransferredFile {
 
 export type DownloadPlan = Plan<DownloadPreview, DownloadedFile>
 
-interface PlannedDownload extends Download {
+interface PlannedDownload extends Download, Pick<DownloadRequest, 'keepExisting'> {
   readonly from: string
   readonly checksum?: Checksum | undefined
 }
@@ -122,6 +127,7 @@ export class FileDownloadService extends Service {
       places: places.value,
       name: name.value,
       from: request.url,
+      keepExisting: request.keepExisting,
       sizeBytes: compression === undefined ? sizeBytes : undefined,
       checksum,
       task: {type: 'download', start: (place) => this.downloads.start(place.node, place.storage, options)},
@@ -145,7 +151,7 @@ export class FileDownloadService extends Service {
   }
 
   /** Plans the download of an image of a registry as a container template. */
-  async planOci(reference: OciReference, request: PlacementRequest): Promise<Result<DownloadPlan, Failure>> {
+  async planOci(reference: OciReference, request: DownloadRequest): Promise<Result<DownloadPlan, Failure>> {
     const supported = await requireOci(this.releases)
     if (supported.isErr()) return err(supported.error)
     const places = await this.places('vztmpl', request)
@@ -158,7 +164,8 @@ export class FileDownloadService extends Service {
     const name = ociFileName({repository, tag: tag.value})
     const start = (place: FilePlace) => this.templates.ociPull(place.node, place.storage, image, name)
     const task = {type: 'ociregistrypull' as const, start}
-    return this.plan({content: 'vztmpl', places: places.value, name, from: `oci:${image}`, task})
+    const {keepExisting} = request
+    return this.plan({content: 'vztmpl', places: places.value, name, from: `oci:${image}`, task, keepExisting})
   }
 
   private async plan(requested: RequestedDownload): Promise<Result<DownloadPlan, Failure>> {
@@ -214,10 +221,11 @@ export class FileDownloadService extends Service {
 
 /**
  * True if an existing file matches the download. Catalogue templates have their version in the name. Other files are
- * compared by size, and never match if a checksum is required.
+ * compared by size, and match a required checksum only with `keepExisting`.
  */
-function isSame({checksum, from, sizeBytes, task}: PlannedDownload, there: Volume): boolean {
+function isSame({checksum, from, keepExisting, sizeBytes, task}: PlannedDownload, there: Volume): boolean {
   if (task.type === 'download' && !/^https?:/i.test(from)) return true
+  if (keepExisting === true) return sizeBytes === undefined || there.sizeBytes === sizeBytes
   return checksum === undefined && sizeBytes !== undefined && there.sizeBytes === sizeBytes
 }
 

@@ -1,4 +1,4 @@
-import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {fileLabel, storedName, type FileContent} from '../../domain/file/file.js'
@@ -33,6 +33,8 @@ export interface UploadRequest extends PlacementRequest {
   /** Replace a file with the same name. */
   readonly overwrite: boolean
   readonly ignoreSpace: boolean
+  /** Accept an existing file with this name, unless its size is known to differ. */
+  readonly keepExisting?: boolean | undefined
 }
 
 /** An upload as `--dry-run` prints it. */
@@ -45,6 +47,8 @@ export interface UploadPreview {
   readonly receiver?: string
   /** True if the upload replaces a file with the same name. */
   readonly replaces: boolean
+  /** Set if an existing file is kept. */
+  readonly changes?: false
   /** Set if the storage was chosen from several. */
   readonly chosen?: boolean
 }
@@ -103,6 +107,12 @@ export class FileUploadService extends Service {
     const existing = await this.arrivals.findExisting(upload)
     if (existing.isErr()) return err(existing.error)
     const before = existing.value
+    if (request.keepExisting === true && before?.sizeBytes === sizeBytes) {
+      const preview: UploadPreview = {volume: before.volume, storage, node, sizeBytes, replaces: false, changes: false}
+      const kept: UploadedFile = {...fileFrom(before, place), changed: false, replaced: false}
+      return ok(makePlan({preview, changes: false, apply: () => okAsync(kept)}))
+    }
+
     const refusal =
       (before !== undefined && !request.overwrite ? alreadyThere(upload, before) : undefined) ??
       (await this.forbidden(upload)) ??

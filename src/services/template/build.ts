@@ -30,11 +30,14 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import {GIB} from '../../domain/units.js'
 import {TakenCheck} from '../create/taken.js'
 import {unfinishedBuilds, type UnfinishedBuild} from './unfinished-builds.js'
+import {nativeOptions} from '../create/native.js'
 
 /** Cloud images have 2 to 3.5 GiB, which the first package upgrade can fill. */
 export const TEMPLATE_DISK_BYTES = 10 * GIB
 
-export interface TemplateBuildRequest extends Pick<TemplateRequest, 'boot' | 'builder' | 'node'> {
+export interface TemplateBuildRequest extends Pick<TemplateRequest, 'boot' | 'builder' | 'login' | 'node' | 'vmid'> {
+  /** Skip the nodes that already have a template with this name, and with `vmid` if that is set. */
+  readonly keepExisting?: boolean
   readonly image: CloudImage
   /** Expected checksum, instead of the published one. */
   readonly checksum?: Checksum
@@ -96,7 +99,14 @@ export class TemplateBuildService extends Service {
       yield* checkGuestName(name)
       yield* requireImport(releases)
       const resources = yield* cluster.current({})
-      const targets = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
+      const requested = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
+      if (request.vmid !== undefined && requested !== undefined && requested.length > 1)
+        return fail('usage', `--vmid is for one template, but these nodes need ${requested.length}`, {
+          hint: 'Omit --vmid, or name one node',
+        })
+      const kept = keptTemplates(request, requested, resources)
+      const targets = requested?.filter(({serves}) => !kept.some(({node}) => serves.includes(node)))
+      if (kept.length > 0 && (targets ?? []).length === 0) return ok<ServingTemplate[]>([])
       const builds = await unfinishedBuilds(pve, name, builder, resources.guests)
       yield* checkNoActiveBuild(builds, targets)
       const guests = resources.guests.filter((guest) => !builds.some(({vm}) => vm === guest))
@@ -106,6 +116,18 @@ export class TemplateBuildService extends Service {
       return placeAll(request, checksum, targets, resources)
     })
     return placed.map((templates) => templates.map((template) => this.planOf(template, request)))
+  }
+
+  /** The templates that `plan` skips because of `keepExisting`. */
+  existing(request: TemplateBuildRequest): ResultAsync<Guest[], Failure> {
+    const {keepExisting, nodes} = request
+    const {cluster} = this
+    return safeTry(async function* () {
+      if (keepExisting !== true) return ok([])
+      const resources = yield* cluster.current({})
+      const targets = nodes === undefined ? undefined : yield* buildTargets({...request, nodes}, resources)
+      return ok(keptTemplates(request, targets, resources))
+    })
   }
 
   private planOf({serves, ...template}: ServingTemplate, {checksum, keepImage}: TemplateBuildRequest): TemplatePlan {
@@ -127,7 +149,7 @@ export class TemplateBuildService extends Service {
         serves,
         image,
         placement,
-        parameters,
+        parameters: {...parameters, ...order.login},
         steps: [...buildSteps(template), ...deleted.map((volume) => `delete ${volume}`)],
         ...(warnings.length > 0 && {warnings}),
       },
@@ -138,6 +160,7 @@ export class TemplateBuildService extends Service {
           ? []
           : [{node, command: '# Not shown: the boot that installs the guest agent'}]),
         {node, command: guestCommand('qemu', 'set', [vmid], {description})},
+        ...(order.login === undefined ? [] : nativeOptions('qemu', node, 'set', [vmid], order.login)),
         {node, command: guestCommand('qemu', 'template', [vmid])},
         ...deleted.map((volume) => ({node, command: `pvesm free ${shellWord(volume)}`})),
       ],
@@ -146,7 +169,7 @@ export class TemplateBuildService extends Service {
   }
 
   private async placeAll(
-    {boot, builder, image, imageStorage, layers, name, nics, node}: TemplateBuildRequest,
+    {boot, builder, image, imageStorage, layers, login, name, nics, node, vmid}: TemplateBuildRequest,
     checksum: Checksum,
     spots: readonly BuildTarget[] | undefined,
     resources: ClusterResources,
@@ -160,8 +183,8 @@ export class TemplateBuildService extends Service {
       builder,
       minDiskBytes: TEMPLATE_DISK_BYTES,
       hardware: {...nics, options: {agent: boot === undefined ? '0' : '1'}},
-      notes: notesOf(image),
-      ...defined({imageStorage, node}),
+      notes: notesOf({...image, ...defined({user: login?.['ciuser']?.toString()})}),
+      ...defined({imageStorage, login, node, vmid}),
     }
     const templates: ServingTemplate[] = []
     for (const spot of spots ?? [undefined]) {
@@ -188,6 +211,19 @@ export function templateLayers(
     defaults: withoutDisk(defaults),
     nodeDefaults: Object.fromEntries(Object.entries(nodeDefaults).map(([node, own]) => [node, withoutDisk(own)])),
   }
+}
+
+function keptTemplates(
+  {keepExisting, name, vmid}: TemplateBuildRequest,
+  targets: readonly BuildTarget[] | undefined,
+  {guests}: ClusterResources,
+): Guest[] {
+  if (keepExisting !== true) return []
+  const templates = guests
+    .filter((guest) => guest.template && guest.type === 'qemu' && guest.name === name)
+    .filter((guest) => vmid === undefined || guest.vmid === vmid)
+  if (targets === undefined) return templates.slice(0, 1)
+  return templates.filter(({node}) => targets.some(({serves}) => serves.includes(node)))
 }
 
 function checkNoActiveBuild(

@@ -45,6 +45,9 @@ export interface TemplateRequest {
   readonly name: string
   /** Undefined for the best node. */
   readonly node?: string
+  readonly vmid?: number
+  /** Cloud-init options for the clones. They are set after the boot, which would write them to the disk. */
+  readonly login?: GuestOptions
   readonly imageStorage?: string
   readonly layers: CreationLayers
   readonly hardware: Partial<VmHardware>
@@ -119,7 +122,7 @@ export class TemplateMaker extends Service {
             request: {
               name,
               layers,
-              ...defined({node, minDiskBytes}),
+              ...defined({node, minDiskBytes, vmid: order.vmid}),
               source: {kind: 'image', image: ref, ...defined({imageStorage})},
               hardware: {
                 disks: [],
@@ -312,7 +315,7 @@ function finalOptions(
   // The marker stays until the conversion has succeeded.
   const origin = readOrigin(config['description'], vmid)
   const description = origin === undefined ? notes : withOrigin(notes, vmid, origin)
-  return {...carriedOver(order.previous ?? withNetworkOf(vm.parameters, config), config), description}
+  return {...carriedOver(order.previous ?? withNetworkOf(vm.parameters, config), config), ...order.login, description}
 }
 
 export function imageOf({checksum, image}: Pick<TemplateRequest, 'checksum' | 'image'>): TemplateImage {

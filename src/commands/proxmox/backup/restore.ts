@@ -1,3 +1,4 @@
+import {Flags} from '@oclif/core'
 import {BACKUP_TIMEOUT_MS, backupTimeoutFlag} from '../../../cli/backup/run-flags.js'
 import {restoreFlags, restoreRequest} from '../../../cli/backup/restore-flags.js'
 import {nodeShell} from '../../../cli/node/node-shell.js'
@@ -6,7 +7,7 @@ import {restoreQuestions} from '../../../cli/backup/restore-questions.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {runChange} from '../../../cli/change.js'
+import {applyOptions, runChange} from '../../../cli/change.js'
 import {confirmFlags, dryRunFlag, waitFlags, warningsFlag} from '../../../cli/flags.js'
 import {restoredText, restoreSteps} from '../../../services/backup/restore-text.js'
 import type {Question} from '../../../cli/terminal/questions.js'
@@ -15,6 +16,8 @@ import {nameOf, guestLabel} from '../../../domain/guest.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {BackupRestoreService} from '../../../services/backup/restore.js'
+import {ExistingGuests} from '../../../services/create/existing.js'
+import {createdText} from '../../../cli/create/created-text.js'
 
 export default class BackupRestore extends BaseCommand {
   static override summary = 'Restore a VM or container from a backup.'
@@ -55,6 +58,12 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
 
   static override flags = {
     ...restoreFlags,
+    'if-not-exists': Flags.boolean({
+      dependsOn: ['as'],
+      description: 'Succeed without restoring if the guest of --as already exists.',
+      // An interrupted restore may not have disconnected the network yet, so an existing guest is never started.
+      exclusive: ['allow-duplicate', 'in-place', 'start'],
+    }),
     'poll-interval': waitFlags['poll-interval'],
     ...backupTimeoutFlag,
     ...confirmFlags,
@@ -78,6 +87,15 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
     const {args, flags} = await this.parse(BackupRestore)
     const settings = await this.settings()
     const request = this.unwrap(restoreRequest(args.backup, flags, settings))
+    if (flags['if-not-exists'] && flags.as !== undefined) {
+      const expected = {name: flags.as, start: false, waitFor: []}
+      const guests = await this.use(ExistingGuests)
+      for (const type of ['qemu', 'lxc'] as const) {
+        const existing = await this.unwrap(guests.plan(type, expected, applyOptions(this, flags)))
+        if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview, 0)})
+      }
+    }
+
     const ssh = nodeShell(this.runtime, await this.pve(), settings.ssh)
     const tests = new TestFiles(this.environment, settings.endpoints).list()
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, tests}))

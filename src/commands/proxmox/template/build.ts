@@ -1,13 +1,17 @@
 import {Args} from '@oclif/core'
+import {okAsync} from 'neverthrow'
 import {alwaysWaitFlags, dryRunFlag, nativeFlag, parallelFlags, warningsFlag} from '../../../cli/flags.js'
 import {readTemplateBuild, templateBuildFlags} from '../../../cli/template/build-flags.js'
 import {builtText, targetLines, templatePreviewText} from '../../../cli/template/built-text.js'
 import {knownImages} from '../../../cli/template/known-images.js'
 import {TemplateMakingCommand} from '../../../cli/template/making-command.js'
 import {imageNamed} from '../../../domain/template/image-catalogue.js'
-import {TemplateBuildService} from '../../../services/template/build.js'
+import {TemplateBuildService, type BuiltTemplate, type TemplatePreview} from '../../../services/template/build.js'
 import {runChanges, plannedTogether} from '../../../cli/change.js'
 import {offerContent} from '../../../cli/storage/offer-content.js'
+import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {changeOf, type GuestChange} from '../../../services/lookup/guests.js'
+import {makePlan, type Plan} from '../../../services/operation/plan.js'
 
 export default class TemplateBuild extends TemplateMakingCommand {
   static override summary = 'Build a VM template from an official cloud image.'
@@ -60,23 +64,35 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
   async run(): Promise<object> {
     const {args, flags} = await this.parse(TemplateBuild)
     const image = this.unwrap(imageNamed(await this.unwrap(knownImages(this.environment)), args.image))
-    const request = await this.unwrap(readTemplateBuild(image, flags, await this.settings(), this.runtime))
+    const request = await this.unwrap(readTemplateBuild(image, flags, await this.settings(), this.runtime, this.signal))
     await offerContent(this, 'import', flags, request.imageStorage)
-    const plans = await this.unwrap((await this.use(TemplateBuildService)).plan(request, this.signal))
+    const builds = await this.use(TemplateBuildService)
+    const plans = await this.unwrap(builds.plan(request, this.signal))
+    const existing = await this.unwrap(builds.existing(request))
     if (!flags['dry-run'] && !flags['print-native']) {
       for (const {preview} of plans) for (const line of targetLines(preview)) this.note(line)
       if (!request.keepImage) await this.deleteImagesAtEnd(flags)
     }
 
+    const all: Plan<GuestChange | TemplatePreview, BuiltTemplate | GuestChange>[] = [...existing.map(keep), ...plans]
     return runChanges(
       this,
-      plannedTogether(plans, ({node}) => node, flags.nodes !== undefined),
+      plannedTogether(all, ({node}) => node, flags.nodes !== undefined),
       flags,
       {
         progress: `build ${request.name}`,
-        planned: templatePreviewText,
-        done: builtText,
+        planned: (preview) => ('image' in preview ? templatePreviewText(preview) : keptText(preview)),
+        done: (built) => ('image' in built ? builtText(built) : keptText(built)),
       },
     )
   }
+}
+
+function keep(template: Guest): Plan<GuestChange, GuestChange> {
+  const kept = changeOf(template, 'template', false)
+  return makePlan({preview: kept, changes: false, apply: () => okAsync(kept)})
+}
+
+function keptText(template: GuestChange): string {
+  return `template ${guestLabel(template)} on ${template.node} already exists`
 }

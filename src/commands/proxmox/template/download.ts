@@ -34,6 +34,6 @@ ${FileDownloadCommand.description}`
     const image = readOciReference(source)
     return image === undefined
       ? service.planAppliance(source, {node, storage})
-      : service.planOci(image, {node, storage})
+      : service.planOci(image, {node, storage, keepExisting: flags['if-not-exists']})
   }
 }

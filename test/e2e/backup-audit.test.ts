@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import type {AuditReport} from '../../src/domain/audit/report.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {RELEASES} from '../helpers/releases.js'
+import {OTHER_CONTAINER, OTHER_VM} from '../helpers/other-identity.js'
 
 const AUDITOR = {HOMELAB_TOKEN_ID: 'auditor@pve!readonly', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002'}
 
@@ -114,7 +115,6 @@ for (const pveVersion of RELEASES) {
       await done('backup', 'run', String(vmid), '--storage', 'nas')
       guests.update(vmid, {config})
     }
-    const OTHER_VM = {smbios1: 'uuid=11111111-2222-4333-8444-555555555555'}
     const doctor = async () => {
       const {exitCode, json} = await cluster.run(['doctor', '--check', 'backups', '--json'])
       const findings: {message: string; subject: string}[] = json().findings
@@ -125,7 +125,7 @@ for (const pveVersion of RELEASES) {
       await done('backup', 'run', 'db', '--storage', 'nas')
       await backUpStranger(100, OTHER_VM)
       await backUpStranger(101, OTHER_VM)
-      await backUpStranger(201, {net0: 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:99:99:99,type=veth'})
+      await backUpStranger(201, OTHER_CONTAINER)
       const {exitCode, guests} = await audit('db', 'git', 'proxy', '--max-age', '26h')
       expect(guests.map(({newest}) => newest?.storage)).to.deep.equal(['nas', undefined, undefined])
       expect(guests[0]?.codes).to.include('vmid-shared')

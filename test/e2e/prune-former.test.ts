@@ -2,6 +2,7 @@ import {expect} from 'chai'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {stepsOn} from '../helpers/guest-steps.js'
+import {OTHER_CONTAINER, OTHER_VM} from '../helpers/other-identity.js'
 
 describe('pruning the backups of guests that share a VMID', () => {
   let cluster: TestCluster
@@ -35,8 +36,8 @@ describe('pruning the backups of guests that share a VMID', () => {
   })
 
   for (const [name, vmid, identity] of [
-    ['db', 100, {smbios1: 'uuid=11111111-2222-4333-8444-555555555555'}],
-    ['proxy', 201, {net0: 'name=eth0,bridge=vmbr0,hwaddr=BC:24:11:99:99:99,type=veth'}],
+    ['db', 100, OTHER_VM],
+    ['proxy', 201, OTHER_CONTAINER],
   ] as const) {
     it(`neither deletes nor counts the backups that another server made of its own ${name}`, async () => {
       const guests = cluster.simulator.world.store.of('guests')

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {OTHER_VM} from '../../helpers/other-identity.js'
 
 interface Row {
   readonly name: string
@@ -81,8 +82,9 @@ describe('an autopilot config file with guests: all', () => {
 
     forgetRuns()
     const guests = cluster.simulator.world.store.of('guests')
-    const smbios1 = 'uuid=11111111-2222-4333-8444-555555555555'
-    guests.update(101, {config: {...guests.get(101)!.config, smbios1, net0: 'virtio=BC:24:11:AA:BB:CC,bridge=vmbr0'}})
+    guests.update(101, {
+      config: {...guests.get(101)!.config, ...OTHER_VM, net0: 'virtio=BC:24:11:AA:BB:CC,bridge=vmbr0'},
+    })
     expect((await status()).get('git')).to.include({backup: 'missing'})
     const {result} = await homelab('autopilot', 'backup', 'list', 'git')
     expect((result as {from: string}[]).map(({from}) => from)).to.deep.equal(['another guest with the same VMID'])

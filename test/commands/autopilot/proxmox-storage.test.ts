@@ -16,6 +16,7 @@ import {copyDestination, GUEST, guestService, StorageLab} from '../../helpers/au
 import {startCluster} from '../../helpers/cluster.js'
 import {stepsOn} from '../../helpers/guest-steps.js'
 import {formatSize} from '../../../src/domain/text/size.js'
+import {OTHER_VM} from '../../helpers/other-identity.js'
 
 const scratch = guestService('scratch', 'vm')
 const pinned = {...scratch, vmid: 103}
@@ -135,7 +136,7 @@ describe('guest backups on a simulated Proxmox storage', () => {
     it("recognizes its backups after the state is lost, and reads another server's backups only once", async () => {
       const guests = lab.cluster.simulator.world.store.of('guests')
       const {config} = guests.get(103)!
-      guests.update(103, {config: {...config, smbios1: 'uuid=11111111-2222-4333-8444-555555555555'}})
+      guests.update(103, {config: {...config, ...OTHER_VM}})
       await lab.backUp(scratch)
       await lab.backUp(scratch)
       guests.update(103, {config})

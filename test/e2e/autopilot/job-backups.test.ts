@@ -19,6 +19,7 @@ import {copyDestination, guestService, StorageLab} from '../../helpers/autopilot
 import {pveFor, startCluster} from '../../helpers/cluster.js'
 import {memoryDatabase} from '../../helpers/memory-database.js'
 import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {OTHER_VM} from '../../helpers/other-identity.js'
 
 const DAY = 86_400
 const OPTIONS = {parallel: 1, signal: new AbortController().signal}
@@ -160,7 +161,7 @@ describe('the backups of a Proxmox job in the catalog', () => {
       const {config} = store().of('guests').get(103)!
       store()
         .of('guests')
-        .update(103, {config: {...config, name, smbios1: 'uuid=11111111-2222-4333-8444-555555555555'}})
+        .update(103, {config: {...config, name, ...OTHER_VM}})
       await scanAfter(DAY)
       expect(backups()).to.have.length(count)
     })

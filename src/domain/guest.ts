@@ -130,8 +130,3 @@ export function guestArgumentFor(guest: Guest, guests: readonly Guest[]): string
   if (name !== undefined && /^\w[\w.-]*$/.test(name) && !/^\d+$/.test(name) && leadsBack(name)) return name
   return leadsBack(String(vmid)) ? String(vmid) : `vmid=${vmid}`
 }
-
-/** Returns the guests on a node, or all guests if no node is given. */
-export function onNode(guests: readonly Guest[], node: string | undefined): Guest[] {
-  return guests.filter((guest) => node === undefined || guest.node === node)
-}

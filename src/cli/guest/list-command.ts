@@ -1,4 +1,4 @@
-import {guestNoun, guestArgumentFor, onNode, type Guest} from '../../domain/guest.js'
+import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
 import {ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
 import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
@@ -27,9 +27,9 @@ export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typ
     const found = await this.use(GuestService)
     const listed = await found
       .listAmong(this.guestType, flags.selector, {allowsEmptyPattern: true})
-      .map(({all, guests}) => {
+      .andThen(({all, guests}) => {
         this.nameOf = (guest) => guestArgumentFor(guest, all)
-        return onNode(guests, flags.node)
+        return found.onNode(guests, flags.node)
       })
     if (!flags.ips || listed.isErr()) return listed
     this.columns = addressColumns

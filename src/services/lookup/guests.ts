@@ -1,4 +1,4 @@
-import {err, ok, Result, type ResultAsync} from 'neverthrow'
+import {err, ok, okAsync, Result, type ResultAsync} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, fail, failAsync, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {
@@ -26,6 +26,7 @@ import {closest} from '../../domain/text/suggest.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {Visibility} from '../access/visibility.js'
 import {Service} from '../service.js'
+import {nodeNotFound} from '../../domain/node/node.js'
 
 /** A choice of guests. Selectors and `--all` only include templates if `templates` is set. */
 export interface Targets extends GuestChoice {
@@ -55,6 +56,15 @@ export class GuestService extends Service {
    */
   list(type: GuestType | undefined, selectors: readonly string[] = []): ResultAsync<Guest[], Failure> {
     return this.listAmong(type, selectors).map(({guests}) => guests)
+  }
+
+  /** The guests on a node, or all of them if no node is given. Fails with `not-found` for an unknown node. */
+  onNode(guests: readonly Guest[], node: string | undefined): ResultAsync<Guest[], Failure> {
+    const found = guests.filter((guest) => node === undefined || guest.node === node)
+    if (node === undefined || found.length > 0) return okAsync(found)
+    return this.cluster
+      .resources('node')
+      .andThen(({nodes}) => (nodes.some((known) => known.node === node) ? ok(found) : err(nodeNotFound(node, nodes))))
   }
 
   /** Like `list`, but also returns all other guests, which are needed to tell whether a name is unique. */

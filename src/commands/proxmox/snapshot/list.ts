@@ -7,7 +7,6 @@ import {exitCodeOfResults} from '../../../cli/output/results.js'
 import {isAsciiOnly} from '../../../cli/output/sparkline.js'
 import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
-import {onNode} from '../../../domain/guest.js'
 import type {Failure} from '../../../domain/failure.js'
 
 export default class SnapshotList extends BaseCommand<SnapshotRow[]> {
@@ -39,7 +38,7 @@ Table, JSON and CSV output have one row per snapshot. The parentOfCurrent field 
         allowEmpty: true,
       }),
     )
-    const chosen = onNode(selected, flags.node)
+    const chosen = await this.unwrap(guests.onNode(selected, flags.node))
     const read = await (await this.use(SnapshotService)).ofMany(chosen, this.signal)
     const failures = read.flatMap((result): Failure[] => (result.ok ? [] : [result.error]))
     const [failed] = failures

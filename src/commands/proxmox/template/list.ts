@@ -2,7 +2,8 @@ import {nodeFilterFlag, selectorFlag} from '../../../cli/flags.js'
 import {guestColumns} from '../../../cli/guest/list-command.js'
 import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {ClusterService} from '../../../services/cluster/status.js'
-import {onNode, type Guest} from '../../../domain/guest.js'
+import type {Guest} from '../../../domain/guest.js'
+import {GuestService} from '../../../services/lookup/guests.js'
 
 const listFlags = {...selectorFlag, ...nodeFilterFlag}
 const SHOWN = new Set(['vmid', 'name', 'type', 'node', 'memoryBytes', 'diskBytes', 'tags'])
@@ -22,6 +23,7 @@ export default class TemplateList extends ListCommand<Guest, FlagValues<typeof l
 
   protected async fetch(flags: FlagValues<typeof listFlags>) {
     const cluster = await this.use(ClusterService)
-    return cluster.listTemplates(flags.selector).map((templates) => onNode(templates, flags.node))
+    const guests = await this.use(GuestService)
+    return cluster.listTemplates(flags.selector).andThen((templates) => guests.onNode(templates, flags.node))
   }
 }

@@ -67,7 +67,7 @@ describe('root-only options and snippets with a token', () => {
     await run('lxc disk add 202 /srv --mount /srv')
     await run('lxc disk add 202 /srv --mount /other', 6)
     expect(config(202)).to.include({cores: 3, dev0: '/dev/net/tun', mp0: '/srv,mp=/srv'})
-    await run('lxc set 202 --delete dev0,cores')
+    await run('lxc set 202 --unset dev0,cores')
     expect(config(202)).not.to.have.any.keys('dev0', 'cores')
   })
 

@@ -59,6 +59,7 @@ The output lists any changes that take effect only after the guest restarts. If 
         'Remove these options from the guest configuration. Removing a disk option detaches the disk as unusedN, and removing unusedN deletes its data.',
       helpValue: 'KEY[,KEY]',
       multiple: true,
+      multipleNonGreedy: true,
     }),
     revert: textsFlag('Discard the pending changes to these guest options.', 'KEY[,KEY]'),
     ...duplicateFlag,

@@ -23,6 +23,7 @@ export const setFlags = {
     description: 'Reset this storage option to its default.',
     helpValue: 'KEY',
     multiple: true,
+    multipleNonGreedy: true,
   }),
   ...passwordFlags,
   ...keyringFlag,

@@ -11,6 +11,7 @@ import {failedText, showResults} from '../output/results.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import {readStdinBytes} from '../process/read-file.js'
 import {GuestService} from '../../services/lookup/guests.js'
+import {printable} from '../output/text-width.js'
 
 const EXPLAIN_AFTER_MS = 2000
 
@@ -147,7 +148,7 @@ function labelled(guest: Guest, output: Uint8Array = new Uint8Array()): Uint8Arr
   // latin1 preserves bytes that are not valid UTF-8.
   const lines = Buffer.from(output).toString('latin1').split('\n')
   if (lines.at(-1) === '') lines.pop()
-  return Buffer.from(lines.map((line) => `${nameOf(guest)}: ${line}\n`).join(''), 'latin1')
+  return Buffer.from(lines.map((line) => `${printable(nameOf(guest))}: ${line}\n`).join(''), 'latin1')
 }
 
 /** The JSON result of a command in a guest. */

@@ -131,6 +131,11 @@ function setOptions(pve: Pve, vm: GuestOnNode, values: GuestOptions, options: Wa
   const drive = `the cloud-init drive of ${guestLabel(vm)}`
   const send = () => pve.repository(ConfigRepository).change(vm, `change ${drive}`, values)
   const wait = (upid: string | undefined) =>
-    upid === undefined ? okAsync() : pve.service(TaskService).waitOk(upid, `change of ${drive}`, options)
-  return retryIfLocked<unknown>(() => retryIfLost(send).andThen(wait)).map(() => undefined)
+    upid === undefined
+      ? okAsync()
+      : pve
+          .service(TaskService)
+          .waitOk(upid, `change of ${drive}`, options)
+          .map(() => undefined)
+  return retryIfLocked(() => retryIfLost(send).andThen(wait))
 }

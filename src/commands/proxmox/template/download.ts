@@ -7,7 +7,7 @@ export default class TemplateDownload extends FileDownloadCommand {
   static override summary = 'Download a container template to a storage.'
   static override description = `Pass a name from "template available", an OCI image or a URL. A name prefix such as debian-12 selects the newest matching template for the node's architecture.
 
-Requires Proxmox VE 9.1 or later. An OCI image must be public, and you must include its tag.
+OCI images require Proxmox VE 9.1 or later. An OCI image must be public, and you must include its tag.
 
 ${FileDownloadCommand.description}`
   static override args = {

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {resultFieldsOf} from '../../src/cli/result-fields.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {allCommands} from '../helpers/run-command.js'
+import {allCommands, runCommand} from '../helpers/run-command.js'
 
 /** Old spellings of flags, and the commands in which the word has another meaning. */
 const OLD_FLAGS = {
@@ -42,6 +42,18 @@ describe('the conventions of all commands', () => {
 
   const run = (line: string, ...more: string[]) => cluster.run(['proxmox', ...line.split(' '), ...more])
   const json = async (line: string) => (await run(line, '--json')).json()
+
+  it('-h of every command has at most 40 lines at 80 columns', async () => {
+    for (const {id} of await allCommands()) {
+      const {stdout: page} = await runCommand([...id.split(':'), '-h'], {terminalWidth: 80})
+      const rows = page
+        .split('\n')
+        .slice(0, -1)
+        .flatMap((line) => line.match(/.{1,80}/g) ?? [''])
+      expect(rows.length, id).to.be.at.most(40)
+      expect(page, id).to.include('USAGE').and.include(' --help\n')
+    }
+  })
 
   it('flags have one name for one thing', async () => {
     for (const {flags, id} of await allCommands()) {
@@ -110,6 +122,7 @@ describe('the conventions of all commands', () => {
     for (const noun of ['vm', 'lxc', 'template', 'snapshot']) {
       const names = async (filter: string) => (await run(`${noun} list ${filter} -o name`)).stdout
       expect(await names('--node pve2'), noun).to.equal(await names('-l node=pve2'))
+      expect((await run(`${noun} list --node pve9`)).exitCode, noun).to.equal(5)
     }
   })
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {COMMON_FLAGS} from '../../src/cli/common-flags.js'
-import {allCommands, runCommand} from '../helpers/run-command.js'
+import {runCommand} from '../helpers/run-command.js'
 
 const help = async (id: string, flag: string) =>
   (await runCommand([...id.split(':'), flag], {terminalWidth: 80})).stdout
@@ -11,18 +11,6 @@ const flagsIn = (page: string) =>
   )
 
 describe('the short help', () => {
-  it('-h of every command has at most 40 lines at 80 columns', async () => {
-    for (const {id} of await allCommands()) {
-      const page = await help(id, '-h')
-      const rows = page
-        .split('\n')
-        .slice(0, -1)
-        .flatMap((line) => line.match(/.{1,80}/g) ?? [''])
-      expect(rows.length, id).to.be.at.most(40)
-      expect(page, id).to.include('USAGE').and.include(' --help\n')
-    }
-  })
-
   it('-h shows the chosen common flags, and --help starts with them', async () => {
     for (const [id, names] of Object.entries(COMMON_FLAGS)) {
       expect(flagsIn(await help(id, '-h')), id).to.deep.equal(names)

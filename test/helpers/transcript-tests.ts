@@ -11,6 +11,8 @@ const FOLDER = fileURLToPath(new URL('../commands/transcripts/', import.meta.url
 
 /** Fixtures for scenes that need a different cluster. */
 const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {
+  // HA groups were replaced by rules in 9.0.
+  'node.txt': {pveVersion: '8.4'},
   'single-node.txt': {fixture: 'empty'},
 }
 

@@ -479,6 +479,12 @@ const RULES: readonly Rule[] = [
 
   // Invalid values.
   {
+    pattern: /^value '.*' does not look like a valid user name|^user name '.*' is too (?:short|long)/,
+    kind: 'invalid-parameter',
+    reason: 'invalid-user-id',
+    hint: 'Write the user as NAME@REALM, in at most 64 characters. For example: ann@pve',
+  },
+  {
     pattern: /parameter '(?<parameter>[^']+)' not allowed for linked clones/,
     kind: 'invalid-parameter',
     reason: 'not-for-linked-clones',

@@ -237,6 +237,8 @@ const TEXTS: readonly (readonly [number, string, FailureKind, Record<string, unk
   [500, "missing replicate feature on volume 'local:123/vm-123-disk-0.qcow2'", 'not-supported', {}],
   // Values and rights without a status of their own.
   [500, "parameter 'storage' not allowed for linked clones", 'invalid-parameter', {parameter: 'storage'}],
+  [500, "value 'ann' does not look like a valid user name", 'invalid-parameter', {reason: 'invalid-user-id'}],
+  [500, "user name 'al' is too short", 'invalid-parameter', {reason: 'invalid-user-id'}],
   [500, 'unable to shrink disk size', 'invalid-parameter', {reason: 'disk-shrink'}],
   [500, '400 Parameter verification failed.', 'invalid-parameter', {}],
   [500, "create ha rule failed: 400 Rule 'r2' is invalid.", 'conflict', {rule: 'r2'}],

@@ -30,11 +30,12 @@ export async function offerContent(
 ): Promise<void> {
   const {files, since} = CONTENT_TYPES[content]
   const pve = await command.pve()
+  const release = await command.unwrap(pve.service(ReleaseGate).release())
+  if (compareReleases(release, since) < 0) return
   const {storages} = await command.unwrap(pve.repository(Inventory).resources('storage'))
   if (storages.some((storage) => holdsFiles(storage, content))) return
   const directory = storageToExtend(storages.filter(({storage}) => named === undefined || storage === named))
-  const release = await command.unwrap(pve.service(ReleaseGate).release())
-  if (directory === undefined || compareReleases(release, since) < 0) return
+  if (directory === undefined) return
 
   const {storage} = directory
   const canAsk = command.prompt.possible && flags['dry-run'] !== true && flags['print-native'] !== true

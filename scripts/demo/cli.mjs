@@ -8,7 +8,7 @@ homelab auth login https://pve1.lan:8006 --user root@pam --create-token --use`
 await runDemo(async () => {
   await homelab('proxmox cluster status')
   await homelab('proxmox vm create web ubuntu-22.04 --node pve1 --no-ssh-key --start')
-  await homelab('proxmox lxc create cache debian-12 --storage local-lvm --no-ssh-key --jq .vmid')
+  await homelab('proxmox lxc create cache debian-12 --no-ssh-key --jq .vmid')
   await homelab('proxmox snapshot create web before-upgrade')
 
   const backup = 'proxmox backup run web --storage nas --no-wait'

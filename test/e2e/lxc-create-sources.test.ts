@@ -149,13 +149,15 @@ for (const pveVersion of RELEASES) {
     })
 
     it('accepts a machine class for containers, but not one for VMs', async () => {
+      // A container template named ubuntu-22.04 could be downloaded.
+      await cluster.run(['proxmox', 'vm', 'config', 'set', 'ubuntu-22.04', 'name=golden'])
       folder.write(
         'config.yaml',
         [
           'machineClasses:',
           '  small: {template: debian-12-standard, cores: 1, memory: 256, storage: local-lvm, node: pve3, tags: [k8s]}',
           '  cloud: {image: "https://example.com/a.qcow2", cores: 1}',
-          '  vms: {template: ubuntu-22.04, storage: local-lvm}',
+          '  vms: {template: golden, storage: local-lvm}',
           '',
         ].join('\n'),
       )

@@ -126,8 +126,11 @@ for (const pveVersion of RELEASES) {
         node: 'pve2',
         reason: 'the container template is not on a storage of this node',
       })
-      const named = await create('web2', 'debian-12', ...ON_LVM, '--node', 'pve2')
+      const named = await create('web2', 'debian-12', ...ON_LVM, '--node', 'pve2', '--no-download')
       expect(named.exitCode).to.equal(5)
+      const fetched = await create('web2', 'debian-12', ...ON_LVM, '--node', 'pve2')
+      expect(fetched.result.node).to.equal('pve2')
+      expect(fetched.result.steps[0].step).to.equal('fetch')
     })
 
     it('fetches a template of the catalogue when asked to', async () => {

@@ -136,7 +136,7 @@ for (const pveVersion of RELEASES) {
       )
       const lines = native.stdout.trim().split('\n')
       expect(lines.map((line) => line.split(' ').slice(0, 2).join(' '))).to.deep.equal([
-        ...['# on', 'pvesh create', 'qm create', 'qm disk', '# Not', 'qm set', ''],
+        ...['# on', 'pvesh create', 'qm create', 'qm resize', '# Not', 'qm set', ''],
         ...[lines[7]?.split(' ').slice(0, 2).join(' '), 'qm template', 'pvesm free'],
       ])
       expect(lines[1]).to.contain(`--checksum ${web.sha256}`)
@@ -205,6 +205,11 @@ describe('template build on several nodes', () => {
     expect(await images('pve3')).to.deep.equal([volume])
     const second = await build('--nodes', 'pve3', '--name', 'b')
     expect(second.json().results[0].steps.map(({step}: {step: string}) => step)).to.deep.equal([
+      'resize',
+      'seed',
+      'start',
+      'cloud-init',
+      'clean',
       'configure',
       'template',
     ])

@@ -82,9 +82,9 @@ describe('template refresh', () => {
     expect(fresh.previous).to.include({vmid: first, deleted: true})
     expect(guests()).to.deep.equal([{name: 'lab-1', node: 'pve3', vmid: fresh.vmid}])
     expect(Math.min(...counts)).to.equal(1)
-    // The new one is configured and named, then the old one renamed, then deleted.
+    // The new one is configured, marked as finished and named, then the old one renamed, then deleted.
     expect(renames).to.deep.equal([
-      ...[`POST ${fresh.vmid}`, `POST ${fresh.vmid}`],
+      ...[`POST ${fresh.vmid}`, `PUT ${fresh.vmid}`, `POST ${fresh.vmid}`],
       ...[`POST ${first}`, `DELETE ${first}`],
     ])
     const after = await config(fresh.vmid)
@@ -158,13 +158,14 @@ describe('template refresh', () => {
     const wrong = await refresh()
     expect(wrong.exitCode).to.equal(7)
     web.published = undefined
+    const isTemplate = (path: string) =>
+      cluster.simulator.world.store.of('guests').get(Number(path.split('/')[4]))?.config['template'] === 1
     for (const [what, fails] of [
       ['naming the new one', (path: string) => !path.includes(`/${first}/`)],
       ['renaming the old one', (path: string) => path.includes(`/${first}/`)],
     ] as const) {
-      let changes = 0
       cluster.meddle = ({method, path}) =>
-        method === 'POST' && path.endsWith('/config') && fails(path) && (path.includes(`/${first}/`) || ++changes === 2)
+        method === 'POST' && path.endsWith('/config') && fails(path) && isTemplate(path)
           ? {answer: {status: 500, reason: 'disk quota exceeded', body: ''}}
           : undefined
       const {exitCode, json} = await refresh()

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {RELEASES} from '../helpers/releases.js'
+import {RELEASES, SCHEMA_RELEASE} from '../helpers/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`config edit and diff, Proxmox VE ${pveVersion}`, () => {
@@ -106,6 +106,8 @@ for (const pveVersion of RELEASES) {
       })
 
       it('keeps the text when a line is wrong, or a key unknown', async () => {
+        await cluster.stop()
+        cluster = await startCluster({pveVersion: SCHEMA_RELEASE})
         const wrong = await run(['vm', 'config', 'edit', 'scratch', '--yes'], editor('echo oops >> "$1"'))
         expect(wrong.exitCode).to.equal(2)
         expect(fs.existsSync(wrong.result.error.details.editedFile)).to.equal(true)

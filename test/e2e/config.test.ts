@@ -5,7 +5,7 @@ import path from 'node:path'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import type {RunOptions} from '../helpers/run-command.js'
 import {runProcess} from '../helpers/run-process.js'
-import {RELEASES} from '../helpers/releases.js'
+import {RELEASES, SCHEMA_RELEASE} from '../helpers/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`config, Proxmox VE ${pveVersion}`, () => {
@@ -178,17 +178,22 @@ for (const pveVersion of RELEASES) {
         expect(writes()).to.deep.equal([])
       })
 
-      for (const [what, words, said] of [
-        ['an unknown key, with the one that was meant', ['core=4'], 'cores'],
-        ['an index that is too high', ['net32=virtio'], 'net31'],
+      for (const [what, words, said, release] of [
+        ['an unknown key, with the one that was meant', ['core=4'], 'cores', SCHEMA_RELEASE],
+        ['an index that is too high', ['net32=virtio'], 'net31', SCHEMA_RELEASE],
         ['a number that is none', ['cores=two'], 'number'],
         ['a flag that is none', ['onboot=maybe'], 'onboot=yes'],
-        ['an empty value', ['description='], '--delete description'],
+        ['an empty value', ['description='], '--unset description'],
         ['a key for two things at once', ['cores=4', '--delete', 'cores'], 'once'],
         ['a password where everybody can read it', ['cipassword=Sesame123'], '--password-stdin'],
         ['nothing at all', [], 'key=value'],
       ] as const) {
         it(`refuses ${what}`, async () => {
+          if (release !== undefined) {
+            await cluster.stop()
+            cluster = await startCluster({pveVersion: release})
+          }
+
           const {exitCode, result, stdout} = await run(['vm', 'config', 'set', 'scratch', ...words])
           expect(exitCode).to.equal(2)
           expect(`${result.error.message} ${result.error.hint}`).to.contain(said)

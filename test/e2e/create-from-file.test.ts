@@ -4,6 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {SCHEMA_RELEASE} from '../helpers/releases.js'
 
 for (const [noun, source] of [
   ['vm', 'empty: true'],
@@ -36,7 +37,6 @@ for (const [noun, source] of [
     it('validates all guests before it creates the first', async () => {
       for (const [documents, code, text] of [
         [[guest('one'), guest('two', 'pool: nowhere')], 5, 'two: '],
-        [[guest('one'), guest('two', 'tags: a!b')], 2, 'invalid value for tags in '],
         [[guest('one'), guest('one')], 6, 'the name one'],
         [[guest('one', 'vmid: 500'), guest('two', 'vmid: 500')], 6, 'the VMID 500'],
         [[guest('one'), guest('two', 'node: pve3')], 8, 'two: node pve3 cannot take'],
@@ -47,6 +47,22 @@ for (const [noun, source] of [
           expect(result.error.message).to.contain(text)
           expect(onlyGets()).to.equal(true)
         }
+      }
+    })
+
+    it('checks all guests against the schema before it creates the first', async () => {
+      const shared = cluster
+      cluster = await startCluster({pveVersion: SCHEMA_RELEASE})
+      try {
+        for (const flags of [[], ['--dry-run']]) {
+          const {exitCode, result} = await create([guest('one'), guest('two', 'tags: a!b')], ...flags)
+          expect(exitCode, JSON.stringify(result)).to.equal(2)
+          expect(result.error.message).to.contain('invalid value for tags in ')
+          expect(onlyGets()).to.equal(true)
+        }
+      } finally {
+        await cluster.stop()
+        cluster = shared
       }
     })
 

@@ -220,7 +220,7 @@ describe('doctor findings while the autopilot runs', () => {
         },
       }),
     'cluster_problem pve3: service pvescheduler is not running': () => post('/nodes/pve3/services/pvescheduler/stop'),
-    'cluster_problem pve3: older than pve1: Proxmox VE 8.2.2, not 8.4.1': () =>
+    'cluster_problem pve3: older than pve1: Proxmox VE 8.2.2, not 9.3.1': () =>
       answer('/nodes/pve3/status', {pveversion: 'pve-manager/8.2.2/9355359cd7afbae4'}),
     'cluster_problem scratch: unused disk unused0': () => run('proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'),
     'cluster_problem nas:999/vm-999-disk-0.qcow2: disk without a guest: there is no VMID 999': () =>

@@ -122,9 +122,13 @@ describe('inventory and ssh-config', () => {
     expect(partial).to.include({exitCode: 0, stdout: 'dns\n'})
     expect(partial.stderr).to.contain('guests may be missing')
 
-    const withoutAgents = await cluster.run(['inventory', '--json'], token('auditor@pve!readonly', 2))
+    // Since Proxmox VE 9, PVEAuditor may query guest agents.
+    await cluster.run(['api', 'post', '/access/roles', '-d', 'roleid=NoAgent', '-d', 'privs=VM.Audit'])
+    const grantAll = ['path=/vms', 'roles=NoAgent', 'tokens=automation@pve!separated']
+    await cluster.run(['api', 'put', '/access/acl', ...grantAll.flatMap((parameter) => ['-d', parameter])])
+    const withoutAgents = await cluster.run(['inventory', '--json'], separated)
     expect(withoutAgents.exitCode).to.equal(9)
-    expect(withoutAgents.stderr).to.contain('VM.Monitor')
+    expect(withoutAgents.stderr).to.contain('VM.GuestAgent.Audit')
   })
 
   it('hostile guests get unique host names and add no template, directive or token', async () => {

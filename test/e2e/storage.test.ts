@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {stepsOn} from '../helpers/guest-steps.js'
 import {storagesFixture} from '../helpers/storages-fixture.js'
-import {RELEASES, type Release} from '../helpers/releases.js'
+import {RELEASES, SCHEMA_RELEASE, type Release} from '../helpers/releases.js'
 
 const GIB = 2 ** 30
 /** A backup server counts the notes in the size of a snapshot. */
@@ -514,11 +514,15 @@ describe('storage', () => {
       expect((await refused(8, 'storage', 'remove', 'san', '--yes')).message).to.contain('storage "luns"')
     })
 
+    it('refuses an option that the schema lacks', async () => {
+      await open(SCHEMA_RELEASE)
+      expect((await refused(2, 'storage', 'set', 'nas', 'optoins=vers=4')).hint).to.contain('Did you mean "options"?')
+    })
+
     it('refuses invalid changes, and secrets on the command line', async () => {
       await open()
       const set = (exitCode: number, ...argv: string[]) => refused(exitCode, 'storage', 'set', ...argv)
       expect((await set(8, 'nas', 'export=/elsewhere')).message).to.contain('export of storage "nas" cannot change')
-      expect((await set(2, 'nas', 'optoins=vers=4')).hint).to.contain('Did you mean "options"?')
       expect((await set(2, 'vault', 'password=secret')).message).not.to.contain('secret"')
       expect((await set(2, 'vault', '--content', 'iso')).hint).to.contain('backup')
       expect((await set(2, 'nas')).message).to.contain('nothing to change')

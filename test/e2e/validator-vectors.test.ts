@@ -25,7 +25,7 @@ describe("the simulator's validation, compared with Proxmox VE 9.2", () => {
 
   /** A server with some methods, and root@pam's ticket. */
   async function serve(methods: Routes): Promise<void> {
-    const world = openWorld(loadSchema('9.3'), {kind: 'instant'})
+    const world = openWorld(loadSchema('9.2'), {kind: 'instant'})
     loadFixture(world, 'recorded', FIXTURES['recorded']!)
     const server = new NodeServer({
       node: 'pve1',

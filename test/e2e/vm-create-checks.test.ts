@@ -2,6 +2,8 @@ import {expect} from 'chai'
 
 import {volumeKey} from '../../src/simulator/kernel/state.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {stepsOn} from '../helpers/guest-steps.js'
+import {SCHEMA_RELEASE} from '../helpers/releases.js'
 
 describe('what Proxmox VE would refuse when a guest is created', () => {
   let cluster: TestCluster
@@ -47,34 +49,6 @@ describe('what Proxmox VE would refuse when a guest is created', () => {
     })
   }
 
-  for (const [argv, field, reason] of [
-    [['vm', 'create', 'x', '--empty', '--storage', 'nas', '--set', 'hotplug=dsik'], '--set hotplug', "feature 'dsik'"],
-    [
-      ['vm', 'create', 'x', '--empty', '--storage', 'nas', '--set', 'keyboard=xx'],
-      '--set keyboard',
-      'one of de, de-ch',
-    ],
-    [['vm', 'create', 'x', 'ubuntu-22.04', '--set', 'cpuunits=900000'], '--set cpuunits', 'maximum value of'],
-    [['vm', 'create', 'x', 'ubuntu-22.04', '--cpu', 'nonsense'], '--cpu', "'nonsense' is not defined"],
-    [['vm', 'create', 'x', '--empty', '--storage', 'nas', '--vga', 'cga'], '--vga', 'one of cirrus'],
-    [['lxc', 'create', 'x', 'debian-12', '--storage', 'nas', '--tag', 'a!b'], '--tag', 'a!b'],
-    [
-      ['lxc', 'create', 'x', 'debian-12', '--storage', 'nas', '--description', 'y'.repeat(8193)],
-      '--description',
-      '8192',
-    ],
-  ] as const) {
-    it(`${argv.slice(0, 4).join(' ')} … ${argv.at(-1)!.slice(0, 20)}: refused before anything is sent`, async () => {
-      for (const flags of [[], ['--dry-run']]) {
-        const {exitCode, result} = await run(...argv, ...flags)
-        expect(exitCode, JSON.stringify(result)).to.equal(2)
-        expect(result.error.message).to.contain(`invalid value for ${field}: `).and.to.contain(reason)
-        expect(result.error.hint).to.contain(field)
-        expect(onlyGets()).to.equal(true)
-      }
-    })
-  }
-
   it('refuses a pool that does not exist', async () => {
     for (const argv of [
       ['vm', 'create', 'web', '--empty', '--storage', 'local-lvm'],
@@ -101,4 +75,44 @@ describe('what Proxmox VE would refuse when a guest is created', () => {
       expect(onlyGets()).to.equal(true)
     })
   }
+})
+
+describe('what the schema rejects when a guest is created', () => {
+  let cluster: TestCluster
+  before(async () => void (cluster = await startCluster({pveVersion: SCHEMA_RELEASE})))
+  after(() => cluster.stop())
+
+  const {refused} = stepsOn(() => cluster)
+
+  for (const [argv, field, reason] of [
+    [['vm', 'create', 'x', '--empty', '--storage', 'nas', '--set', 'hotplug=dsik'], '--set hotplug', "feature 'dsik'"],
+    [
+      ['vm', 'create', 'x', '--empty', '--storage', 'nas', '--set', 'keyboard=xx'],
+      '--set keyboard',
+      'one of de, de-ch',
+    ],
+    [['vm', 'create', 'x', 'ubuntu-22.04', '--set', 'cpuunits=900000'], '--set cpuunits', 'maximum value of'],
+    [['vm', 'create', 'x', 'ubuntu-22.04', '--cpu', 'nonsense'], '--cpu', "'nonsense' is not defined"],
+    [['vm', 'create', 'x', '--empty', '--storage', 'nas', '--vga', 'cga'], '--vga', 'one of cirrus'],
+    [['lxc', 'create', 'x', 'debian-12', '--storage', 'nas', '--tag', 'a!b'], '--tag', 'a!b'],
+    [
+      ['lxc', 'create', 'x', 'debian-12', '--storage', 'nas', '--description', 'y'.repeat(8193)],
+      '--description',
+      '8192',
+    ],
+  ] as const) {
+    it(`${argv.slice(0, 4).join(' ')} … ${argv.at(-1)!.slice(0, 20)}: refused before anything is sent`, async () => {
+      for (const flags of [[], ['--dry-run']]) {
+        const error = await refused(2, ...argv, ...flags)
+        expect(error.message).to.contain(`invalid value for ${field}: `).and.to.contain(reason)
+        expect(error.hint).to.contain(field)
+      }
+    })
+  }
+
+  it('refuses an option that does not exist, before anything is sent', async () => {
+    const error = await refused(2, 'vm', 'create', 'web', '--empty', '--set', 'memroy=1')
+    expect(error.message).to.contain('no key "memroy"')
+    expect(error.hint).to.contain('memory')
+  })
 })

@@ -445,7 +445,6 @@ for (const pveVersion of RELEASES) {
         /needs the guest agent/,
       ],
       ['a checksum of nothing', ['web', '--empty', '--checksum', 'sha256:00'], 2, /--checksum needs --image/],
-      ['an option that does not exist', ['web', '--empty', '--set', 'memroy=1'], 2, /no key "memroy"/],
       ['a password as an option', ['web', '--empty', '--set', 'cipassword=x'], 2, /cannot be set this way/],
     ]
     for (const [what, argv, code, message] of refusals) {

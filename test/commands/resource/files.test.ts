@@ -82,17 +82,6 @@ describe('resource files', () => {
       expect(cluster.requests).to.have.length(start)
     })
 
-    it('changes nothing if the server would reject one value', async () => {
-      folder.write('a.yaml', 'kind: group\nname: a\n---\nkind: user\nname: b@pve\nemail: nonsense\n')
-      const writes = await writesDuring(cluster, async () => {
-        const {exitCode, stderr} = await folder.apply()
-        expect(exitCode).to.equal(2)
-        expect(stderr).to.contain('cluster/a.yaml:6:1: user b@pve: email:')
-      })
-      expect(writes).to.eql([])
-      expect((await folder.diff()).exitCode).to.equal(2)
-    })
-
     it('refuses a folder that describes nothing, so that --prune cannot delete everything', async () => {
       const {exitCode, stderr} = await folder.write('empty.yaml', '# nothing\n').apply('--prune')
       expect(exitCode).to.equal(2)

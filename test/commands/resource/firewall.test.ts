@@ -2,6 +2,7 @@ import {expect} from 'chai'
 
 import type {Values} from '../../../src/domain/entry/kind.js'
 import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {SCHEMA_RELEASE} from '../../helpers/releases.js'
 import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
 
 const CLUSTER = '/cluster/firewall'
@@ -163,6 +164,9 @@ describe('firewalls in resource files', () => {
   })
 
   it('refuses all invalid rules before the first write', async () => {
+    await server.stop()
+    server = await startCluster({pveVersion: SCHEMA_RELEASE})
+    folder.cluster = server
     const rules = [
       'action: accept',
       'action: DROP, port: 22',

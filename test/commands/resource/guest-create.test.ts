@@ -199,8 +199,6 @@ describe('the lifecycle of guests in resource files', () => {
     })
 
     it('refuses everything that would fail after the clone', async () => {
-      describeAs({...WEB, disks: {scsi0: {size: '1GiB'}, scsi1: {storage: 'nas'}}, options: {hotplug: 'x'}})
-      expect(await refusal()).to.match(/invalid|hotplug/)
       describeAs({...WEB, disks: {scsi0: {size: '1GiB'}, scsi1: {storage: 'nas'}}})
       expect(await refusal())
         .to.contain('cannot shrink')

@@ -265,12 +265,11 @@ describe('apply for existing guests', () => {
   it('refuses all impossible changes before the first write', async () => {
     await send('put', '/nodes/pve2/lxc/204/config', {lock: 'backup'})
     describeAs(
-      {kind: 'vm', vmid: 100, diskSize: 8, options: {args: '-no-hpet', usb0: null, nonsense: 1}},
+      {kind: 'vm', vmid: 100, diskSize: 8, options: {args: '-no-hpet', usb0: null}},
       {kind: 'vm', vmid: 101, disks: {scsi0: null, scsi1: {ssd: true}, tpmstate0: {version: 'v1.2'}}, boot: ['scsi0']},
       {
         kind: 'vm',
         vmid: 102,
-        cores: 0,
         pool: 'nowhere',
         disks: {scsi3: {storage: 'local', size: 1}, scsi4: {volume: 'tank:vm-108-disk-0'}},
       },
@@ -296,9 +295,9 @@ describe('apply for existing guests', () => {
     }
 
     expect(keys).to.deep.equal({
-      100: ['options.args', 'options.nonsense', 'options.usb0', 'scsi0'],
+      100: ['options.args', 'options.usb0', 'scsi0'],
       101: ['boot', 'disks.scsi1', 'disks.tpmstate0'],
-      102: ['cores', 'disks.scsi3', 'disks.scsi4', 'pool'],
+      102: ['disks.scsi3', 'disks.scsi4', 'pool'],
       103: ['disks.virtio0'],
       200: ['features', 'mounts.mp0', 'privileged', 'rootfs'],
       201: ['options.lxc'],

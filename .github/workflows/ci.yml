@@ -50,6 +50,8 @@ jobs:
           node-version: 20
           cache: npm
       - run: npm ci
+      - if: matrix.script == 'test:integration'
+        run: sudo apt-get update && sudo apt-get install -y bzip2 xz-utils zstd
       - run: npm run ${{ matrix.script }}
 
   demo:

@@ -6,6 +6,7 @@
 #
 # --minimal imitates a fresh machine: the PATH has only Node and the programs of a base Debian system. It also fails if
 # any program tried to reach an address beyond loopback, including programs that test/network-guard cannot see.
+# The PATH also keeps bzip2, xz and zstd, with which the integration tests unpack images.
 set -euo pipefail
 PATH=$PATH:/usr/sbin:/sbin
 
@@ -44,7 +45,7 @@ if command -v dpkg-query >/dev/null; then
   minimal_path=$(mktemp -d)
   trap 'rm -rf "$minimal_path"' EXIT
   chmod 755 "$minimal_path"
-  { base_programs; node --print process.execPath; command -v npm npx; } |
+  { base_programs; node --print process.execPath; command -v npm npx bzip2 xz zstd; } |
     while read -r program; do ln -sf "$program" "$minimal_path"; done
 else
   echo 'This is not a Debian system. Running with the whole PATH.' >&2

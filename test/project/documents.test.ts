@@ -54,6 +54,11 @@ describe('documents', () => {
     expect(page).to.include(`\n${readFileSync(path.join(ROOT, 'docs/plugins/zfs'), 'utf8')}\`\`\``)
   })
 
+  it('the page of examples links to every script', () => {
+    const linked = findAll(['docs/examples/README.md'], LINK).map(({match}) => `docs/examples/${match[1]}`)
+    expect(linked).to.include.members(filesIn('docs/examples/scripts'))
+  })
+
   it('the index links to every guide and concept page', () => {
     const linked = findAll(['docs/README.md'], LINK).map(({match}) => `docs/${match[1]}`)
     const pages = documents.filter((file) => /^docs\/(?:getting-started|guides|concepts)\//.test(file))

@@ -26,8 +26,7 @@ fi
 exec ${HOMELAB} "$@"
 `
 
-describe('example scripts for containers and daily operations', function () {
-  this.timeout(180_000)
+describe('example scripts for containers and daily operations', () => {
   let scripts: ExampleScripts
   beforeEach(async () => {
     scripts = await ExampleScripts.start()

@@ -15,7 +15,7 @@ const nas: StorageDefinition = {
 
 describe('the settings of a storage', () => {
   it('storage settings from flags and pairs are converted for the API', () => {
-    const flags = {...NO_FLAGS, content: 'iso, images', 'all-nodes': true, delete: ['options,nodes']}
+    const flags = {...NO_FLAGS, content: 'iso, images', 'all-nodes': true, unset: ['options,nodes']}
     const pairs = {server: 'yes', 'create-subdirs': 'Yes', mkdir: 'off', sparse: 'true', krbd: '1'}
     expect(settingsFrom(flags, pairs)._unsafeUnwrap()).to.deep.equal({
       values: {server: 'yes', 'create-subdirs': '1', mkdir: '0', sparse: '1', krbd: '1', content: 'iso,images'},

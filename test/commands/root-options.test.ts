@@ -4,13 +4,14 @@ import path from 'node:path'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {ConfigFolder} from '../helpers/config-folder.js'
 import {fakeSsh, type FakeSsh} from '../helpers/fake-ssh.js'
+import {ROOT_LOGIN} from '../helpers/whole-cluster.js'
 
 const MEDIA =
   'lxc create media debian-12 --vmid 700 --feature keyctl --mount /srv,mp=/srv --mount local-lvm:1,mp=/data --set dev0=/dev/dri/renderD128,gid=104 --start --if-not-exists'
 const MEDIA_OPTIONS = {features: 'nesting=1,keyctl=1', mp0: '/srv,mp=/srv', dev0: '/dev/dri/renderD128,gid=104'}
 const AUDITOR = {HOMELAB_TOKEN_ID: 'auditor@pve!readonly', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002'}
 
-describe('root-only options and snippets with a token', () => {
+describe('root-only options and snippets', () => {
   let cluster: TestCluster
   let folder: ConfigFolder
   let brokenSsh: FakeSsh
@@ -95,9 +96,46 @@ describe('root-only options and snippets with a token', () => {
     expect(config(700)).to.include({features: MEDIA_OPTIONS.features})
   })
 
-  it('withholds SSH if a project file has a path as its storage', async () => {
-    write('homelab.yaml', 'defaults: {storage: "/dev/sda,serial="}')
-    expect(await run(`${MEDIA} --storage local-lvm`, 4)).to.contain('storage is a path')
+  it('takes no path from a project file', async () => {
+    write('homelab.yaml', '{defaults: {storage: "/dev/sda,serial="}, machineClasses: {raw: {image: /dev/sda}}}')
+    for (const login of [{}, ROOT_LOGIN])
+      expect(await run(`${MEDIA} --storage local-lvm`, 4, login)).to.contain('storage is a path')
+    expect(await run('vm create x --class raw --storage local-lvm', 5, ROOT_LOGIN)).to.contain('"raw" not found')
+  })
+
+  for (const [kind, keys] of [
+    ['lxc', 'template: debian-12, mounts: ["/,mp=/h"]'],
+    ['lxc', 'template: debian-12, rootfs: /srv'],
+    ['vm', 'image: /dev/sda'],
+  ]) {
+    it(`root@pam needs the flag for a file with ${keys}`, async () => {
+      write('guest.yaml', `{kind: ${kind}, name: x, vmid: 700, ${keys}}`)
+      for (const command of [`${kind} create`, 'apply --yes'])
+        expect(await run(`${command} -f guest.yaml`, 4, ROOT_LOGIN)).to.contain('--allow-root-options')
+      expect(config(700)).to.equal(undefined)
+    })
+  }
+
+  it('counts cdrom and romfile as files of the node', async () => {
+    write('guest.yaml', '{name: x, empty: true, options: {cdrom: /dev/sda}}')
+    expect(await run('vm create -f guest.yaml', 4, ROOT_LOGIN)).to.contain('cdrom only with')
+    await run('vm set 103 hostpci0=mapping=gpu,romfile=x --dry-run', 4, brokenSsh.env)
+  })
+
+  it('checks the disks of a clone whose template does not exist yet', async () => {
+    write('a.yaml', '{kind: vm, name: base, empty: true, isTemplate: true}')
+    write('b.yaml', '{kind: vm, name: x, template: base, disks: {scsi5: {volume: /dev/sda}}}')
+    expect(await run('apply -f a.yaml -f b.yaml --yes', 4, ROOT_LOGIN)).to.contain('scsi5 only with')
+  })
+
+  it('root@pam needs the flag to apply a change, but not to compare, repeat or undo it', async () => {
+    write('guest.yaml', '{kind: vm, vmid: 103, options: {args: -snapshot}}')
+    const apply = 'apply -f guest.yaml --yes'
+    expect(await run(apply, 4, ROOT_LOGIN)).to.contain('--allow-root-options')
+    expect(await run('diff -f guest.yaml', 1, ROOT_LOGIN)).to.contain('-snapshot')
+    const env = {...ROOT_LOGIN, HOMELAB_STATE_DIR: 'state'}
+    for (const line of [`${apply} --allow-root-options`, apply, 'undo --yes']) await run(line, 0, env)
+    await run('diff -f guest.yaml', 1, ROOT_LOGIN)
   })
 
   it('sends a snippet once, and replaces it only with --force', async () => {

@@ -21,7 +21,6 @@ import type {CreationFlags} from './guest-options.js'
 import type {GuestCreateInput, GuestCreateRequests} from './read.js'
 import {keyWithUserData} from '../../domain/create/access-defaults.js'
 import type {Failure} from '../../domain/failure.js'
-import type {NodeShell} from '../../services/node/node-shell.js'
 import {nodeShellOf} from '../node/node-shell.js'
 
 const NO_ADDRESS =
@@ -90,7 +89,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
       ...order,
       request: {
         ...order.request,
-        ...rootRoute(order.request, flags, ssh),
+        ...(!order.request.rootLogin && {ssh}),
+        refuseRootOptions: flags.file !== undefined && !flags['allow-root-options'],
         allowDuplicate,
         defaultKey: keyWithUserData(defaultKey, order.request.firstBoot?.userData),
         detach: !flags.wait,
@@ -193,18 +193,4 @@ export abstract class GuestCreateCommand extends BaseCommand {
     )
     return found.filter((plan) => plan !== undefined)
   }
-}
-
-/** SSH is root on the node, so it is withheld if the author of a file could choose what it sets. */
-function rootRoute(
-  {layers, rootLogin}: GuestCreateRequest,
-  flags: CreationFlags,
-  ssh: NodeShell,
-): Pick<GuestCreateRequest, 'ssh' | 'whyNoSsh'> {
-  if (rootLogin) return {}
-  if (flags.file !== undefined && !flags['allow-root-options'])
-    return {whyNoSsh: 'a guest file may use SSH only with --allow-root-options'}
-  // Any project file may set the storage, which starts the value of a disk. A path would make it a disk of the node.
-  const defaults = [layers.defaults, layers.machineClass, ...Object.values(layers.nodeDefaults)]
-  return defaults.some((layer) => layer?.storage?.includes('/')) ? {whyNoSsh: 'a default storage is a path'} : {ssh}
 }

@@ -44,7 +44,7 @@ export const creationFlags = {
     helpValue: 'FILE',
   }),
   'allow-root-options': Flags.boolean({
-    description: 'Let the guest file set root-only options over SSH. This gives its author root access to the node.',
+    description: 'Let the guest file set root-only options. This gives its author root access to the node.',
     helpGroup: 'SOURCE',
   }),
   'no-ssh-key': Flags.boolean({

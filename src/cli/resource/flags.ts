@@ -27,6 +27,9 @@ export const planFlags = {
     description: 'Name of this set of files, for --prune. Default: derived from the absolute path of the files.',
   }),
   'allow-no-backup': Flags.boolean({description: 'Delete guests even if they have no backup from the last 24 hours.'}),
+  'allow-root-options': Flags.boolean({
+    description: 'Let the files change root-only options of guests. This gives their author root access to the node.',
+  }),
   'empty-disks': Flags.boolean({
     description: 'Create guests that have no template or image, such as exported ones, with empty disks.',
   }),

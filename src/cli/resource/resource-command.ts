@@ -36,6 +36,7 @@ export abstract class ResourceCommand extends UndoableCommand {
     const choices = {
       prune: flags.prune,
       allowNoBackup: flags['allow-no-backup'],
+      refuseRootOptions: !flags['allow-root-options'],
       emptyDisks: flags['empty-disks'],
       sendSecrets: flags.secrets,
     }

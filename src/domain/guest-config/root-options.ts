@@ -20,8 +20,9 @@ function reasonFor(key: string, value: string): string | undefined {
   if (NO_PRIVILEGE.test(key)) return 'no privilege covers it'
   if (/^serial\d+$/.test(key) && value !== 'socket') return 'it is a device of the node'
   if (/^hostpci\d+$/.test(key) && !/(?:^|,)mapping=/.test(value)) return 'the device has no mapping'
+  if (/^hostpci\d+$/.test(key) && /(?:^|,)romfile=/.test(value)) return 'its ROM is a file of the node'
   if (/^usb\d+$/.test(key) && !/(?:^|,)mapping=|^(?:host=)?spice\b/i.test(value)) return 'the device has no mapping'
-  if (!/^(?:ide|sata|scsi|virtio|efidisk|tpmstate)\d+$/.test(key)) return undefined
+  if (key !== 'cdrom' && !/^(?:ide|sata|scsi|virtio|efidisk|tpmstate)\d+$/.test(key)) return undefined
   return nodePathIn(value) !== undefined || /(?:^|,)import-from=\//.test(value) ? 'it is a file of the node' : undefined
 }
 
@@ -42,7 +43,7 @@ export function needsRoot(type: GuestType, key: string, before: Config, after: C
     .filter((value) => value !== undefined)
     .map(String)
   if (type === 'qemu') return values.some((value) => reasonFor(key, value) !== undefined)
-  if (/^mp\d+$/.test(key)) return values.some((value) => nodePathIn(value) !== undefined)
+  if (/^(?:mp\d+|rootfs)$/.test(key)) return values.some((value) => nodePathIn(value) !== undefined)
   if (key !== 'features') return /^(?:dev\d+|hookscript)$/.test(key)
   if (Number(before['unprivileged']) !== 1) return true
   const old = parsePropertyString(String(before[key] ?? ''))

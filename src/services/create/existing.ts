@@ -27,6 +27,7 @@ import type {GuestKind, UnfinishedGuest} from './kind.js'
 import type {GuestCreateRequest} from './request.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
+import {untrustedSource} from './root-options.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 
 type Config = Readonly<Record<string, unknown>>
@@ -38,6 +39,8 @@ export interface Expected extends Pick<
 > {
   /** True if a template with the name can be the guest, converted after an earlier run. Default: it cannot. */
   readonly acceptsTemplate?: (template: Guest, resources: ClusterResources) => boolean
+  /** Returns the reason why an unfinished guest must not get these root-only options, if there is one. */
+  readonly refuseRoot?: (keys: readonly string[]) => Failure | undefined
   /** Absent: the settings are not compared. */
   readonly settings?: RequestedSettings | undefined
   /** Returns the steps that complete an unfinished guest. Absent if the command cannot resume a creation. */
@@ -81,7 +84,8 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
     const isSource = source !== undefined && findGuestsByName([template], source).length > 0
     return !start && !isSource && handover === undefined && template.vmid === (vmid ?? template.vmid)
   }
-  return {acceptsTemplate, firstBoot, handover, name, start, waitFor, settings, resume, ssh: request.ssh}
+  const refuseRoot = (keys: readonly string[]) => untrustedSource(request, keys)
+  return {acceptsTemplate, refuseRoot, firstBoot, handover, name, start, waitFor, settings, resume, ssh: request.ssh}
 }
 
 /** Finds the existing guests of commands with `--if-not-exists`, and completes or starts them if necessary. */
@@ -148,7 +152,7 @@ export class ExistingGuests extends Service {
 
   /**
    * Plans the steps that an interrupted command has left undone.
-   * @param current the guest's configuration, for notes about the defaults that it gets
+   * @param current the guest's configuration, to find the defaults and root-only options that it still needs
    */
   resume(guest: Guest, mark: Unfinished, expected: Expected, current: Config = {}): ResultAsync<ExistingPlan, Failure> {
     const {firstBoot, resume, ssh, start, waitFor} = expected
@@ -180,6 +184,8 @@ export class ExistingGuests extends Service {
         }
         const set = rootOptionsIn(guest.type, finish.configure?.(current).unwrapOr({}) ?? {}, current)
         const change = {guest: onFinalNode(guest, setup), set}
+        const refusal = expected.refuseRoot?.(rootKeys(change))
+        if (refusal !== undefined) return errAsync(refusal)
         const usesSsh = ssh !== undefined && rootKeys(change).length > 0
         const notes = [...(setup.defaults?.(current).notes ?? []), ...(usesSsh ? [rootNote(change)] : [])]
         const plan: ExistingPlan = makePlan({

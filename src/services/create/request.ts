@@ -52,10 +52,10 @@ export interface GuestCreateRequest {
   readonly fieldOf?: (option: string) => string
   /** True if root@pam is logged in with a ticket (docs/proxmox/api.md, "Only root@pam"). */
   readonly rootLogin: boolean
-  /** Sets the options that are reserved for root@pam. Only for requests that the user has typed or allowed. */
+  /** Sets the options that are reserved for root@pam, if the login cannot. */
   readonly ssh?: NodeShell | undefined
-  /** Why there is no `ssh`, for the refusal. */
-  readonly whyNoSsh?: string
+  /** True for a file without `--allow-root-options`. */
+  readonly refuseRootOptions?: boolean | undefined
 }
 
 /** The data to store in the guest's marker when the caller finishes the guest itself. */

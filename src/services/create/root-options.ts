@@ -1,26 +1,32 @@
 import {errAsync, ok, okAsync, type ResultAsync} from 'neverthrow'
 import {creationOn} from '../../domain/create/defaults.js'
-import type {Failure} from '../../domain/failure.js'
+import {failure, type Failure} from '../../domain/failure.js'
 import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {withoutRootOptions, type RootOptions} from '../../domain/guest-config/root-options.js'
+import {guestNoun} from '../../domain/guest.js'
 import type {Pve} from '../../repositories/pve.js'
-import {checkAsRoot, rootKeys, rootNote, rootRefusal} from '../guest-config/as-root.js'
+import {checkAsRoot, fileRefusal, rootKeys, rootNote, rootRefusal} from '../guest-config/as-root.js'
 import type {SetupSteps} from './finish.js'
 import type {NumberedGuest} from './kind.js'
+import type {GuestCreateRequest} from './request.js'
 
 /**
  * Plans to set a guest's root-only options over SSH, between its creation and its start. The API login still creates
- * the guest, so the server checks all other options. Fails like `checkAsRoot`.
+ * the guest, so the server checks all other options. Fails like `untrustedSource` and `checkAsRoot`.
  */
 export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<NumberedGuest, Failure> {
   const {creation, firstVmid, node, request, rootOptions = {}, type} = guest
-  const {layers, rootLogin, ssh, whyNoSsh = 'this command does not use SSH'} = request
+  const {layers, rootLogin, ssh} = request
   const change = {guest: {node, type, vmid: firstVmid}, set: rootOptions, pool: creationOn(node, layers).pool}
   const keys = rootKeys(change)
-  if (rootLogin || keys.length === 0) return okAsync(guest)
-  if (ssh === undefined) return errAsync(rootRefusal(change, whyNoSsh))
-  const early = creation.kind === 'create' && type === 'qemu' ? keys.find(isNeededAtCreation) : undefined
-  if (early !== undefined) return errAsync(rootRefusal(change, `${early} of a new VM cannot be set over SSH`))
+  if (keys.length === 0) return okAsync(guest)
+  if (!rootLogin && ssh === undefined) return errAsync(rootRefusal(change, 'this command does not use SSH'))
+  const refusal = untrustedSource(request, keys)
+  if (refusal !== undefined) return errAsync(refusal)
+  if (ssh === undefined) return okAsync(guest)
+  const early = creation.kind === 'create' ? keys.find(isNeededAtCreation) : undefined
+  if (early !== undefined)
+    return errAsync(rootRefusal(change, `${early} of a new ${guestNoun(type)} cannot be set over SSH`))
 
   return checkAsRoot(pve, ssh, change).map(() => {
     const noted = {...guest, notes: [...(guest.notes ?? []), rootNote(change)]}
@@ -42,6 +48,21 @@ export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<Num
   })
 }
 
+/** A `permission` failure if the author of a file could have chosen these root-only options, whatever the login. */
+export function untrustedSource(
+  {layers, refuseRootOptions}: GuestCreateRequest,
+  keys: readonly string[],
+): Failure | undefined {
+  if (keys.length === 0) return undefined
+  if (refuseRootOptions) return fileRefusal(keys)
+  // Any project file may set the storage, which starts the value of a disk. A path would make it a disk of the node.
+  const defaults = [layers.defaults, layers.machineClass, ...Object.values(layers.nodeDefaults)]
+  if (!defaults.some((layer) => layer?.storage?.includes('/'))) return undefined
+  return failure('permission', `cannot set ${keys.join(', ')}, because a default storage is a path`, {
+    hint: 'Use the name of a storage in the configuration',
+  })
+}
+
 /** The step that sets the root-only options of a guest that is not a clone; empty if there are none. */
 export function laterRootSteps(options: RootOptions): SetupSteps {
   const later = Object.entries(options).filter(([key]) => !isNeededAtCreation(key))
@@ -50,5 +71,5 @@ export function laterRootSteps(options: RootOptions): SetupSteps {
 
 /** A VM's boot order depends on its disks, and its EFI disk on the architecture. */
 function isNeededAtCreation(key: string): boolean {
-  return key === 'arch' || isDiskKey('qemu', key)
+  return key === 'arch' || key === 'rootfs' || isDiskKey('qemu', key)
 }

@@ -40,6 +40,14 @@ export function rootRefusal(change: RootChange, obstacle: string): Failure {
   })
 }
 
+/** The `permission` failure for a file that changes root-only options without the user's consent. */
+export function fileRefusal(keys: readonly string[]): Failure {
+  return failure('permission', `a file may change ${keys.join(', ')} only with --allow-root-options`, {
+    hint: 'Review the file first: root-only options give its author root access to the node',
+    details: {rootOnly: keys},
+  })
+}
+
 /**
  * Checks a change without making it. Fails with `permission` if the API login may not configure the guest or SSH gives
  * no root shell, with `usage` for a control character, and with `refused` if a folder to mount is missing.

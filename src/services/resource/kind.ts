@@ -114,6 +114,8 @@ export interface ApplySettings {
   readonly allowNoBackup?: boolean
   /** Create guests that have no source with empty disks. */
   readonly emptyDisks?: boolean
+  /** Refuse to change the root-only options of guests, even as root@pam. */
+  readonly refuseRootOptions?: boolean
   /** Restart the guests that have pending changes. */
   readonly restart?: boolean
   /** Also send the secrets of resources that already exist. */

@@ -243,7 +243,10 @@ describe('the lifecycle of guests in resource files', () => {
         .to.contain('only root@pam')
         .and.to.contain('qm set 101 --args')
 
-      const applied = await folder.run(['apply', '-f', 'cluster', '--yes', '--empty-disks', '--json'], AS_ROOT)
+      const applied = await folder.run(
+        ['apply', '-f', 'cluster', '--yes', '--empty-disks', '--allow-root-options', '--json'],
+        AS_ROOT,
+      )
       const remaining = applied.json<{remaining?: ResourceReport[]}>().remaining
       const keys = remaining?.flatMap(({differences = []}) => differences.map(({key}) => key))
       expect([...new Set(keys)], applied.stdout).to.deep.equal(['options.lxc'])

@@ -309,7 +309,7 @@ describe('apply for existing guests', () => {
 
   it('lets root@pam with a password change the settings that are reserved for it', async () => {
     describeAs({kind: 'vm', vmid: 105, options: {args: '-no-hpet'}})
-    const {exitCode, stderr} = await folder.run(['apply', '-f', 'cluster', '--yes'], AS_ROOT)
+    const {exitCode, stderr} = await folder.run(['apply', '-f', 'cluster', '--yes', '--allow-root-options'], AS_ROOT)
     expect(exitCode, stderr).to.equal(0)
     expect(await config(STOPPED)).to.include({args: '-no-hpet'})
   })

@@ -51,7 +51,10 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         if (fixture === ODD_GUESTS) await attachAsCdRom()
         folder.cluster = target
         const env = {...LAB_ENV, ...ROOT_LOGIN, PATH: process.env['PATH'] ?? ''}
-        const {exitCode, stderr, stdout} = await folder.run(['apply', '-f', 'cluster', '--empty-disks', '--yes'], env)
+        const {exitCode, stderr, stdout} = await folder.run(
+          ['apply', '-f', 'cluster', '--empty-disks', '--allow-root-options', '--yes'],
+          env,
+        )
 
         // No login can write raw `lxc.*` lines, so `apply` reports them instead of saying ok.
         const expected = await rawCluster(source)

@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {needsRoot} from '../../../domain/guest-config/root-options.js'
 import {vmidIn, type Guest} from '../../../domain/guest.js'
 import {hasSource} from '../../../domain/resource/guest/creation-fields.js'
 import {isSlot} from '../../../domain/resource/guest/disks.js'
@@ -124,8 +125,10 @@ function checkSettings(
   const vmid = vmidIn(change.id) ?? ANY_VMID
   const guest: Guest = {type, vmid, node: node ?? 'NODE', status: 'stopped', template: false, tags: []}
   const patch = change.desired.patch(initial)
+  const isForbidden = (key: string) => context.refuseRootOptions === true && needsRoot(type, key, initial, patch)
+  const needsNode = (key: string) => key === 'boot' || (isSlot(type, key) && !isForbidden(key))
   const isChecked = (key: string) =>
-    !['lxc', 'state', 'template'].includes(key) && (node !== undefined || (key !== 'boot' && !isSlot(type, key)))
+    !['lxc', 'state', 'template'].includes(key) && (node !== undefined || !needsNode(key))
   const keys = Object.keys(patch).filter((key) => isChecked(key) && (patch[key] ?? undefined) !== initial[key])
   const state = {guest, config: initial, settings: initial, running: initial, pending: []}
   const explain = (cause: Failure): Failure => {

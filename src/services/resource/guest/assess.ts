@@ -21,6 +21,7 @@ import {applyPatch, type Settings} from '../../../domain/resource/settings.js'
 import {parsePropertyString} from '../../../domain/text/property-string.js'
 import {PoolRepository} from '../../../repositories/cluster/pools.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {fileRefusal} from '../../guest-config/as-root.js'
 import {nameKey} from '../../guest-config/config.js'
 import {StorageCheck} from '../../storage/check.js'
 import {TemplateService} from '../../template/convert.js'
@@ -69,8 +70,10 @@ export function assessAgainst(
     const disks = diskChanges(change, state)
     const isUndo = context.undoOf !== undefined
     const rules = {reader, isUndo, isRoot: await reader.once(isRootTicket)}
+    const forbidden = context.refuseRootOptions ? rootKeysOf(change, state) : []
     const found: Refusal[] = [
       ...settingRefusals(change, state, rules),
+      ...forbidden.map((key) => ({key, failure: fileRefusal([key])})),
       ...(await Promise.all(disks.map((disk) => storageRefusals(disk, state, context)))).flat(),
       ...(await referenceRefusals(change, state, context)),
     ]
@@ -177,21 +180,24 @@ function invalid(change: Change, state: GuestState, {api}: ClusterReader): Refus
     .map(([key, reason]) => ({key, failure: failure('invalid-parameter', reason)}))
 }
 
-function rootOnly({keys, settings}: Change, state: GuestState): Refusal[] {
+function rootKeysOf({keys, settings}: Change, state: GuestState): string[] {
+  return keys.filter((key) => needsRoot(state.guest.type, key, state.settings, settings))
+}
+
+function rootOnly(change: Change, state: GuestState): Refusal[] {
+  const {settings} = change
   const {node, type, vmid} = state.guest
-  return keys
-    .filter((key) => needsRoot(type, key, state.settings, settings))
-    .map((key) => {
-      const options = settings[key] === undefined ? {delete: key} : {[key]: valueToSend(key, settings, state)}
-      const hint = `Log in as root@pam with a password, or run on node ${node}: ${guestCommand(type, 'set', [vmid], options)}`
-      return {
-        key,
-        failure: failure('permission', 'only root@pam with a password may change this', {
-          hint,
-          details: {reason: 'root-only'},
-        }),
-      }
-    })
+  return rootKeysOf(change, state).map((key) => {
+    const options = settings[key] === undefined ? {delete: key} : {[key]: valueToSend(key, settings, state)}
+    const hint = `Log in as root@pam with a password, or run on node ${node}: ${guestCommand(type, 'set', [vmid], options)}`
+    return {
+      key,
+      failure: failure('permission', 'only root@pam with a password may change this', {
+        hint,
+        details: {reason: 'root-only'},
+      }),
+    }
+  })
 }
 
 async function storageRefusals(

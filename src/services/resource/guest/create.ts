@@ -17,6 +17,7 @@ import type {GuestPreview} from '../../create/report.js'
 import type {GuestCreateRequest} from '../../create/request.js'
 import {Inventory} from '../../lookup/inventory.js'
 import type {PlanContext, WriteContext} from '../kind.js'
+import {readState} from './read.js'
 import {withContainerDevices, withVmDevices} from './request.js'
 
 /** The request for a guest, bound to the service for its type. */
@@ -72,7 +73,11 @@ export function resumeFromSource(
 ): ResultAsync<unknown, Failure> {
   const existing = context.reader.pve.service(ExistingGuests)
   return orderOf(change, passwordOf(change, context), context)
-    .andThen(({expected}) => existing.resume(guest, mark, {...expected, settings: undefined}))
+    .andThen(({expected}) =>
+      readState(context.reader, guest).andThen(({config}) =>
+        existing.resume(guest, mark, {...expected, settings: undefined}, config),
+      ),
+    )
     .andThen((plan) => plan.apply(context.wait))
 }
 
@@ -114,7 +119,12 @@ export function passwordOf(change: Change, {secretsOf}: WriteContext): Secret | 
 function orderOf({desired}: Change, password: Secret | undefined, context: PlanContext): ResultAsync<Order, Failure> {
   const pve = creationServices(context)
   const bind = <R extends GuestCreateRequest>(kind: GuestKind<R>, built: R): Order => {
-    const request = {...built, handover: {set: context.set}, becomesTemplate: isOn(desired.document['isTemplate'])}
+    const request = {
+      ...built,
+      refuseRootOptions: context.refuseRootOptions,
+      handover: {set: context.set},
+      becomesTemplate: isOn(desired.document['isTemplate']),
+    }
     return {
       request,
       expected: expectedBy(kind, request),

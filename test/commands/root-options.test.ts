@@ -138,6 +138,19 @@ describe('root-only options and snippets', () => {
     await run('diff -f guest.yaml', 1, ROOT_LOGIN)
   })
 
+  it('--set overrides defaults, but no other flag', async () => {
+    for (const line of [
+      'lxc create x debian-12 --set mp0=/mnt,mp=/a --mount local-lvm:5,mp=/b',
+      'lxc create x debian-12 --set features=keyctl=1 --feature fuse',
+      'vm create x --empty --set cores=3 --cores 2',
+      'vm create x ubuntu-22.04 --set net0=virtio --net vmbr0',
+    ])
+      expect(await run(line, 2)).to.contain('conflicts with another flag')
+    await run('lxc create x debian-12 --set features=keyctl=1 --dry-run')
+    await run('vm create x --empty --vmid 700 --disk local-lvm:5 --set scsi0=local-lvm:1')
+    expect(config(700)).to.include.keys('scsi0', 'scsi1')
+  })
+
   it('sends a snippet once, and replaces it only with --force', async () => {
     await run('snippet upload hook.sh')
     expect(await run('snippet upload hook.sh --jq .changed')).to.equal('false\n')

@@ -15,7 +15,7 @@ import type {ContainerSetup} from '../../domain/create/container-setup.js'
 import type {ContainerSource} from '../../services/create/container-source.js'
 import type {ContainerCreateRequest} from '../../services/create/request.js'
 import {readPairs} from '../guest-config/pairs.js'
-import {othersOf} from './set-flag.js'
+import {checkOverlap, othersOf} from './set-flag.js'
 
 /** Values of a request that are not options of the container. */
 export interface ContainerInputEnvironment extends InputEnvironment {
@@ -169,6 +169,20 @@ function featuresOf(features: readonly string[]): Result<string[], Failure> {
       })
 }
 
+function checkSet(set: object, typed: ContainerOptions): Result<void, Failure> {
+  return setupOf(typed, undefined).andThen(({mounts, net, nets, options}) =>
+    checkOverlap(set, typed, {
+      ...options,
+      features: typed.features ?? typed.nesting,
+      rootfs: typed.rootfs ?? typed.diskSize,
+      unprivileged: typed.privileged,
+      net0: net.size > 0 ? net : typed.bridge,
+      ...Object.fromEntries(numberedNets(nets).map((nic) => [nic.get('slot'), nic])),
+      ...Object.fromEntries(mounts.map((mount, index) => [mount.slot ?? `mp${index}`, mount])),
+    }),
+  )
+}
+
 function checkPassword({password}: InputEnvironment): Result<void, Failure> {
   return password === undefined || password.reveal().length >= 5
     ? ok(undefined)
@@ -194,7 +208,9 @@ export function readContainerCreate(
     () =>
       ResultAsync.combine([
         readAccess(flags, input),
-        readPairs(flags.set ?? [], input.runtime).andThen((pairs) => othersOf('lxc', pairs)),
+        readPairs(flags.set ?? [], input.runtime)
+          .andThen((pairs) => othersOf('lxc', pairs))
+          .andThrough((set) => checkSet(set, typed)),
       ]),
     ({ask, machineClass}, [{password, sshKeys: typedKeys}, others]) =>
       keysOfFile(ask.sshKeys, 'sshKeys')

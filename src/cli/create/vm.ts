@@ -17,10 +17,10 @@ import {cloudInitKeys, vmOptions, vmSpec, type VmOptions} from './vm-options.js'
 
 import type {ContextSettings} from '../../config/configuration.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
-import type {CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
+import {cloudInitValues, type CloudInitSpec} from '../../domain/guest-config/cloud-init.js'
 import type {VmCreateRequest, VmSourceRequest} from '../../services/create/request.js'
 import {readUserData, withUserData} from './user-data-flag.js'
-import {othersOf} from './set-flag.js'
+import {checkOverlap, othersOf} from './set-flag.js'
 import {typedImages, unresolvedImages, type TypedImages} from './vm-images.js'
 import type {UnresolvedImage} from '../../domain/file/published-image.js'
 
@@ -130,6 +130,24 @@ export function firstNicOf({mac, nicModel, vlan}: VmOptions): Result<NetSpec | u
   return parts.length === 0 ? ok(undefined) : parseNetSpec(formatPropertyString(parts), 'qemu')
 }
 
+/** Disks, and NICs without a slot, cannot conflict with `--set`, because they take free slots. */
+function checkSet(
+  set: object,
+  typed: VmOptions,
+  {cloudInit, hardware, source}: VmCreateRequest,
+): Result<void, Failure> {
+  return checkOverlap(set, typed, {
+    ...sentOptions(vmOptions, typed).unwrapOr({}),
+    ...cloudInitValues(cloudInit).unwrapOr({}),
+    bios: typed.firmware,
+    boot: typed.boot,
+    efidisk0: typed.secureBoot,
+    serial0: typed.serial,
+    ...(source.kind === 'template' && {net0: hardware.firstNic ?? typed.bridge}),
+    ...Object.fromEntries(hardware.nets.filter((nic) => nic.has('slot')).map((nic) => [nic.get('slot'), nic])),
+  })
+}
+
 /** The first `--net` means net0, also for a clone. Other VMs fill their slots in that order anyway. */
 function withNumberedNets(request: VmCreateRequest): VmCreateRequest {
   const {hardware, source} = request
@@ -170,6 +188,7 @@ export function readVmCreate(
           }),
         )
         .andThen((request) => withUserData(request, userData, flags.timeout))
-        .map((request) => ({...withNumberedNets(request), minDiskBytes: IMAGE_DISK_BYTES, fieldOf})),
+        .map((request) => ({...withNumberedNets(request), minDiskBytes: IMAGE_DISK_BYTES, fieldOf}))
+        .andThrough((request) => checkSet(options, typed, request)),
   )
 }

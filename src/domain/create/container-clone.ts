@@ -54,7 +54,7 @@ export function containerCloneOptions(
   const nics = changedNics({creation, setup}, config)
   if (nics.isErr()) return err(nics.error)
   const storage = creation.storage ?? storageOf(String(config['rootfs'] ?? '').split(',')[0] ?? '') ?? ''
-  const mountKeys = freeKeys('mp', mounts.length, new Set(Object.keys(config)))
+  const mountKeys = freeKeys('mp', mounts.length, new Set(Object.keys({...config, ...setup.options})))
   if (mountKeys.isErr()) return err(mountKeys.error)
   return ok({
     ...plainOptions(setup.options, creation),

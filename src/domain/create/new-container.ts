@@ -91,7 +91,7 @@ export function newContainerOptions({
     ...Object.fromEntries(disks),
     ...Object.fromEntries(nets),
     ...(all.length > 0 && {features: all.join(',')}),
-    // As for VMs, `--set` overrides the flags and their defaults.
+    // As for VMs, `--set` overrides the defaults and a guest file.
     ...setup.options,
     ...(creation.pool !== undefined && {pool: creation.pool}),
     ...(sshKeys.length > 0 && {'ssh-public-keys': sshKeys.join('\n')}),

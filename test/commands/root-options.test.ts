@@ -151,6 +151,13 @@ describe('root-only options and snippets', () => {
     expect(config(700)).to.include.keys('scsi0', 'scsi1')
   })
 
+  it('says that a local image does not exist', async () => {
+    const line = 'vm create x --dry-run --node pve1 --image /missing/typo.qcow2'
+    expect(await run(line, 2)).to.contain('does not exist')
+    expect(await run(`${line}.xz`, 2, ROOT_LOGIN)).to.contain('does not exist')
+    await run(line, 0, ROOT_LOGIN)
+  })
+
   it('sends a snippet once, and replaces it only with --force', async () => {
     await run('snippet upload hook.sh')
     expect(await run('snippet upload hook.sh --jq .changed')).to.equal('false\n')

@@ -431,7 +431,7 @@ for (const pveVersion of RELEASES) {
         /does not accept images to import/,
       ],
       ['firmware for a clone', ['web', 'ubuntu-22.04', '--firmware', 'uefi'], 2, /cannot be used for a clone/],
-      ['a file of the node', ['web', '--image', '/root/a.raw', '--node', 'pve3'], 4, /cannot be set over SSH/],
+      ['a file of the node', ['web', '--image', '/root/a.raw', '--node', 'pve3'], 2, /local file .* does not exist/],
       [
         'waiting for what was not started',
         ['web', '--empty', '--node', 'pve3', '--wait-for', 'running'],

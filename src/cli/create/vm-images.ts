@@ -4,6 +4,7 @@ import {ok, Result, safeTry} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseChecksum} from '../../domain/file/image.js'
 import {parseUnresolvedImage, type UnresolvedImage} from '../../domain/file/published-image.js'
+import type {VmCreateRequest} from '../../services/create/request.js'
 import type {VmOptions} from './vm-options.js'
 
 /** What only the command line can provide, so that no other source can send a local file to the server. */
@@ -52,5 +53,18 @@ export function unresolvedImages(
     }
 
     return ok(images)
+  })
+}
+
+/**
+ * Fails with `usage` if the path of `--image` is not a local file and cannot mean a file of the node either: only
+ * root@pam can import such a file, and only if it is not compressed.
+ */
+export function checkImagePath({image}: VmOptions, {rootLogin, source}: VmCreateRequest): Result<void, Failure> {
+  if (image === undefined || source.kind !== 'image' || source.image.kind !== 'path') return ok(undefined)
+  if (rootLogin && !/\.(?:bz2|gz|xz|zst)$/.test(image)) return ok(undefined)
+  return fail('usage', `--image: the local file "${image}" does not exist`, {
+    hint: 'Check the path. A file on the node must be uncompressed, and needs root@pam with a password',
+    details: {field: 'image', value: image},
   })
 }

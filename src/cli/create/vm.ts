@@ -21,7 +21,7 @@ import {cloudInitValues, type CloudInitSpec} from '../../domain/guest-config/clo
 import type {VmCreateRequest, VmSourceRequest} from '../../services/create/request.js'
 import {readUserData, withUserData} from './user-data-flag.js'
 import {checkOverlap, othersOf} from './set-flag.js'
-import {typedImages, unresolvedImages, type TypedImages} from './vm-images.js'
+import {checkImagePath, typedImages, unresolvedImages, type TypedImages} from './vm-images.js'
 import type {UnresolvedImage} from '../../domain/file/published-image.js'
 
 /** Values of a request that are not options of the VM. */
@@ -187,6 +187,7 @@ export function readVmCreate(
             ...defined({machineClass, password}),
           }),
         )
+        .andThrough((request) => checkImagePath(typed, request))
         .andThen((request) => withUserData(request, userData, flags.timeout))
         .map((request) => ({...withNumberedNets(request), minDiskBytes: IMAGE_DISK_BYTES, fieldOf}))
         .andThrough((request) => checkSet(options, typed, request)),

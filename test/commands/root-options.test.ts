@@ -44,13 +44,20 @@ describe('root-only options and snippets', () => {
     expect(await run(MEDIA, 0, brokenSsh.env)).not.to.contain('differs')
   })
 
-  it('finishes a creation whose step over SSH has failed', async () => {
-    const line = `${MEDIA} --set hookscript=nas:snippets/hook.sh`
-    expect(await run(line, 7)).to.contain('--if-not-exists')
-    await run('snippet upload hook.sh')
-    await run(`${line} --dry-run`, 4, brokenSsh.env)
-    await run(line)
-    expect(config(700)).to.include({...MEDIA_OPTIONS, hookscript: 'nas:snippets/hook.sh'})
+  it('finishes a creation that failed before its step over SSH', async () => {
+    await cluster.simulator.faults.add({
+      kind: 'fail',
+      method: 'GET',
+      path: '/nodes/pve2/lxc/700/config',
+      status: 403,
+      times: 1,
+    })
+    expect(await run(MEDIA, 4)).to.contain('--if-not-exists')
+    await run(`${MEDIA} --dry-run`, 4, brokenSsh.env)
+    write('guest.yaml', '{kind: lxc, name: media, template: debian-12, mounts: ["/,mp=/h"]}')
+    expect(await run('lxc create -f guest.yaml --if-not-exists', 4, ROOT_LOGIN)).to.contain('--allow-root-options')
+    await run(MEDIA)
+    expect(config(700)).to.include(MEDIA_OPTIONS)
   })
 
   for (const source of ['--empty', 'ubuntu-22.04']) {
@@ -158,13 +165,20 @@ describe('root-only options and snippets', () => {
     await run(line, 0, ROOT_LOGIN)
   })
 
+  it('checks a hook script before any change', async () => {
+    for (const script of ['./hook.sh', 'local:snippets/../../x'])
+      expect(await run(`lxc set 202 hookscript=${script} --dry-run`, 2)).to.contain('snippet upload')
+    expect(await run(`${MEDIA} --set hookscript=local:snippets/no.sh`, 8)).to.contain('does not exist')
+    expect(config(700)).to.equal(undefined)
+  })
+
   it('sends a snippet once, and replaces it only with --force', async () => {
     await run('snippet upload hook.sh')
     expect(await run('snippet upload hook.sh --jq .changed')).to.equal('false\n')
     write('hook.sh', '{}')
     await run('snippet upload hook.sh', 6)
     await run('snippet upload hook.sh --force')
-    expect(await run('vm set 103 hookscript=nas:snippets/hook.sh', 7)).to.contain('not executable')
+    expect(await run('vm set 103 hookscript=nas:snippets/hook.sh', 8)).to.contain('not executable')
   })
 
   it('explains how to enable snippets', async () => {

@@ -50,7 +50,8 @@ export function fileRefusal(keys: readonly string[]): Failure {
 
 /**
  * Checks a change without making it. Fails with `permission` if the API login may not configure the guest or SSH gives
- * no root shell, with `usage` for a control character, and with `refused` if a folder to mount is missing.
+ * no root shell, with `usage` for a control character or a hook script that is not a snippet, and with `refused` if a
+ * folder to mount is missing or the hook script cannot run.
  */
 export function checkAsRoot(pve: Pve, ssh: NodeShell, change: RootChange): ResultAsync<void, Failure> {
   const {node} = change.guest
@@ -67,7 +68,23 @@ export function checkAsRoot(pve: Pve, ssh: NodeShell, change: RootChange): Resul
         return err(missingPath(key, path, node))
     }
 
-    return ok()
+    const script = change.set['hookscript']
+    return script === undefined ? ok() : checkHookScript(ssh, node, script)
+  })
+}
+
+function checkHookScript(ssh: NodeShell, node: string, volume: string): ResultAsync<void, Failure> {
+  const help = {
+    hint: 'Upload a script that starts with #!, and use the printed volume: homelab proxmox snippet upload FILE',
+    details: {field: 'hookscript'},
+  }
+  return safeTry(async function* () {
+    if (!/^[A-Za-z][\w.-]*:snippets\/[^/]+$/.test(volume))
+      return fail('usage', `hookscript must be STORAGE:snippets/NAME, not "${volume}"`, help)
+    const found = yield* await ssh(node, nodeCommand('inspectSnippet', volume))
+    if (/^executable$/m.test(found)) return ok()
+    const problem = /^[\da-f]{64}/m.test(found) ? 'is not executable' : 'does not exist'
+    return fail('refused', `the hook script ${volume} ${problem} on ${node}`, help)
   })
 }
 

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import {PassThrough} from 'node:stream'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -235,7 +236,21 @@ for (const pveVersion of RELEASES) {
       const failed = await exec(['-l', 'name=dns', '--json', '--shell', '--', 'echo why; exit 3'])
       expect(failed.exitCode).to.equal(9)
       expect(failed.json().results[0].error.details).to.include({exitCode: 3, stdout: 'why\n'})
-      expect(await exec(['--all', '--stdin', '--', 'cat'])).to.include({exitCode: 2})
+      expect(await exec(['--all', '--tty', '--', 'cat'])).to.include({exitCode: 2})
+    })
+
+    it('lxc exec gives several guests the input, and reports their failures on stderr', async () => {
+      const done = await exec(['dns', 'proxy', '--parallel', '1', '--shell', '--', 'cat; false'], {stdin: 'hi\n'})
+      expect(done).to.include({stdout: 'dns: hi\nproxy: hi\n', exitCode: 9})
+      expect(done.stderr.match(/dns: the command exited with 1/g)).to.have.length(1)
+      expect(await exec(['--all', '--', 'cat'], {stdin: Buffer.alloc(17 * 1024 ** 2)})).to.include({exitCode: 2})
+    })
+
+    it('lxc exec in several guests ignores an idle pipe with a warning', async () => {
+      const stdin = Object.assign(new PassThrough(), {isTTY: false})
+      const done = await exec(['dns', 'proxy', '--', 'cat'], {runtime: {stdin}})
+      expect(done.exitCode).to.equal(0)
+      expect(done.stderr).to.contain('stdin is ignored')
     })
 
     it('lxc exec passes every byte and argument unchanged', async () => {

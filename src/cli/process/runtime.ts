@@ -19,6 +19,8 @@ export interface InputStream extends AsyncIterable<Uint8Array | string> {
   readonly isTTY: boolean
   /** File descriptor of the stream, if it has one. */
   readonly fd?: number
+  /** True once the stream has delivered data. */
+  readonly readableDidRead?: boolean
   /** Stops reading from the stream. */
   destroy?(): void
 }

@@ -7,16 +7,17 @@ import {guestOnNode, nameOf, type Guest} from '../../domain/guest.js'
 import {BaseCommand} from '../base-command.js'
 import {parallelFlags, selectorFlags} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {failedText, showResults} from '../output/results.js'
+import {showResults, targetErrors} from '../output/results.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import {readStdinBytes} from '../process/read-file.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {printable} from '../output/text-width.js'
 
 const EXPLAIN_AFTER_MS = 2000
+const MAX_SHARED_INPUT_BYTES = 16 * 1024 ** 2
 
 export const SEVERAL_GUESTS_HELP =
-  "With several guests or a selector, the command gets no stdin or terminal. Each guest's output appears when its command ends, with the guest's name before each line. If the command fails in any guest, the exit code is 9."
+  "With several guests or a selector, each guest gets a copy of stdin, and no terminal. A pipe that sends nothing in the first 2 seconds is ignored, unless you add --stdin. Each guest's output appears when its command ends, with the guest's name before each line. If the command fails in any guest, the exit code is 9."
 
 export const execFlags = {
   shell: Flags.boolean({
@@ -58,6 +59,8 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
   }
 
   #hasSeveralGuests = false
+  /** The input that each of several guests gets. */
+  protected sharedInput: Uint8Array | undefined
 
   protected abstract execute(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<ExecEnd, Failure>>
 
@@ -75,8 +78,8 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
 
     const {all, selector: selectors = []} = flags
     this.#hasSeveralGuests = all || selectors.length > 0 || names.length > 1
-    if (this.#hasSeveralGuests && (flags.stdin === true || flags.tty === true))
-      this.fail('usage', 'several guests cannot share stdin or a terminal', {
+    if (this.#hasSeveralGuests && flags.tty === true)
+      this.fail('usage', 'several guests cannot share a terminal', {
         hint: 'Run the command once for each guest',
       })
 
@@ -92,14 +95,43 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
   }
 
   private async runInAll(guests: readonly Guest[], command: readonly string[], flags: Flags): Promise<object> {
+    this.sharedInput = await this.readSharedInput(flags)
     const done = await fanOut(guests, nameOf, async (guest) => this.runLabelled(guest, command, flags), {
       parallel: flags.parallel,
       failFast: flags['fail-fast'],
       signal: this.signal,
     })
-    const failures = done.flatMap((result) => (result.ok ? [] : failedText(result)))
+    const failures = targetErrors(done)
     const exitCode = failures.length === 0 ? 0 : EXIT_CODES.partial
-    return showResults(this, done, guests.length, {text: failures.join('\n')}, {exitCode})
+    const document = showResults(this, done, guests.length, {text: ''}, {exitCode})
+    // The text has no failures, so they are needed even if stdout and stderr are the same terminal.
+    this.repeatOnStderr([])
+    for (const failed of failures) await this.printError(failed)
+    return document
+  }
+
+  private async readSharedInput(flags: Flags): Promise<Uint8Array | undefined> {
+    const {stdin} = this.runtime
+    if (!(flags.stdin ?? !stdin.isTTY)) return undefined
+    // CI runners often leave stdin open, and never write to it.
+    let isIdle = false
+    const timer = setTimeout(() => {
+      isIdle = flags.stdin === undefined && !stdin.readableDidRead
+      if (isIdle) stdin.destroy?.()
+    }, EXPLAIN_AFTER_MS)
+    const read = await readStdinBytes(this.runtime, MAX_SHARED_INPUT_BYTES)
+    clearTimeout(timer)
+    if (isIdle) {
+      await this.warning('stdin is ignored because it sent nothing; use --stdin to wait for it, or --no-stdin')
+      return undefined
+    }
+
+    const input = this.unwrap(read)
+    if (input.length > MAX_SHARED_INPUT_BYTES)
+      this.fail('usage', 'the input for several guests is limited to 16 MiB', {
+        hint: 'Run the command once for each guest',
+      })
+    return input
   }
 
   private async runLabelled(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<object, Failure>> {

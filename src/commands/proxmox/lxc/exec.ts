@@ -1,3 +1,4 @@
+import {Readable} from 'node:stream'
 import {Flags} from '@oclif/core'
 import {err} from 'neverthrow'
 import {runInContainer, describeSshRoute} from '../../../cli/shell/container-shell.js'
@@ -44,12 +45,13 @@ ${SEVERAL_GUESTS_HELP}`
     if (target.isErr()) return err(target.error)
     const {runtime, printsBytes} = this
     const terminal = runtime.stdin.isTTY && runtime.stdout.isTTY && printsBytes
+    const input = this.sharedInput && Readable.from([this.sharedInput])
     this.detail(describeSshRoute(container, target.value))
     const end = await runInContainer(new Ssh(runtime, await this.pve()), container, target.value, {
       command,
       tty: flags.tty ?? (terminal && flags.stdin !== false),
       batch: this.globals['no-input'],
-      stdin: flags.stdin === false ? 'none' : 'pass',
+      stdin: input ?? (flags.stdin === false ? 'none' : 'pass'),
       stdout: printsBytes ? 'pass' : 'keep',
       stderr: printsBytes ? 'pass' : 'keep',
       signal: this.signal,

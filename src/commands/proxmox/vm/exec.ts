@@ -37,7 +37,7 @@ After Ctrl-C or a timeout, your command keeps running in the VM and homelab prin
 
   protected async execute(vm: Guest, command: readonly string[], flags: Flags) {
     const agent = await this.use(AgentService)
-    const input = await this.stdinBytes(flags, MAX_INPUT_BYTES)
+    const input = this.sharedInput ?? (await this.stdinBytes(flags, MAX_INPUT_BYTES))
     const request = {command, ...(input !== undefined && {input})}
     return agent.exec(vm, request, this.waitOptions(flags))
   }

@@ -176,6 +176,7 @@ describe('root-only options and snippets', () => {
     await run('snippet upload hook.sh')
     expect(await run('snippet upload hook.sh --jq .changed')).to.equal('false\n')
     write('hook.sh', '{}')
+    expect(await run('snippet upload hook.sh --if-not-exists --jq .changed')).to.equal('false\n')
     await run('snippet upload hook.sh', 6)
     await run('snippet upload hook.sh --force')
     expect(await run('vm set 103 hookscript=nas:snippets/hook.sh', 8)).to.contain('not executable')

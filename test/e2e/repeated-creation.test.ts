@@ -78,6 +78,25 @@ describe('--if-not-exists', () => {
       expect((await run(`vm create base ${other} --if-not-exists`)).exitCode).not.to.equal(0)
   })
 
+  it('accepts a clone that has become a template, but not its source', async () => {
+    const {vmid} = await ensure('vm clone ubuntu-22.04 copy')
+    expect((await run('vm template copy --yes')).exitCode).to.equal(0)
+    expect(await ensure('vm clone ubuntu-22.04 copy')).to.include({changed: false, vmid})
+    expect((await run('vm clone copy copy --if-not-exists')).exitCode).to.equal(6)
+  })
+
+  it('keeps a storage with the name, and an identical firewall rule', async () => {
+    const rule = 'firewall rule add --direction in --action ACCEPT --protocol tcp --yes'
+    for (const [line, changed] of [
+      ['storage add dir nas --path /srv/other', false],
+      [`${rule} --port 81 --no-enabled`, true],
+      [`${rule} --port 81`, true],
+      [rule, true],
+      [`${rule} --port 81`, false],
+    ] as const)
+      expect((await run(`${line} --if-not-exists`)).json(), line).to.include({changed})
+  })
+
   it('adds a mount point once', async () => {
     await twice('lxc disk add dns 1GiB --mount /srv/extra')
   })

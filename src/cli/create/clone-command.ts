@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import type {ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {guestLabel} from '../../domain/guest.js'
+import {findGuestsByName, guestLabel, type Guest} from '../../domain/guest.js'
 import {planClone, type ClonedGuest, type ClonePreview} from '../../services/create/clone.js'
 import {ExistingGuests, type ExistingGuest} from '../../services/create/existing.js'
 import type {ApplyOptions} from '../../services/operation/plan.js'
@@ -62,7 +62,9 @@ export abstract class GuestCloneCommand extends BaseCommand {
     const {description, linked, overcommit, pool, snapshot, storage, node: target, vmid} = flags
     const node = target === 'auto' ? undefined : target
     const settings = {node, vmid, creation: defined({pool, storage}), options: defined({description})}
-    const expected = {name: args.name, start: false, waitFor: [], settings}
+    const acceptsTemplate = (template: Guest) =>
+      findGuestsByName([template], args.source).length === 0 && template.vmid === (vmid ?? template.vmid)
+    const expected = {acceptsTemplate, name: args.name, start: false, waitFor: [], settings}
     const guests = await this.use(ExistingGuests)
     const orExisting = <Created>(created: ResultAsync<Created, Failure>) =>
       flags['if-not-exists'] ? guests.orExisting(created, this.guestType, expected, applyOptions(this, flags)) : created

@@ -230,6 +230,12 @@ function createdFieldsOf({pending, reveals}: EntryKind): (keyof EntryChange)[] {
   return fields
 }
 
+const keepIdenticalFlag = {
+  'if-not-exists': Flags.boolean({
+    description: 'Succeed without a change if an identical rule exists at any position.',
+  }),
+}
+
 export function createOf(kind: EntryKind) {
   const verb = kind.isPart === true ? 'Add' : 'Create'
   return class extends EntryChangeCommand {
@@ -239,7 +245,7 @@ export function createOf(kind: EntryKind) {
     static override args = kind.isNumbered === true ? parentArg(kind) : idArg(kind)
     static override flags: Interfaces.FlagInput = {
       ...fieldFlags(kind, true),
-      ...(kind.isNumbered !== true && keepExistingFlag),
+      ...(kind.isNumbered === true ? keepIdenticalFlag : keepExistingFlag),
       ...flagsOf(kind),
       ...applyFlags(kind),
       ...dryRunFlag,
@@ -253,8 +259,9 @@ export function createOf(kind: EntryKind) {
     }
 
     protected async plan(target: EntryTarget): Promise<Plan<EntryPreview, EntryChange>> {
-      const {id, place} = target
-      return this.unwrap((await this.use(EntryService)).planCreate(kind, place, id, await this.wanted(target)))
+      const {flags, id, place} = target
+      const settings = {...(await this.wanted(target)), isUnique: flags['if-not-exists'] === true}
+      return this.unwrap((await this.use(EntryService)).planCreate(kind, place, id, settings))
     }
   }
 }

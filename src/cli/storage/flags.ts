@@ -4,7 +4,7 @@ import type {Failure} from '../../domain/failure.js'
 import {formatRetention} from '../../domain/backup/retention.js'
 import type {StorageValues} from '../../domain/storage/new-storage.js'
 import {storageTypeOf, type StorageTypeName} from '../../domain/storage/types.js'
-import {countFlag, dryRunFlag, parallelFlags, textFlag} from '../flags.js'
+import {countFlag, dryRunFlag, keepExistingFlag, parallelFlags, textFlag} from '../flags.js'
 import {keepFlags, retentionOf, type KeepFlagValues} from './keep-flags.js'
 
 const flag = (description: string) => Flags.boolean({description})
@@ -31,6 +31,7 @@ export function addFlags(type: StorageTypeName) {
     ),
     nodes: textFlag('Make the storage available only on these nodes.', 'NODE,NODE'),
     disabled: flag('Add the storage in a disabled state.'),
+    ...keepExistingFlag,
     ...bwlimitFlag,
     ...dryRunFlag,
     ...nativeFlag,

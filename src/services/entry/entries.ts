@@ -43,11 +43,21 @@ export interface EntrySettings {
   readonly secrets?: Parameters
   /** Fields to unset, by their names in the API. */
   readonly unset?: readonly string[]
+  /** Fail with `already-exists` if a numbered entry has the same values. */
+  readonly isUnique?: boolean
 }
 
 type EntryPlan = Plan<EntryPreview, EntryChange>
 
 const ACTIONS = {post: 'create', put: 'change', delete: 'delete'} as const
+
+/** Compares the raw fields, because a rule may have some without a flag, such as `icmp-type`. */
+function isSameRule(row: FoundEntry['row'], requested: Parameters): boolean {
+  const defaults: Parameters = {comment: '', enable: '0', log: 'nolog'}
+  return Object.keys({...row, ...requested})
+    .filter((key) => !['digest', 'ipversion', 'pos'].includes(key))
+    .every((key) => String(row[key] ?? defaults[key]) === (requested[key] ?? defaults[key]))
+}
 
 /** Lists, creates, changes and deletes entries of all kinds. */
 export class EntryService extends Service {
@@ -74,7 +84,7 @@ export class EntryService extends Service {
     kind: EntryKind,
     place: Place,
     id: string,
-    {parameters, secrets = {}}: EntrySettings,
+    {isUnique = false, parameters, secrets = {}}: EntrySettings,
   ): Promise<Result<EntryPlan, Failure>> {
     if (kind.isLowerCase === true && id !== id.toLowerCase())
       return fail('usage', `the name of the ${kind.noun} "${id}" must be lower case`, {
@@ -91,6 +101,14 @@ export class EntryService extends Service {
           isDefinite: true,
           hint: `To change it: homelab proxmox ${kind.topic} set ${id}`,
           details: {id},
+        })
+    } else if (isUnique) {
+      const all = await this.entries.list(kind, place)
+      if (all.isErr()) return err(all.error)
+      const same = all.value.find(({row}) => isSameRule(row, request.parameters))
+      if (same !== undefined)
+        return fail('already-exists', `this ${kind.noun} already exists at position ${same.entry.id}`, {
+          isDefinite: true,
         })
     }
 

@@ -20,6 +20,8 @@ export interface SnippetRequest {
   readonly node?: string | undefined
   /** Replace a snippet with other content. */
   readonly force?: boolean
+  /** Skip the nodes that have a snippet with other content. */
+  readonly keepsExisting?: boolean
 }
 
 export interface SnippetUpload extends TaskResult {
@@ -71,7 +73,9 @@ export function planSnippetUpload(
 
       const found = yield* await ssh(node, nodeCommand('inspectSnippet', volume))
       const existing = /^[\da-f]{64}/m.exec(found)?.[0]
-      if (existing !== undefined && existing !== checksum && !force)
+      const differs = existing !== undefined && existing !== checksum
+      if (differs && request.keepsExisting === true) continue
+      if (differs && !force)
         return fail('already-exists', `${volume} on ${node} has other content`, {
           hint: 'Use --name, or replace it with --force',
         })

@@ -327,6 +327,7 @@ function alreadyThere({enabled, storage, type}: StorageDefinition): Failure {
     {
       hint: `To show it: homelab proxmox storage show ${shellWord(storage)}. To change it: homelab proxmox storage set ${shellWord(storage)}`,
       details: {storage, type},
+      isDefinite: true,
     },
   )
 }

@@ -182,6 +182,10 @@ describe('access to the dashboard', () => {
 
   it('refuses token names that are taken, unknown or paths', async () => {
     await tokenCommand('create', 'tablet', '--scope', 'view')
+    expect(await tokenCommand('create', 'tablet', '--scope', 'view', '--if-not-exists')).to.include({
+      exitCode: 0,
+      stdout: '',
+    })
     for (const [name, exitCode] of Object.entries({tablet: 6, 'metrics-token': 6, '../x': 2}))
       expect((await tokenCommand('create', name, '--scope', 'act')).exitCode, name).to.equal(exitCode)
     expect((await tokenCommand('revoke', '../tokens/tablet')).exitCode).to.equal(5)

@@ -2,6 +2,7 @@ import {Args, Flags} from '@oclif/core'
 
 import {CredentialCommand} from '../../../autopilot/cli/credential-command.js'
 import {SCOPES} from '../../../autopilot/server/dashboard/access/scopes.js'
+import {keepExistingFlag} from '../../../cli/flags.js'
 
 export default class AutopilotTokenCreate extends CredentialCommand {
   static override summary = 'Create a token for the dashboard, the HTTP API or Prometheus.'
@@ -16,6 +17,7 @@ export default class AutopilotTokenCreate extends CredentialCommand {
   static override args = {name: Args.string({description: 'Name of the new token.', ignoreStdin: true, required: true})}
   static override flags = {
     scope: Flags.option({description: 'Access that the token grants.', options: SCOPES, required: true})(),
+    ...keepExistingFlag,
   }
 
   async run() {

@@ -22,6 +22,10 @@ export default class SnippetUpload extends BaseCommand {
     storage: textFlag('Storage to upload to. Default: one that accepts snippets, preferably shared.', 'STORAGE'),
     node: textFlag('Node to upload to. Default: all nodes that have the storage.', 'NODE'),
     force: Flags.boolean({description: 'Replace a snippet with the same name and other content.'}),
+    'if-not-exists': Flags.boolean({
+      description: 'Keep a snippet with the same name and other content.',
+      exclusive: ['force'],
+    }),
     ...dryRunFlag,
   }
 
@@ -30,11 +34,12 @@ export default class SnippetUpload extends BaseCommand {
     const {force, name = basename(args.file), node, storage} = flags
     const text = await this.unwrap(readTextFile(resolve(this.runtime.cwd, args.file)))
     await offerContent(this, 'snippets', flags, storage)
-    const request = {force, name, node, storage, text}
+    const request = {force, name, node, storage, text, keepsExisting: flags['if-not-exists']}
     const plan = await this.unwrap(planSnippetUpload(await this.pve(), await nodeShellOf(this), request))
     const {changed, nodes, volume} = plan.preview
+    const unchanged = request.keepsExisting ? 'already exists' : 'is up to date'
     const sentence = (verb: string) =>
-      changed ? `${verb} ${volume} as root over SSH to ${nodes.join(', ')}` : `${volume} is up to date`
+      changed ? `${verb} ${volume} as root over SSH to ${nodes.join(', ')}` : `${volume} ${unchanged}`
     return runChange(this, plan, flags, {
       progress: `upload ${name}`,
       planned: () => sentence('would upload'),

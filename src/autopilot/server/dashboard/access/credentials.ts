@@ -113,6 +113,7 @@ export class CredentialFiles implements Credentials {
     if (BUILT_IN.has(name) || this.#created().some((token) => token.name === name)) {
       return fail('conflict', `token "${name}" already exists`, {
         hint: `Choose another name, or run: homelab autopilot token revoke ${name}`,
+        isDefinite: !BUILT_IN.has(name),
       })
     }
 

@@ -27,10 +27,17 @@ for (const pveVersion of RELEASES) {
       const vms = await cluster.run(['proxmox', 'vm', 'list', '--ips', '--json'])
       expect(vms.exitCode).to.equal(0)
       expect(addresses(vms.json())).to.deep.equal({db: ['10.0.0.101'], git: ['10.0.0.102'], ci: ['10.0.0.103']})
+      expect(vms.json().find(({name}: {name: string}) => name === 'db')).to.include({address: '10.0.0.101'})
       expect(vms.stderr).to.equal('')
       expect(cluster.requests.some(({path}) => /\/qemu\/(?:103|900\d)\b/.test(path))).to.equal(false)
       const containers = await cluster.run(['proxmox', 'lxc', 'list', '--ips', '--json'])
       expect(addresses(containers.json())).to.deep.equal({dns: ['192.0.2.2'], proxy: ['192.0.2.3']})
+    })
+
+    it('the task list has the VMID of a guest', async () => {
+      const made = await cluster.run(['proxmox', 'snapshot', 'create', 'db', 'first', '--json'])
+      const tasks = await cluster.run(['proxmox', 'task', 'list', '--guest', 'db', '--json'])
+      expect(tasks.json()[0].vmid).to.be.a('number').and.equal(made.json().vmid)
     })
 
     it('addresses are queried only on request', async () => {

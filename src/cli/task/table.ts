@@ -7,6 +7,7 @@ export const taskColumns: readonly Column<TaskSummary>[] = [
   {key: 'node'},
   {key: 'type'},
   {key: 'id', header: 'ID'},
+  {key: 'vmid', header: 'VMID', default: false},
   {key: 'user'},
   {key: 'state'},
   {key: 'durationSeconds', header: 'TOOK', format: asUptime, align: 'right'},

@@ -21,6 +21,8 @@ export interface TaskSummary {
   readonly node: string
   readonly type: string
   readonly id?: string
+  /** Absent unless the task is about a single guest. */
+  readonly vmid?: number
   readonly user: string
   readonly state: TaskState
   /** Absent while the task runs. */

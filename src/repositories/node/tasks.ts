@@ -4,6 +4,7 @@ import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {outcomeOf, type TaskSummary} from '../../domain/task/task.js'
 import type {Upid} from '../../domain/task/upid.js'
+import {vmidIn} from '../../domain/guest.js'
 import {momentAt, type Moment} from '../../domain/time/moment.js'
 import {
   asNumber,
@@ -110,6 +111,9 @@ function summaries(rows: readonly Fields[]): TaskSummary[] {
   return rows.map((row) => summaryFrom(row))
 }
 
+/** Other tasks can have a numeric ID too, such as that of a Ceph OSD. */
+const GUEST_TASK = /^(?:qm|vz|ha|resize|move_volume|(?:vnc|spice|term)proxy|(?:push|pull)_file)/
+
 /**
  * Parses a row of a task list. `status` holds the exit status of a finished task, and is missing or `RUNNING`
  * otherwise.
@@ -124,6 +128,7 @@ function summaryFrom(row: Fields): TaskSummary {
     node: asText(row.node) ?? '',
     type: asText(row.type) ?? '',
     id: asText(row.id),
+    vmid: GUEST_TASK.test(asText(row.type) ?? '') ? vmidIn(asText(row.id) ?? '') : undefined,
     user: asText(row.user) ?? '',
     state: running ? ('running' as const) : outcomeOf(status ?? 'unexpected status'),
     outcome: running ? undefined : outcomeOf(status ?? 'unexpected status'),

@@ -12,6 +12,7 @@ import {
   type GuestAddress,
   type GuestInterface,
 } from '../../domain/guest/address.js'
+import {reachableAddress} from '../../domain/guest/hosts.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {fanOut} from '../operation/fan-out.js'
 import {NodeLimit} from '../operation/node-limit.js'
@@ -147,7 +148,7 @@ function noAddress(guest: GuestRef, {net, cidr, family}: AddressFilter): Failure
 }
 
 /** A guest with its current addresses; absent if it has none, or if they are unknown. */
-export type GuestWithAddresses = Guest & {readonly ipAddresses?: readonly string[]}
+export type GuestWithAddresses = Guest & {readonly address?: string; readonly ipAddresses?: readonly string[]}
 
 export interface UnknownAddresses {
   readonly guest: Guest
@@ -173,7 +174,12 @@ export async function addressesOfMany(
     guests: guests.map((guest) => {
       const result = found.get(guest.vmid)
       if (result?.ok !== true || result.value.addresses.length === 0) return guest
-      return {...guest, ipAddresses: [...new Set(result.value.addresses.map(({address}) => address))]}
+      const main = reachableAddress(result.value.addresses)
+      return {
+        ...guest,
+        ...defined({address: main?.address}),
+        ipAddresses: [...new Set(result.value.addresses.map(({address}) => address))],
+      }
     }),
     unknown: running.flatMap((guest) => {
       const result = found.get(guest.vmid)

@@ -25,6 +25,18 @@ describe('vm show and lxc show', () => {
     expect(shown.lastBackup).to.include({volume: newest.volume}).and.have.property('createdAt')
   })
 
+  it('show lists devices and features, and reports no backups only if it read all storages', async () => {
+    await run('lxc create media debian-12 --vmid 700 --feature keyctl --set dev0=/dev/net/tun')
+    const {stdout} = await run('lxc show media')
+    expect(stdout).to.match(/^Devices +dev0: \/dev\/net\/tun\nFeatures .*keyctl=1/m)
+    expect(stdout).to.match(/^Last backup +none$/m)
+    const refusal = {answer: {status: 500, reason: 'storage is not online', body: ''}}
+    cluster.meddle = ({path}) => (path.includes('/storage/nas/') ? refusal : undefined)
+    expect((await run('lxc show media')).stdout)
+      .to.include('rootfs')
+      .and.not.include('Last backup')
+  })
+
   it('show leaves out details that the server never sends', async () => {
     const never = {holdRequest: () => new Promise<void>(() => {})}
     cluster.meddle = ({path}) => (/(interfaces|snapshot|content)$/.test(path) ? never : undefined)

@@ -16,6 +16,7 @@ export function guestText(guest: ShownGuest): string {
   const {address, config, cpus, cpuUsage, lastBackup, memoryBytes, uptimeSeconds, user} = guest
   const isRunning = guest.status === 'running'
   const login = `homelab proxmox ${topicOf(guest.type)} ssh ${guest.vmid}`
+  const devices = Object.entries(config).filter(([key]) => /^(?:usb|hostpci|dev)\d+$/.test(key))
   const blocks = [
     [`${guestLabel(guest)} on ${guest.node}`],
     [
@@ -45,10 +46,16 @@ export function guestText(guest: ShownGuest): string {
       ),
       ...field('Disks', ...(guest.disks ?? []).map((disk) => diskText(disk, guest))),
       ...field('Networks', ...(guest.nics ?? []).map(nicText)),
+      ...field('Devices', ...devices.map(([key, value]) => `${key}: ${value}`)),
+      ...field('Features', config['features']?.toString()),
     ],
     [
       ...field('Snapshots', ...snapshotLines(guest)),
-      ...field('Last backup', lastBackup && `${asTime(lastBackup.createdAt)} on ${lastBackup.storage}`),
+      ...field(
+        'Last backup',
+        lastBackup && `${asTime(lastBackup.createdAt)} on ${lastBackup.storage}`,
+        guest.hasBackups === false && 'none',
+      ),
     ],
   ]
   // Each line is cleaned separately, so that a line break from the server cannot start a fake field.

@@ -1,4 +1,5 @@
 import {ResultAsync} from 'neverthrow'
+import {hasPrivilege} from '../../domain/access/permissions.js'
 import type {Backup} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import {disksOf, type GuestDisk} from '../../domain/device/disks.js'
@@ -17,6 +18,7 @@ import {isUserName, reachableAddress} from '../../domain/guest/hosts.js'
 import type {Snapshot} from '../../domain/snapshot/snapshot.js'
 import type {CloudImage} from '../../domain/template/image-catalogue.js'
 import {loginUser} from '../../domain/template/login-user.js'
+import {AccessRepository} from '../../repositories/access/access.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 import {BackupInventoryService} from '../backup/find.js'
@@ -37,6 +39,8 @@ interface GuestDetails {
   readonly nics?: readonly GuestNic[]
   /** Oldest first. */
   readonly snapshots?: readonly Snapshot[]
+  /** False only if all storages could be read. */
+  readonly hasBackups?: boolean
   readonly lastBackup?: Pick<Backup, 'storage' | 'volume'> & {readonly createdAt: string}
 }
 
@@ -80,13 +84,17 @@ export class ShowGuestService extends Service {
     config: Readonly<Record<string, unknown>>,
     images?: Images,
   ): Promise<GuestDetails> {
-    const [addresses, settings, snapshotSet, inventory] = await Promise.all([
+    const [addresses, settings, snapshotSet, inventory, permissions = {}] = await Promise.all([
       this.addresses(guest, cardsOf(guest.type, config)),
       ifQuick(this.pve.repository(ConfigRepository).settings(guest)),
       ifQuick(this.pve.repository(SnapshotRepository).list(guest)),
-      ifQuick(this.pve.service(BackupInventoryService).list({}, [guest])),
+      ifQuick(this.pve.service(BackupInventoryService).listWithHidden({}, [guest])),
+      ifQuick(this.pve.repository(AccessRepository).permissions()),
     ])
     const backup = inventory?.backups.find(({safetyCopy}) => !safetyCopy)
+    const hasBackups = inventory && inventory.backups.length > 0
+    // Proxmox VE silently omits the storages that the login may not see.
+    const isComplete = inventory?.unseen.length === 0 && hasPrivilege(permissions, '/storage', 'Datastore.Audit')
     const user = loginUser(guest.type, config, images)
     return defined({
       address: reachableAddress(addresses)?.address,
@@ -95,6 +103,7 @@ export class ShowGuestService extends Service {
       disks: settings && disksOf(guest.type, settings),
       nics: settings && nicsOf(guest.type, settings),
       snapshots: snapshotSet?.snapshots,
+      hasBackups: hasBackups || isComplete ? hasBackups : undefined,
       lastBackup: backup && {createdAt: backup.time, storage: backup.storage, volume: backup.volume},
     })
   }

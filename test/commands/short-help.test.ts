@@ -19,7 +19,7 @@ describe('the short help', () => {
   })
 
   it('a first flag without a short form is aligned with the others', async () => {
-    expect(await help('proxmox:lxc:create', '-h')).to.match(/^ {6}--cores.*\n {6}--memory/m)
+    expect(await help('proxmox:template:build', '-h')).to.match(/^ {6}--name.*\n {6}--nodes/m)
   })
 
   it('-h of other commands leaves out rare flags', async () => {

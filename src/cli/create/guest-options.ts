@@ -14,7 +14,7 @@ export const guestOptions = {
     }),
     class: text('Use a machine class, a named set of guest settings in your config file.', 'CLASS'),
   }),
-  node: text('Node to create the guest on, or "auto" to choose one. Default: auto.', 'NODE'),
+  node: text('Node to create the guest on. Default: auto.', 'NODE'),
   storage: text(
     "Storage for the disks. Default: the template's storage, or the disk pool with the most free space.",
     'STORAGE',

@@ -17,6 +17,7 @@ describe('mistyped settings on a server that is newer than the schema', () => {
     ['vm create typo ubuntu-22.04 --set memroy=1 --dry-run', 'Did you mean memory?'],
     ['lxc config set dns mp5=local-lvm:1,mp=/data --dry-run', 'backups will leave out mp5'],
     ['vm config set db bios=efi --dry-run', 'may reject bios'],
+    ['storage set nas optoins=4 --dry-run', 'may reject optoins'],
     ['diff -f -', 'may reject onbot', NEW_VM],
     ['diff -f -', 'may reject memroy', '{kind: vm, name: db, options: {memroy: 1}}'],
     ['diff -f -', 'may reject email', '{kind: user, name: ann@pve, email: nonsense}'],

@@ -16,6 +16,7 @@ import {releaseOf, storageTypeOf} from '../../domain/storage/types.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {didYouMean} from '../../domain/text/suggest.js'
+import {objectionWarning, reasonOf, schemaObjections} from '../../repositories/parameter-errors.js'
 import {StorageRepository, type StorageParameters} from '../../repositories/storage/storages.js'
 import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
@@ -126,7 +127,7 @@ export class StorageChangeService extends Service {
     secrets: StorageSecrets,
     parallel: number,
   ): ResultAsync<Plan<ChangePreview, StorageOutcome> & {readonly before: StorageDefinition}, Failure> {
-    return this.compare(name, settings).map((change) => {
+    return this.compare(name, settings).map(async (change) => {
       const {definition, remove, values} = change
       const parameters = {...values, ...secrets.native, ...(remove.length > 0 && {delete: remove.join(',')})}
       const preview = {action: 'set' as const, storage: name, parameters: values, remove}
@@ -135,6 +136,7 @@ export class StorageChangeService extends Service {
         ...this.planSetting(change, preview, secrets, parallel),
         commands: [{node: definition.nodes?.[0] ?? 'any node', command}],
         before: definition,
+        warnings: await this.objections(name, values).unwrapOr([]),
       }
     })
   }
@@ -150,6 +152,20 @@ export class StorageChangeService extends Service {
     return this.compare(name, settings).map((change) =>
       this.planSetting(change, {action, storage: name, changed: hasChanges(change)}, secrets, parallel),
     )
+  }
+
+  /** Warnings about the values that the bundled schema rejects. The server decides about them. */
+  private objections(storage: string, values: StorageValues): ResultAsync<string[], Failure> {
+    const sent = Object.entries(values).map(
+      ([option, value]) => [option, String(typeof value === 'boolean' ? Number(value) : value)] as const,
+    )
+    return this.releases.version().map(async (release) => {
+      const errors = await schemaObjections(
+        {release, method: 'put', path: `/storage/${storage}`},
+        Object.fromEntries(sent),
+      )
+      return Object.entries(errors).map(([option, problem]) => objectionWarning(option, reasonOf(problem, release)))
+    })
   }
 
   private planSetting<P extends object>(

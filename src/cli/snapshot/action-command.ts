@@ -9,6 +9,9 @@ export abstract class SnapshotActionCommand<
   Change extends GuestChange,
   Preview extends object,
 > extends GuestActionCommand<Flags, Change, Preview> {
+  // oclif stops collecting inherited flags at a class without static members.
+  static override strict = false
+
   override present<T extends object, Row>(value: T, view: View<Row> = {}): T {
     const rows = view.rows?.map((row) => aboutSnapshot(row as object) as Row)
     return super.present(aboutSnapshot(value) as T, {...view, ...defined({rows})})

@@ -55,9 +55,11 @@ describe('the verdict on a VM without agent and serial port, in real QEMU', func
       readBytes: async () => (await execute('query-blockstats'))?.[0].stats.rd_bytes,
       async pressPowerButton() {
         const isPressed = (await execute('system_powerdown')) !== undefined
-        await Promise.race([closed, sleep(5000)])
+        // A stop between two presses is no evidence, so a system that should obey gets more time.
+        await Promise.race([closed, sleep(maxPresses === Infinity ? 30_000 : 5000, undefined, {ref: false})])
         if (++presses === maxPresses) end.abort()
-        return isPressed
+        if (!isPressed) return 'failed' as const
+        return qemu.exitCode === null ? ('ignored' as const) : ('obeyed' as const)
       },
     }
     try {

@@ -13,11 +13,14 @@ const QUIET_MS = 10_000
 /** How long firmware may pause between its first read of a disk and the boot loader. */
 const FIRMWARE_MS = 45_000
 
+/** `obeyed`: the shutdown itself reported success. `ignored`: the VM still ran when the shutdown timed out. */
+type Press = 'failed' | 'ignored' | 'obeyed'
+
 export interface WatchedVm extends WatchedGuest {
   /** The bytes that the VM has read from its disks since it started, if known. */
   readBytes(): PromiseLike<number | undefined>
-  /** Presses the ACPI power button, and gives the VM some time to switch off. False if it could not be pressed. */
-  pressPowerButton(): PromiseLike<boolean>
+  /** Presses the ACPI power button, and gives the VM some time to switch off. */
+  pressPowerButton(): PromiseLike<Press>
 }
 
 export interface VmWatchOptions {
@@ -31,7 +34,7 @@ export interface VmWatchOptions {
 /**
  * Like `watchBoot`, but also presses the power button once the disk is quiet: an operating system switches off, while
  * firmware, boot loaders and rescue shells do not. Returns `SWITCHED_OFF` in that case. Also fails with `check-failed`
- * if the VM reads almost nothing from its disks.
+ * if the VM reads almost nothing from its disks, and with `timeout` if it stops after a press that it did not obey.
  */
 export async function watchVm(
   vm: WatchedVm,
@@ -45,14 +48,18 @@ export async function watchVm(
     fail('check-failed', `the VM found nothing to boot: it read only ${formatSize(disk.bytes ?? 0)} from its disks`)
 
   async function press(): Promise<Result<string, Failure> | undefined> {
-    if (await vm.pressPowerButton()) wasPressed = true
-    return wasPressed && (await vm.hasStopped()) ? ok(SWITCHED_OFF) : undefined
+    const outcome = await vm.pressPowerButton()
+    if (outcome === 'ignored') wasPressed = true
+    return outcome === 'obeyed' ? ok(SWITCHED_OFF) : undefined
   }
 
   async function probe(): Promise<Result<string, Failure> | undefined> {
-    if (wasPressed && (await vm.hasStopped())) return ok(SWITCHED_OFF)
+    // A very slow shutdown looks the same as a hung VM that somebody has stopped.
+    if (wasPressed && (await vm.hasStopped())) return fail('timeout', 'the VM stopped, but no shutdown task succeeded')
     const answer = await vm.probe?.()
     if (answer !== undefined) return answer
+    // A slow shutdown reads from the disk, and counts only if it ends during a press.
+    if (wasPressed) return press()
     const bytes = await vm.readBytes()
     if (bytes === undefined) return undefined
     if (bytes !== disk.bytes) Object.assign(disk, {bytes, changedAt: clock.now()})

@@ -39,6 +39,7 @@ export interface Boot {
   readonly isInitStuck: boolean
   /** True if the VM's agent or the container's shell could be asked. Otherwise, a lack of evidence means nothing. */
   readonly wasAsked: boolean
+  /** True if the power button was pressed, and the watch did not end early with a failure. */
   readonly wasPressed: boolean
 }
 
@@ -143,7 +144,7 @@ export class BootService extends Service {
         const pressed = await this.pressPowerButton(guest, {limitMs, signal, ...defined({powerButton})})
         if (pressed.isErr()) obstacle = pressed.error
         else wasPressed = true
-        return pressed.isOk()
+        return pressed.unwrapOr('failed' as const)
       },
     }
     try {
@@ -157,18 +158,18 @@ export class BootService extends Service {
         consoleText: lastConsoleLines(screen.text).join('\n'),
         isInitStuck: false,
         wasAsked,
-        wasPressed,
+        wasPressed: wasPressed && seen.isOk(),
       }
     } finally {
       await screen.close()
     }
   }
 
-  /** Succeeds if the running VM got the signal, whether or not it has switched off. */
+  /** Succeeds if the running VM got the signal, and is `obeyed` only if the shutdown task ends with OK. */
   private async pressPowerButton(
     vm: Guest,
     {limitMs, powerButton, signal}: Omit<BootOptions, 'execute'>,
-  ): Promise<Result<void, Obstacle>> {
+  ): Promise<Result<'ignored' | 'obeyed', Obstacle>> {
     const {lock} = await this.guests.current(vm).unwrapOr({lock: undefined})
     if (lock !== undefined)
       return err({message: 'the power button is locked during a live restore', hint: 'Test again with --full'})
@@ -178,9 +179,9 @@ export class BootService extends Service {
     const timeoutSeconds = Math.min(most, Math.max(least, Math.round(limitMs / 3000)))
     const waitOptions = {deadline: this.clock.now() + timeoutSeconds * 1000 + PROBE_MS, ...defined({signal})}
     const ended = await this.pve.service(PowerService).power('shutdown', vm, {timeoutSeconds}, waitOptions)
-    if (ended.isOk()) return ended.value.changed ? ok() : err({message: 'the VM stopped by itself'})
+    if (ended.isOk()) return ended.value.changed ? ok('obeyed') : err({message: 'the VM stopped by itself'})
     const wasIgnored = String(ended.error.details?.['exitStatus']).includes('powerdown failed')
-    return wasIgnored ? ok() : err({message: `cannot press the power button: ${ended.error.message}`})
+    return wasIgnored ? ok('ignored') : err({message: `cannot press the power button: ${ended.error.message}`})
   }
 
   private async hasStopped(guest: Guest): Promise<boolean> {

@@ -23,8 +23,11 @@ async function watch(behavior: Behavior) {
     readConsole: async () => '',
     readBytes: async () => bytesAt(seconds()),
     async pressPowerButton() {
-      if (!isLocked) pressedAt = Math.min(pressedAt, seconds())
-      return !isLocked
+      if (isLocked) return 'failed' as const
+      pressedAt = Math.min(pressedAt, seconds())
+      const remaining = pressedAt + obeysAfter - seconds()
+      clock.advance(Math.min(remaining, 30) * 1000)
+      return remaining <= 30 ? ('obeyed' as const) : ('ignored' as const)
     },
   }
   const seen = await watchVm(vm, {clock, limitMs: 180_000, signal: undefined, waitsForAgent})
@@ -44,6 +47,16 @@ describe('the watch of a VM without an agent', () => {
 
   it('a VM that ignores the power button gives no evidence', async () => {
     expect(await watch({})).to.include({result: undefined})
+  })
+
+  it('a slow shutdown counts although it keeps the disk busy', async () => {
+    const seen = await watch({bytesAt: (seconds) => Math.max(seconds, 20) * MIB, obeysAfter: 40})
+    expect(seen.result).to.equal(SWITCHED_OFF)
+  })
+
+  it('a VM that is stopped after it has ignored the power button has not booted', async () => {
+    expect((await watch({diesAt: 41})).result).to.equal('the VM stopped, but no shutdown task succeeded')
+    expect((await watch({diesAt: 210, waitsForAgent: true})).result).to.equal(undefined)
   })
 
   it('a stop without a press is a failure', async () => {

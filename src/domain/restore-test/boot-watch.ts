@@ -3,8 +3,9 @@ import {fail, type Failure} from '../failure.js'
 import type {Clock} from '../time/clock.js'
 import {until} from '../time/until.js'
 
-/** How long to watch a booting VM whose console shows no login prompt. */
-export const WATCH_MINUTES = 3
+/** The time limit of a boot. Generous, because a cloud-init VM waits two minutes for its disconnected network. */
+export const WATCH_MINUTES = 10
+export const BOOT_MS = WATCH_MINUTES * 60_000
 /** How many characters to keep from the end of a console's output. */
 export const CONSOLE_LENGTH = 4096
 export const PAUSE_MS = 2000
@@ -38,7 +39,7 @@ export function watchBoot(
   guest: WatchedGuest,
   clock: Clock,
   signal: AbortSignal | undefined,
-  limitMs = WATCH_MINUTES * 60_000,
+  limitMs = BOOT_MS,
 ): Promise<Result<string | undefined, Failure>> {
   async function poll(): Promise<Result<string | undefined, Failure> | undefined> {
     if (await guest.hasStopped()) return fail('check-failed', 'the guest stopped after it was started')

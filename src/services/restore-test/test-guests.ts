@@ -9,7 +9,7 @@ import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {isVmidForbidden, isVmidTaken} from '../../repositories/failure.js'
 import {bootImages, isoDrives, vmOverrides} from '../../domain/restore-test/adapt.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
-import {hasAgent, WATCH_MINUTES} from '../../domain/restore-test/boot-watch.js'
+import {hasAgent, BOOT_MS} from '../../domain/restore-test/boot-watch.js'
 import {
   canLiveRestore,
   containerOverrides,
@@ -238,7 +238,7 @@ export class TestGuests extends Service {
   watch(
     guest: Guest,
     signal: AbortSignal | undefined,
-    limitMs = WATCH_MINUTES * 60_000,
+    limitMs = BOOT_MS,
     options: Pick<BootOptions, 'isApplication' | 'powerButton'> = {},
   ): Promise<Boot> {
     const execute = (script: string) => this.execute(guest, script, PROBE_MS)

@@ -2,6 +2,7 @@ import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import {defined} from '../../../domain/defined.js'
 import {nameOf} from '../../../domain/guest.js'
+import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
 import type {Claims} from '../../../domain/restore-test/claim.js'
 import type {BackupTest} from '../../../domain/restore-test/result.js'
 import {BackupTestService} from '../../../services/backup-test/backup-test.js'
@@ -15,8 +16,6 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isDeployed, TEST_POOL} from './deployed.js'
 import {stage, unstage} from './staging.js'
 
-/** Generous, because nobody waits for the test, and exceeding it can raise an alert. */
-const BOOT_MS = 600_000
 /** The default of `--timeout`. A large guest takes hours to restore. */
 const RESTORE_MS = 12 * 3_600_000
 

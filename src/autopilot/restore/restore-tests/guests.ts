@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
 import {isShellRefused} from '../../../domain/shell/shell-refused.js'
 import {until} from '../../../domain/time/until.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
@@ -11,7 +12,6 @@ import {CANNOT_CHECK} from '../../core/settings/health-check.js'
 import {inPhase, type RunningTest} from './trial.js'
 import {insideCheck} from '../../platforms/check-kinds.js'
 
-const BOOT_MS = 600_000
 export const CHECK_MS = 300_000
 const PAUSE_MS = 5000
 

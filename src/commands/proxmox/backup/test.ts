@@ -13,7 +13,7 @@ import {TestFiles} from '../../../cli/backup-test/history.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
-import {WATCH_MINUTES} from '../../../domain/restore-test/boot-watch.js'
+import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import {BackupTestService, type BackupTestPlan} from '../../../services/backup-test/backup-test.js'
 
@@ -96,7 +96,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
       checks: flags.exec ?? [],
       keep: flags.keep,
       full: flags.full,
-      bootTimeoutMs: flags['boot-timeout'] ?? WATCH_MINUTES * 60_000,
+      bootTimeoutMs: flags['boot-timeout'] ?? BOOT_MS,
       earlierTests: record.list(),
       claims: new ClaimFiles(this.environment, endpoints),
       ssh: nodeShell(this.runtime, pve, ssh),

@@ -139,7 +139,7 @@ describe('test guests', () => {
       return `${seen} (${(pve.clock.now() - begun) / 1000} s)`
     }
     expect(await watch('Debian GNU/Linux 13 db ttyS0\r\n\r\ndb login: ')).to.equal('login on the serial console (0 s)')
-    expect(await watch('')).to.equal('no guest agent answered and no login prompt appeared within 3m (180 s)')
+    expect(await watch('')).to.equal('no guest agent answered and no login prompt appeared within 10m (600 s)')
     expect(await watch('Kernel panic - not syncing')).to.equal(
       'the serial console of the VM shows "Kernel panic" (0 s)',
     )

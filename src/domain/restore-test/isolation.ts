@@ -25,6 +25,8 @@ const HARMLESS: Readonly<Record<GuestType, RegExp>> = {
 const ID_MAP = 'lxc.idmap'
 /** Matches the guest options that an API token can restore but not remove. Removing them requires root@pam. */
 export const ROOT_ONLY = /^(?:args|dev\d+|hookscript|ivshmem|parallel\d+)$/
+/** The TUN device of a VPN client. It leads nowhere while the container's NICs are disconnected. */
+const TUN_DEVICE = /^(?:path=)?\/dev\/net\/tun(?:,(?:deny-write|gid|mode|uid)=\d+)*$/
 const DISK: Readonly<Record<GuestType, RegExp>> = {
   qemu: /^(?:ide|sata|scsi|virtio|efidisk|tpmstate)\d+$/,
   lxc: /^(?:rootfs|mp\d+)$/,
@@ -48,6 +50,7 @@ export function isPassthrough(type: GuestType, key: string, value = ''): boolean
   // A serial port of type `socket` is not a passthrough device. A restore test keeps it, because the serial console may
   // show whether the guest has booted.
   if (/^serial\d+$/.test(key) && value === 'socket') return false
+  if (isTunDevice(type, key, value)) return false
   if (key.startsWith('lxc.')) return key !== ID_MAP
   if (DISK[type].test(key)) return key !== 'rootfs' && /^(?:\/|cdrom$)/.test(readDisk(type, key, value).volume)
   return type === 'qemu'
@@ -116,13 +119,17 @@ export function containerOverrides(saved: Config): Record<string, string> {
   return options
 }
 
+function isTunDevice(type: GuestType, key: string, value: string): boolean {
+  return type === 'lxc' && /^dev\d+$/.test(key) && TUN_DEVICE.test(value)
+}
+
 function isLinkUp(nic: string): boolean {
   return parsePropertyString(nic).get('link_down') !== '1'
 }
 
 function connection(type: GuestType, vmid: number, key: string, text: string): string | undefined {
   if (/^net\d+$/.test(key)) return isLinkUp(text) ? `${key} is connected to a network` : undefined
-  if (key === ID_MAP) return undefined
+  if (key === ID_MAP || isTunDevice(type, key, text)) return undefined
   if (DISK[type].test(key)) return diskConnection(type, vmid, key, text)
   if (key === 'onboot' || key === 'template') return /^(?:0|false)$/.test(text) ? undefined : `${key} is ${text}`
   if (key === 'lock') return `${key} is ${text}`

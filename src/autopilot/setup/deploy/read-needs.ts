@@ -11,7 +11,7 @@ import {fanOut} from '../../../services/operation/fan-out.js'
 import {Readers} from '../../../services/resource/read.js'
 import {isProxmoxStorage, storageOf} from '../../destinations/proxmox/volumes.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
-import {ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
+import {passthroughKeys, ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget, targetsOf} from '../../core/settings/target.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
@@ -54,7 +54,9 @@ export function readNeeds(
       const config = guest && (await pve.repository(GuestRepository).config(guest).unwrapOr(undefined))
       if (guest === undefined || config === undefined) return ok({vmid, backupStorages, needsRoot: false})
 
-      const removedInTests = Object.keys(config).filter((key) => service.restoreTest && ROOT_ONLY.test(key))
+      const removedInTests = passthroughKeys(guest.type, config).filter(
+        (key) => service.restoreTest && ROOT_ONLY.test(key),
+      )
       const lines = [...rootSettings(guest.type, asSavedValues(config)), ...removedInTests]
       const rootOnly = login === 'this-login' ? yield* settingsNeedingRoot(pve, lines) : lines
       return ok({vmid, config, backupStorages, needsRoot: rootOnly.length > 0})

@@ -37,6 +37,18 @@ describe('connections from a restored guest to the outside', () => {
     ])
   })
 
+  it('a container keeps the TUN device, but nothing that only resembles it', () => {
+    for (const dev0 of ['/dev/net/tun', 'path=/dev/net/tun,gid=0,mode=0666']) {
+      expect(container({dev0}), dev0).to.deep.equal([])
+      expect(isPassthrough('lxc', 'dev0', dev0), dev0).to.equal(false)
+    }
+    for (const dev0 of ['/dev/net/tun/../../sda', '/dev/net/tun,path=/dev/sda', '/dev/net/tun\n/dev/sda']) {
+      expect(container({dev0}), dev0).to.have.length(1)
+      expect(isPassthrough('lxc', 'dev0', dev0), dev0).to.equal(true)
+    }
+    expect(container({hookscript: '/dev/net/tun'})).to.have.length(1)
+  })
+
   it('a device of the node can be removed from a restored guest', () => {
     const keys = ['usb0', 'hostpci0', 'dev0', 'hookscript', 'net0', 'scsi0']
     expect(keys.filter((key) => isPassthrough('qemu', key))).to.deep.equal(['usb0', 'hostpci0', 'hookscript'])

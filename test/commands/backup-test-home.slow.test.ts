@@ -26,6 +26,12 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
     await lab.given(`backup run ${Object.keys(faults).join(' ')} --storage nas`)
   }
 
+  it('gitea is not mistaken for the NAS that holds its backups', async () => {
+    await lab.given('job set nightly --enable')
+    const {exitCode, stdout} = await lab.run('backup audit gitea')
+    expect(exitCode, stdout).to.equal(0)
+  })
+
   it('every guest boots, also the largest VM and one without an agent', async () => {
     const before = lab.state()
     const results = (await test('--all')).filter(({vmid}) => vmid !== 9000)

@@ -55,20 +55,35 @@ export class BackupFileService extends Service {
     })
   }
 
-  /** Streams a file, or a folder as a ZIP archive, and returns the bytes. Fails with `check-failed` if data is missing. */
+  /**
+   * Streams a file, or a folder as a ZIP archive, and returns the bytes. Fails with `check-failed` if data is missing,
+   * or as soon as a file exceeds its listed size.
+   */
   download(backup: Backup, file: FoundFile, options: DownloadOptions): ResultAsync<number, Failure> {
+    // The size of a folder's archive is not known in advance.
+    const maxBytes = file.type === 'd' ? Infinity : (file.sizeBytes ?? 0)
+    const tooLarge = new AbortController()
+    const signal = AbortSignal.any([tooLarge.signal, options.signal ?? tooLarge.signal])
     let bytes = 0
     let tail = Buffer.alloc(0)
     const onData = (chunk: Uint8Array): void => {
       bytes += chunk.length
+      if (bytes > maxBytes) {
+        tooLarge.abort()
+        return
+      }
+
       tail = Buffer.concat([tail, chunk.subarray(-ZIP_END_BYTES)]).subarray(-ZIP_END_BYTES)
       options.onData(chunk)
     }
 
     return this.pve
       .repository(BackupDownloadRepository)
-      .download(backup, file.filepath, {...options, onData})
+      .download(backup, file.filepath, {onData, signal})
+      .orElse((failed) => (tooLarge.signal.aborted ? ok() : err(failed)))
       .andThen(() => {
+        if (tooLarge.signal.aborted)
+          return fail('check-failed', `the download of ${file.path} was stopped, because it exceeds the listed size`)
         const isComplete = file.type === 'd' ? tail.indexOf(ZIP_END_SIGNATURE) === 0 : bytes === file.sizeBytes
         if (isComplete) return ok(bytes)
         return fail('check-failed', `the download of ${file.path} is incomplete, so ${backup.volume} may be damaged`, {

@@ -55,11 +55,19 @@ prepare_folder() {
   trap 'exit 1' HUP INT TERM
 }
 
+# The option --https-only of wget does not apply to redirects, so the headers are checked before the file is used.
+wget_over_https() {
+  headers=$(wget -q -S -O "$1" "$2" 2>&1) || return
+  if printf '%s\n' "$headers" | grep -i '^ *location:' | grep -qivE '^ *location: *(https://|/)'; then
+    fail "$2 redirects to an address without HTTPS. Nothing was installed."
+  fi
+}
+
 download() {
   if has curl; then
     curl --fail --silent --show-error --location --proto-redir =https --output "$stage/$1" "$release_url/$1"
   else
-    wget -q -O "$stage/$1" "$release_url/$1"
+    wget_over_https "$stage/$1" "$release_url/$1"
   fi || fail "cannot download $release_url/$1 to $folder. Nothing was installed."
 }
 

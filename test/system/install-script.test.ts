@@ -23,6 +23,12 @@ const archiveOf = (commands: string) => execFileSync('xz', ['-0'], {input: `#!/b
 describe('install.sh @smoke', () => {
   const files = new Map<string, Buffer | string>()
   const server = http.createServer(({url = ''}, response) => {
+    const [, target] = url.split('/redirect/')
+    if (target !== undefined) {
+      response.writeHead(302, {location: target}).end()
+      return
+    }
+
     const file = url.startsWith(RELEASE) ? files.get(url.slice(RELEASE.length)) : undefined
     response.writeHead(file === undefined ? 404 : 200).end(file)
   })
@@ -98,6 +104,18 @@ describe('install.sh @smoke', () => {
     binary = path.join(home, 'tools/homelab')
     const {stderr} = await expectInstalled('arm64', {HOMELAB_INSTALL_DIR: 'tools/', PATH: `${programs}:${home}/tools`})
     expect(stderr).to.equal('')
+  })
+
+  it('follows a redirect with wget, but installs nothing from an HTTP address', async () => {
+    remove('curl')
+    const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
+    const refused = await install({}, script.replace(origin, `${origin}/redirect/${origin}`))
+    expect(refused.stderr).to.contain('redirects to an address without HTTPS')
+    expect(refused.status).to.equal(1)
+    expect(fs.readdirSync(folder)).to.deep.equal([])
+
+    const followed = await install({}, script.replace(origin, `${origin}/redirect/`))
+    expect(followed.status, followed.stderr).to.equal(0)
   })
 
   it('warns if another homelab comes first on the PATH', async () => {

@@ -4,6 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 import {lab} from '../../helpers/lab.js'
+import {OTHER_VM} from '../../helpers/other-identity.js'
 
 const GUESTS = 32
 /** Fewer than there are guests, so that a single request per guest exceeds it. */
@@ -92,9 +93,8 @@ describe('API requests of the autopilot', () => {
     await autopilot('status')
     await autopilot('backup', 'run', 'lab-1010', 'lab-1020')
     const guests = cluster.simulator.world.store.of('guests')
-    const smbios1 = 'uuid=99999999-2222-4333-8444-555555555555'
     guests.update(1010, {config: {...guests.get(1010)!.config, name: 'renamed'}})
-    guests.update(1020, {config: {...guests.get(1020)!.config, name: 'replaced', smbios1}})
+    guests.update(1020, {config: {...guests.get(1020)!.config, name: 'replaced', ...OTHER_VM}})
 
     const rows = (await autopilot('status')).result as {name: string; backup: string}[]
     const states = Object.fromEntries(rows.map(({backup, name}) => [name, backup]))

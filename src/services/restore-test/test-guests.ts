@@ -226,12 +226,14 @@ export class TestGuests extends Service {
     return isolateGuest(this.pve, this.access, guest, this.settings.acceptedKeys ?? [])
   }
 
+  /** Also succeeds if the guest stops at once, because `watch` reports that as a failed boot. */
   start(guest: Guest): ResultAsync<void, Failure> {
     if (guest.status === 'running') return okAsync()
     return this.pve
       .service(PowerService)
       .power('start', guest, {}, this.access.waitOptions())
       .map(() => undefined)
+      .orElse((failed) => (failed.details?.['reason'] === 'wrong-status' ? ok() : err(failed)))
   }
 
   /** Waits for evidence that a started guest has booted. */

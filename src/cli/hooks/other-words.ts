@@ -71,6 +71,8 @@ export const COMMAND_WORDS: ReadonlyMap<string, readonly string[]> = new Map([
   ['watch', ['stats', 'top']],
   ['htop', ['top']],
   ['usage', ['stats', 'storage usage']],
+  ['upload', ['image upload', 'iso upload', 'template upload']],
+  ['vm upload', ['file push']],
   ['df', ['usage', 'storage usage']],
   ['du', ['usage', 'storage usage']],
   ['restart', ['reboot']],

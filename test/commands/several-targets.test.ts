@@ -76,7 +76,7 @@ describe('several targets', () => {
     for (const flags of [[], ['--json'], ['--jq', '.summary.ok'], ['-o', 'name'], ['-o', 'yaml']]) {
       const {exitCode, stderr, stdout} = await start(flags)
       expect(exitCode).to.equal(9)
-      expect(stderr).to.match(/^error: git: .*one/)
+      expect(stderr).to.match(/^error: git \(VM 101\) .*one/)
       expect(stdout).not.to.equal('')
     }
 

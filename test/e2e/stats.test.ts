@@ -124,7 +124,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
       const {exitCode, stderr, stdout} = await cluster.run(['proxmox', 'vm', 'stats', 'db', 'git'])
       expect(exitCode).to.equal(9)
       expect(stdout).to.contain('db').and.not.to.contain('git')
-      expect(stderr).to.match(/^error: git: .*no longer exists/)
+      expect(stderr).to.match(/^error: git \(VM 101\) no longer exists/)
     })
   })
 }

@@ -54,12 +54,12 @@ describe('copies', () => {
       expect(unverified.stderr).to.contain('cannot verify the signature')
       const recovered = await onNewComputer('recover', '--kit', 'kit.yaml', '--yes')
       expect(recovered.exitCode, recovered.stdout + recovered.stderr).to.equal(0)
-      const restored = await onNewComputer('backup', 'restore', 'photos', '--to', 'photos')
+      const restored = await onNewComputer('backup', 'restore', 'photos', '--to', 'restored')
       expect(restored.exitCode, restored.stderr).to.equal(0)
       expect(restored.stderr).to.contain('using the copy in cloud')
-      fs.rmSync(lab.at('photos'), {recursive: true})
       fs.renameSync(lab.at('burnt-photos'), lab.at('photos'))
-      expect(lab.difference(path.join(other, 'photos'))).to.equal('')
+      // The recovery moves what was in the old home folder to the new one.
+      for (const folder of ['photos', 'restored']) expect(lab.difference(path.join(other, folder))).to.equal('')
       fs.rmSync(other, {recursive: true, maxRetries: 10})
     })
 

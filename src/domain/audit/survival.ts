@@ -2,6 +2,7 @@
 import type {Backup} from '../backup/backup.js'
 import {formatRetention, KEEP_RULES, keepsAll} from '../backup/retention.js'
 import type {Guest} from '../guest.js'
+import type {StorageDefinition} from '../storage/definition.js'
 import {savedDisks} from './contents.js'
 import {workingJobs} from './coverage.js'
 import {storageNamed, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
@@ -10,6 +11,8 @@ import {dependsOnNode, NEARLY_FULL, scheduleBackups, SUGGESTED_RETENTION} from '
 
 /** On ZFS, the size of the root file system changes slightly between two requests. */
 const SIZE_TOLERANCE = 0.0005
+/** Stands for the server of Ceph storages without `monhost`. No host or storage can have this name. */
+const OWN_CEPH = 'the Ceph of this cluster'
 const FINGERPRINT = /^[\da-f]{2}(?::[\da-f]{2})+$/i
 
 /** The storages of the guest's scheduled backups and of its newest backup. Leftovers on other storages are not judged. */
@@ -73,7 +76,8 @@ function mountFault(name: string, {node}: Guest, facts: AuditFacts): Fault | und
 function locationFaults(storages: readonly string[], subject: GuestFacts, facts: AuditFacts): Fault[] {
   const {guest} = subject
   if (storages.length === 0) return []
-  if (!storages.every((storage) => dependsOnNode(storage, guest.node, facts)))
+  const underlying = storages.map((storage) => cephMountOf(storage, facts)?.storage ?? storage)
+  if (!underlying.every((storage) => dependsOnNode(storage, guest.node, facts)))
     return sameStorageFaults(storages, subject, facts)
   const names = storages.join(' and ')
   const remedy = scheduleBackups(guest, facts)
@@ -82,13 +86,35 @@ function locationFaults(storages: readonly string[], subject: GuestFacts, facts:
   return [warning('same-node', `backed up only to ${names}, which would be lost together with the node`, remedy)]
 }
 
-/** Two shares of one NAS are lost together, so storages are compared by their server if they have one. */
+/** Two shares of one NAS are lost together, and so are two pools of one Ceph cluster. */
+function serversOf(name: string, facts: AuditFacts): string[] {
+  const {options = {}, storage = name, type} = cephMountOf(name, facts) ?? storageNamed(facts, name) ?? {}
+  if (type !== 'rbd' && type !== 'cephfs') return [String(options['server'] ?? options['portal'] ?? storage)]
+  const monitors = String(options['monhost'] ?? '').match(/[^\s,;]+/g)
+  if (monitors === null) return [OWN_CEPH]
+  const nodeAddresses = new Set([...facts.nodes.values()].map(({address}) => address))
+  return monitors.map(withoutPort).map((host) => (nodeAddresses.has(host) ? OWN_CEPH : host))
+}
+
+function withoutPort(address: string): string {
+  return /^\[(.+)\]/.exec(address)?.[1] ?? /^([^:]+):\d+$/.exec(address)?.[1] ?? address
+}
+
+/** The CephFS storage whose mount contains this directory storage. */
+function cephMountOf(name: string, facts: AuditFacts): StorageDefinition | undefined {
+  const directory = storageNamed(facts, name)
+  if (directory?.type !== 'dir') return undefined
+  return facts.storages.find(({options, storage, type}) => {
+    const mount = String(options['path'] ?? `/mnt/pve/${storage}`).replace(/\/$/, '')
+    return type === 'cephfs' && `${directory.options['path']}/`.startsWith(`${mount}/`)
+  })
+}
+
 function sameStorageFaults(storages: readonly string[], {config = {}, guest}: GuestFacts, facts: AuditFacts): Fault[] {
-  const serverOf = (name: string) => {
-    const {options = {}} = storageNamed(facts, name) ?? {}
-    return options['server'] ?? options['portal'] ?? name
+  const holdsAllBackups = (name: string) => {
+    const servers = serversOf(name, facts)
+    return storages.every((storage) => serversOf(storage, facts).some((server) => servers.includes(server)))
   }
-  const holdsAllBackups = (name: string) => storages.every((storage) => serverOf(storage) === serverOf(name))
   if (!savedDisks(guest.type, config).some(({storage}) => storage !== undefined && holdsAllBackups(storage))) return []
   const reason = `backed up only to ${storages.join(' and ')}, whose server also holds the original disks`
   const advice =

@@ -59,6 +59,17 @@ function diskOnShareOf(server: string): Case {
   return {config: {scsi0: 'disks:100/vm-100-disk-0.qcow2'}, cluster: {storages}}
 }
 
+/** The guest's disk is in a Ceph pool with these options. The backups are on a CephFS, unless `nas` says otherwise. */
+function diskInCeph(options: Record<string, string>, nas: Scenario['nas'] = {}): Case {
+  const ceph = {type: 'cephfs', enabled: true, shared: true, content: ['backup'], options: {}}
+  const storages = [
+    {...ceph, storage: 'nas', ...nas},
+    {...ceph, storage: 'files'},
+    {...ceph, storage: 'pool', type: 'rbd', options},
+  ]
+  return {config: {scsi0: 'pool:vm-100-disk-0'}, cluster: {storages}}
+}
+
 /** The backup server nas has five nightly backups, and the backup server far has backups of these ages in hours. */
 function secondServer(...ages: number[]): Case {
   const server = {type: 'pbs', enabled: true, shared: true, content: ['backup'], options: {}}
@@ -218,6 +229,14 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'same-storage': [
     ['disks and backups on one share', 'warning', {config: {scsi0: 'nas:100/vm-100-disk-0.qcow2'}}],
     ['two shares of one server', 'warning', diskOnShareOf('192.0.2.20')],
+    ["the cluster's own Ceph", 'warning', diskInCeph({})],
+    ['a common Ceph monitor', 'warning', diskInCeph({monhost: 'a b:6789'}, {options: {monhost: 'c;b'}})],
+    ['a common IPv6 monitor', 'warning', diskInCeph({monhost: '[fd00::1]:3300'}, {options: {monhost: 'fd00::1'}})],
+    [
+      'a folder in CephFS',
+      'warning',
+      diskInCeph({}, {type: 'dir', shared: false, options: {path: '/mnt/pve/files/a'}}),
+    ],
   ],
   'not-mounted': [['the size of the system disk', 'warning', {nas: usbDisk}]],
   'stored-in-itself': [['a backup server', 'problem', {cluster: {servers: new Map([['nas', WEB]])}}]],
@@ -289,6 +308,9 @@ const HEALTHY: Record<string, Case> = {
   'backups that always take long': {runs: [task(10, {state: 'running'}), task(34, {durationSeconds: 40_000})]},
   'a disk on another NAS': diskOnShareOf('192.0.2.21'),
   'an ISO image on the backup storage': {config: {...CONFIG, ide2: 'nas:iso/a.iso,media=cdrom'}},
+  'backups in an external Ceph': diskInCeph({}, {options: {monhost: 'a'}}),
+  'two external Ceph clusters': diskInCeph({monhost: 'fd00::1'}, {options: {monhost: 'fd00::2'}}),
+  'a folder beside CephFS': diskInCeph({}, {type: 'dir', options: {path: '/mnt/pve/files2'}}),
   'a pool': {guests: [{pool: 'lab'}], jobs: [{pool: 'lab'}]},
   'a disabled second job': {jobs: [{}, {id: 'old', enabled: false, storage: 'gone'}]},
   'a template without a job': {...noJob, guests: [{template: true}]},

@@ -358,6 +358,20 @@ describe('backup audit', () => {
     expect(cluster.requests.filter(({method}) => method !== 'GET')).to.deep.equal([])
   })
 
+  it('finds a disk that only one earlier backup contains, and prints a rule that ignores it', async () => {
+    await load()
+    await send('PUT', `${DB}/config`, {scsi1: 'local-lvm:1'})
+    await passNight()
+    await send('PUT', `${DB}/config`, {scsi1: `${store().of('guests').get(100)!.config['scsi1']},backup=0`})
+    await passNight()
+    const report = await audit()
+    expect(statesOf(report)).to.deep.equal(['problem', 'ok', 'ok'])
+    // All five backups of db, and the newest of each other guest.
+    expect(cluster.requests.filter(({path}) => path.includes('extractconfig'))).to.have.length(7)
+    const [, rule = ''] = report.findings[0]!.advice!.split("'")
+    expect(await audit(['--ignore', rule])).to.deep.include({exitCode: 0, findings: []})
+  })
+
   it('sees the backups as PVEAuditor, and names the missing privileges', async () => {
     await load({job: {vmid: '100,102'}})
     const report = await audit([], AUDITOR)

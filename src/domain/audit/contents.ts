@@ -1,11 +1,15 @@
 /** Question 3: is everything in the backup? */
 import {excludedDisks, nodeFolders, withBackup} from '../backup/coverage.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
+import {isOutcomeUnknown} from '../failure.js'
 import {topicOf, type GuestType} from '../guest.js'
 import {isDiskKey} from '../guest-config/keys.js'
+import {naturalOrder} from '../text/natural-order.js'
+import {shellWord} from '../text/shell-words.js'
 import {workingJobs} from './coverage.js'
 import {newestGood, type AuditFacts, type GuestConfig, type GuestFacts} from './facts.js'
 import {backUpNow, problem, warning, type Fault} from './finding.js'
+import {ignoreRuleText, ruleFor} from './ignore.js'
 
 /** Paths whose contents the system creates again. Removable disks are mounted under `/run/media`. */
 const SYSTEM_PATH =
@@ -22,17 +26,64 @@ export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   ]
 }
 
-function excludedFaults({guest: {type}}: GuestFacts, config: GuestConfig): Fault[] {
-  const keys = excludedDisks(type, config)
-    .filter(({reason}) => reason !== 'bind mount')
-    .map(({key}) => key)
-  if (keys.length === 0) return []
-  const remedy = includeDisks(type, config, keys)
-  if (savedDisks(type, config).length === 0)
-    return [
-      problem('no-disks', `backups contain no disk, because the backup option is off for ${keys.join(', ')}`, remedy),
-    ]
-  return [warning('disk-excluded', `backups leave out ${keys.join(', ')}, whose backup option is off`, remedy)]
+function excludedFaults({backups, guest}: GuestFacts, config: GuestConfig): Fault[] {
+  const {type} = guest
+  const disks = leftOutDisks(type, config)
+  const keys = disks.filter(({kind}) => kind !== 'unused').map(({key}) => key)
+  if (keys.length > 0 && savedDisks(type, config).length === 0) {
+    const reason = `backups contain no disk, because the backup option is off for ${keys.join(', ')}`
+    return [problem('no-disks', reason, includeDisks(type, config, keys))]
+  }
+
+  const hasGap = backups.some(({unreadable}) => unreadable !== undefined && isOutcomeUnknown(unreadable))
+  const unchecked = hasGap ? [warning('not-checked', 'the disks in earlier backups cannot be read')] : []
+  return disks.flatMap((disk) => {
+    const fault = leftOutFault(type, config, disk)
+    if (backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))) return asDroppedOut(fault, guest.vmid)
+    return disk.kind === 'unused' ? unchecked : [fault, ...unchecked]
+  })
+}
+
+function leftOutFault(type: GuestType, config: GuestConfig, {key, kind, volume}: DiskLine): Fault {
+  // The next detached disk can get the same key, so the volume names this one.
+  if (kind === 'unused')
+    return warning('disk-excluded', 'backups leave out detached disks', {
+      advice: 'Attach it again if you need its data.',
+      paths: [volume],
+    })
+  const remedy = includeDisks(type, config, [key])
+  return warning('disk-excluded', 'backups leave out disks whose backup option is off', {...remedy, paths: [key]})
+}
+
+/** Keeps the reason, so that the disk's ignore rule still applies when the earlier backups have expired. */
+function asDroppedOut(fault: Fault, vmid: number): Fault {
+  const rule = ignoreRuleText(ruleFor(fault, String(vmid)))
+  const advice = [
+    'Earlier backups contain this disk.',
+    fault.advice ?? [],
+    `If this is intended, ignore ${shellWord(rule)}.`,
+  ]
+  return {...fault, severity: 'problem', cause: rule, advice: advice.flat().join(' ')}
+}
+
+/** The guest's disks that are detached, or whose backup option is off. */
+export function leftOutDisks(type: GuestType, config: GuestConfig): DiskLine[] {
+  const excluded = new Set(excludedDisks(type, config).map(({key}) => key))
+  return disksIn(type, config)
+    .filter(({key, kind}) => kind === 'unused' || (kind !== 'bind' && excluded.has(key)))
+    .sort((a, b) => naturalOrder(a.key, b.key))
+}
+
+/** True if a backup with the configuration `saved` contains a disk that `config` leaves out. */
+export function wasSaved(type: GuestType, config: GuestConfig, disk: DiskLine, saved: GuestConfig): boolean {
+  const attached = disksIn(type, config).filter(({kind}) => kind !== 'unused')
+  return savedDisks(type, saved).some((earlier) => {
+    // A move to another storage keeps the key, and can leave the old volume behind as a detached disk.
+    const current =
+      attached.find(({volume}) => volume === earlier.volume) ??
+      attached.find(({key, storage}) => key === earlier.key && storage !== undefined)
+    return current === undefined ? earlier.volume === disk.volume : current.key === disk.key
+  })
 }
 
 function includeDisks(type: GuestType, config: GuestConfig, keys: readonly string[]): Pick<Fault, 'advice' | 'fix'> {

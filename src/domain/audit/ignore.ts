@@ -49,8 +49,10 @@ export function isIgnored(rules: readonly IgnoreRule[], fault: Fault): boolean {
   const {code, guest} = fault
   const {reason} = ruleFor(fault)
   const isGuest = (word: string) => guest !== undefined && findGuestsByName([guest], word).length > 0
+  // A rule for the whole guest was written for the disks that were left out then, not for one that drops out later.
+  const needsReason = code === 'disk-excluded' && fault.severity === 'problem'
+  const isReason = (text: string | undefined) => (text === undefined ? !needsReason : text === reason)
   return rules.some(
-    (rule) =>
-      rule.code === code && (rule.reason ?? reason) === reason && (rule.guest === undefined || isGuest(rule.guest)),
+    (rule) => rule.code === code && isReason(rule.reason) && (rule.guest === undefined || isGuest(rule.guest)),
   )
 }

@@ -1,4 +1,5 @@
 import {ok} from 'neverthrow'
+import {leftOutDisks, wasSaved} from '../../domain/audit/contents.js'
 import {enabledJobs} from '../../domain/audit/coverage.js'
 import {
   timeOf,
@@ -22,6 +23,9 @@ import {passedThroughControllers} from '../device/controllers.js'
 import {followingMigration} from '../lookup/follow-guest.js'
 import {Inventory} from '../lookup/inventory.js'
 import type {AuditRequests} from './requests.js'
+
+/** Enough for 7 daily, 4 weekly and 12 monthly backups. */
+const MAX_SEARCHED = 24
 
 /** Reads the facts of single guests. That usually takes two requests: the current and the last saved configuration. */
 export class GuestFactsReader {
@@ -100,6 +104,7 @@ export class GuestFactsReader {
       older.find((backup) => timeOf(backup) < deletedMs || this.#isFromElsewhere(backup)) ??
       older.find(({notes}) => notes !== candidates[0]?.notes)
     if (suspect !== undefined && foreign.size === 0) await inspect(suspect)
+    await searchLeftOutDisks(guest, config, candidates, inspect)
     return {
       backups: listed.filter((backup) => !foreign.has(backup)).map((backup) => inspected.get(backup) ?? backup),
       foreign: [...foreign].sort(newestFirst),
@@ -124,4 +129,27 @@ export class GuestFactsReader {
     const text = await this.requests.send(node, () => this.pve.repository(BackupRepository).config(node, backup.volume))
     return text.isOk() ? {...backup, saved: parseSavedConfig(text.value).values} : {...backup, unreadable: text.error}
   }
+}
+
+/** Inspects backups until each disk that is left out was found in one. */
+async function searchLeftOutDisks(
+  {type}: Guest,
+  config: GuestConfig,
+  backups: readonly Backup[],
+  inspect: (backup: Backup) => Promise<InspectedBackup>,
+): Promise<void> {
+  let wanted = leftOutDisks(type, config)
+  for (const backup of sampleOf(backups)) {
+    if (wanted.length === 0) return
+    const {saved, unreadable} = await inspect(backup)
+    if (unreadable !== undefined && isOutcomeUnknown(unreadable)) return
+    if (saved !== undefined && isSameGuest(type, config, saved))
+      wanted = wanted.filter((disk) => !wasSaved(type, config, disk, saved))
+  }
+}
+
+/** At most `MAX_SEARCHED` evenly spaced backups. The oldest comes first, because it most likely has a disk that dropped out. */
+function sampleOf(backups: readonly Backup[]): Backup[] {
+  const step = Math.ceil(backups.length / MAX_SEARCHED)
+  return backups.toReversed().filter((_, index) => index % step === 0)
 }

@@ -47,6 +47,12 @@ const leftover = (ageHours: number): Case => ({
 })
 const noDocker = {excludedPaths: ['/var/lib/docker']}
 const asleep = {jobs: [{hasHook: true}], nas: {enabled: false}, backups: []}
+const DATA = 'tank:vm-100-disk-1'
+/** An older backup contains the volume `DATA` as scsi1. The guest now has these disks beside scsi0. */
+const onceSaved = (disks: Record<string, string>): Case => ({
+  config: {...CONFIG, ...disks},
+  backups: [backup(), backup(34, {saved: {...CONFIG, scsi1: DATA}})],
+})
 const noJob = {jobs: [], backups: []}
 
 /** The backups are on 192.0.2.20, and the guest's disk is on a share of this server. */
@@ -153,6 +159,11 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['none saved', 'problem', {backups: [backup(10, {saved: {}})]}],
   ],
   'disk-excluded': [
+    ['saved before', 'problem', onceSaved({scsi1: `${DATA},backup=0`})],
+    ['saved on another bus', 'problem', onceSaved({sata1: `${DATA},backup=0`})],
+    ['saved from another storage', 'problem', onceSaved({scsi1: 'ssd:vm-100-disk-1,backup=0'})],
+    ['saved before it was detached', 'problem', onceSaved({unused0: DATA})],
+    ['a new disk with the key of a saved one', 'warning', onceSaved({sata1: DATA, scsi1: 'ssd:new,backup=0'})],
     ['backup=0', 'warning', {config: {...CONFIG, scsi1: 'tank:vm-100-disk-1,backup=0'}}],
     ['the default of mount points', 'warning', container('tank:vm-100-disk-1,mp=/data')],
   ],
@@ -281,6 +292,14 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
       {backups: [], cluster: {unlisted: [{storage: 'nas', node: 'pve1', reason: 'needs VM.Backup', isDenied: true}]}},
     ],
     ['a backup server that has never woken', 'unknown', {...asleep, runs: []}],
+    [
+      'an earlier backup that may have a detached disk',
+      'unknown',
+      {
+        config: {...CONFIG, unused0: DATA},
+        backups: [backup(), backup(34, {unreadable: fail('timeout', 'late')._unsafeUnwrapErr()})],
+      },
+    ],
     ['the log', 'unknown', {runs: [task(10, jobErrors)]}],
     ['the archive', 'unknown', {backups: [backup(10, {unreadable: failure('no answer')})]}],
     ['a hidden storage', 'unknown', {jobs: [{storage: 'hidden'}], cluster: {seesAllStorages: false}}],
@@ -311,6 +330,8 @@ const HEALTHY: Record<string, Case> = {
   'backups in an external Ceph': diskInCeph({}, {options: {monhost: 'a'}}),
   'two external Ceph clusters': diskInCeph({monhost: 'fd00::1'}, {options: {monhost: 'fd00::2'}}),
   'a folder beside CephFS': diskInCeph({}, {type: 'dir', options: {path: '/mnt/pve/files2'}}),
+  'a deleted disk': onceSaved({}),
+  'the old volume of a moved disk': onceSaved({scsi1: 'ssd:vm-100-disk-1', unused0: DATA}),
   'a pool': {guests: [{pool: 'lab'}], jobs: [{pool: 'lab'}]},
   'a disabled second job': {jobs: [{}, {id: 'old', enabled: false, storage: 'gone'}]},
   'a template without a job': {...noJob, guests: [{template: true}]},
@@ -489,6 +510,16 @@ describe('the rules of the backup audit', () => {
       expect(codes(caseOf(5))).to.deep.equal([code])
     })
   }
+
+  it('ignores a disk that dropped out only by its own rule, which outlasts the earlier backups', () => {
+    const dropped = onceSaved({scsi1: `${DATA},backup=0`, scsi2: 'ssd:scratch,backup=0'})
+    const ignore = auditFaults(auditFacts(dropped)).map((fault) => ruleFor(fault, 'web'))
+    const state = (changes: Case) => audit({...dropped, ...changes}).guests[0]?.state
+    expect(state({options: {ignore: ignore.slice(1)}})).to.equal('problem')
+    expect(state({options: {ignore: [{code: 'disk-excluded', guest: 'web'}]}})).to.equal('problem')
+    expect(state({options: {ignore}})).to.equal('ok')
+    expect(state({options: {ignore}, backups: [backup()]})).to.equal('ok')
+  })
 
   it('rejects an invalid ignore rule', () => {
     expect(parseIgnoreRule('no-jobs')._unsafeUnwrapErr().hint).to.contain('no-job?')

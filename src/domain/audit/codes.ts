@@ -25,6 +25,7 @@ export const AUDIT_CODES = [
   'disk-not-in-backup',
   'path-excluded',
   'host-data',
+  'restore-needs-root',
   // Is it this guest's, and is it intact?
   'vmid-reused',
   'vmid-shared',

@@ -1,5 +1,6 @@
 /** Question 3: is everything in the backup? */
 import {excludedDisks, nodeFolders, withBackup} from '../backup/coverage.js'
+import {asSavedValues, PRIVILEGED, rootSettings, settingNames} from '../backup/root-settings.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
 import {isOutcomeUnknown} from '../failure.js'
 import {topicOf, type GuestType} from '../guest.js'
@@ -23,6 +24,7 @@ export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
     ...unsavedFaults(subject, config),
     ...excludedPathFaults(subject, facts),
     ...hostDataFaults(subject, config),
+    ...rootFaults(subject, config),
   ]
 }
 
@@ -146,6 +148,17 @@ function hostDataFaults({controllers, guest}: GuestFacts, config: GuestConfig): 
     }),
   )
   return [...mounts, ...folders.map(folderFault), ...devices]
+}
+
+function rootFaults({guest}: GuestFacts, config: GuestConfig): Fault[] {
+  // Any login with Sys.Modify can restore a privileged container.
+  const lines = rootSettings(guest.type, asSavedValues(config)).filter((line) => line !== PRIVILEGED)
+  const names = new Set(lines.map((line) => settingNames([line])))
+  const advice =
+    'Make sure that you have SSH access as root to the nodes, or the password of root@pam. Then ignore this finding.'
+  return [...names].map((name) =>
+    warning('restore-needs-root', 'only root@pam can restore some settings', {advice, paths: [name]}),
+  )
 }
 
 function isSystemPath(path: string): boolean {

@@ -32,7 +32,12 @@ const created = task(2, {type: 'qmcreate', id: '100'})
 const usbDisk = {type: 'dir', totalBytes: ROOT_BYTES, options: {path: '/mnt/usb'}}
 const keys = {options: {'encryption-key': 'aa:bb:cc', 'master-pubkey': '1'}}
 const encrypted = (keyFingerprint: string) => ({encrypted: true, keyFingerprint})
-const container = (mp0: string): Case => ({guests: [{type: 'lxc'}], config: {rootfs: CONFIG.scsi0, mp0}})
+const hasRoot: AuditOptions = {ignore: [{code: 'restore-needs-root'}]}
+const container = (mp0: string): Case => ({
+  guests: [{type: 'lxc'}],
+  config: {rootfs: CONFIG.scsi0, mp0},
+  options: hasRoot,
+})
 const failedTest: RecordedTest = {
   ...WEB,
   result: 'failed',
@@ -180,6 +185,10 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['a bind mount', 'warning', container('/tank/photos,mp=/data')],
     ['a bind mount with backup=1', 'problem', container('/tank/photos,mp=/data,backup=1')],
     ['a controller', 'warning', {controllers: ['hostpci0']}],
+  ],
+  'restore-needs-root': [
+    ['devices of two VMs', 'warning', {guests: [{}, {}], config: {...CONFIG, usb0: 'host=1-2', hostpci0: '01:00'}}],
+    ['raw LXC options', 'warning', {guests: [{type: 'lxc'}], config: {lxc: [['lxc.idmap', 'u 0 100000 1000']]}}],
   ],
   'vmid-reused': [['an older backup', 'warning', {foreign: [backup(500)]}]],
   'vmid-shared': [['a newer backup', 'warning', {foreign: [backup(1)]}]],
@@ -332,6 +341,7 @@ const HEALTHY: Record<string, Case> = {
   'a folder beside CephFS': diskInCeph({}, {type: 'dir', options: {path: '/mnt/pve/files2'}}),
   'a deleted disk': onceSaved({}),
   'the old volume of a moved disk': onceSaved({scsi1: 'ssd:vm-100-disk-1', unused0: DATA}),
+  'a mapped device': {config: {...CONFIG, usb0: 'mapping=zigbee'}},
   'a pool': {guests: [{pool: 'lab'}], jobs: [{pool: 'lab'}]},
   'a disabled second job': {jobs: [{}, {id: 'old', enabled: false, storage: 'gone'}]},
   'a template without a job': {...noJob, guests: [{template: true}]},
@@ -428,6 +438,7 @@ describe('the rules of the backup audit', () => {
     const {findings} = audit({guests: [{type: 'lxc'}, {type: 'lxc', name: 'db'}], config})
     expect(findings.map(({message}) => message)).to.deep.equal([
       'web, db: no backup contains what is mounted from the node: /tank/a, /tank/b',
+      'web, db: only root@pam can restore some settings: mp0, mp1',
     ])
   })
 
@@ -471,7 +482,7 @@ describe('the rules of the backup audit', () => {
 
   it('does not suggest adding a physical disk to the backup', () => {
     const {findings} = audit({config: {...CONFIG, scsi1: '/dev/disk/by-id/ata-WD80,backup=0,size=8T'}})
-    expect(findings.map(({code}) => code)).to.deep.equal(['disk-excluded'])
+    expect(findings.map(({code}) => code)).to.deep.equal(['disk-excluded', 'restore-needs-root'])
     expect(findings[0]).to.not.have.property('fix')
   })
 

@@ -407,6 +407,14 @@ describe('backup audit', () => {
     })
   }
 
+  it('counts a run that no job started while its storage is disabled', async () => {
+    await load({pastRuns: 0})
+    await send('DELETE', JOB)
+    await send('POST', '/nodes/pve1/vzdump', {vmid: '100', storage: 'nas'})
+    await send('PUT', '/storage/nas', {disable: '1'})
+    expect(statesOf(await audit())).to.deep.equal(['warning', 'problem', 'problem'])
+  })
+
   it('backup list does not say "no backups" while the backup storage is disabled', async () => {
     await load()
     await send('PUT', '/storage/nas', {disable: '1'})

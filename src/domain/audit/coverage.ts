@@ -8,7 +8,7 @@ import {storageNamed, timeOf, type AuditedJob, type AuditFacts, type ClusterFact
 import {changeJob, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 import {safeStorage, scheduleBackups} from './remedies.js'
-import {isAsleep} from './sleeping.js'
+import {isAsleep, savedBeforeSleep} from './sleeping.js'
 
 /** Without a job, a backup of this age shows that something else makes backups. A weekly script stays within it. */
 export const RECENT_MS = 8 * DAY_MS
@@ -47,7 +47,8 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   if (facts.jobs === undefined) return [warning('not-checked', 'the backup jobs cannot be read')]
   const enabled = enabledJobs(guest, facts)
   const scheduled = enabled.filter((job) => isEverDue(job, facts))
-  if (scheduled.length > 0) return scheduled.flatMap((job) => storageFault(job, guest, facts) ?? [])
+  if (scheduled.length > 0)
+    return scheduled.flatMap((job) => storageFault(job, guest, facts) ?? wakeUpFault(job, facts) ?? [])
 
   const recent = subject.backups.filter((backup) => facts.nowMs - timeOf(backup) <= RECENT_MS)
   if (recent.some(({notes}) => isByAutopilot(notes))) return []
@@ -55,7 +56,8 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   if (idleJob !== undefined) return [idleJobFault(idleJob, guest, facts)]
 
   const remedy = scheduleBackups(guest, facts)
-  if (recent.length > 0) return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
+  if (recent.length > 0 || facts.nowMs - savedBeforeSleep(subject, facts) <= RECENT_MS)
+    return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
   if (isNewGuest(subject, facts))
     return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
   return [problem('no-job', NOT_IN_JOB, remedy)]
@@ -118,6 +120,15 @@ function idleJobFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault {
   const worksEverywhere = storage?.enabled === true && storage.nodes === undefined
   const remedy = worksEverywhere ? {fix: changeJob(job, '--unset', 'node')} : scheduleBackups(guest, facts)
   return problem('job-on-other-node', `job ${job.id} runs only on ${job.node}, not on ${guest.node}`, remedy)
+}
+
+/** Without a hook script, only the next run shows whether something enables the storage in time. */
+function wakeUpFault(job: AuditedJob, facts: AuditFacts): Fault | undefined {
+  if (job.hasHook === true || !isAsleep(job, facts)) return undefined
+  return warning('job-storage-unusable', `storage ${job.storage} was disabled after the last run of job ${job.id}`, {
+    advice: 'The next run will fail, unless another program enables the storage for it.',
+    fix: () => ['storage', 'enable', job.storage],
+  })
 }
 
 function storageFault(job: AuditedJob, guest: Guest, facts: AuditFacts): Fault | undefined {

@@ -3,7 +3,7 @@ import {isUsable} from '../backup/coverage.js'
 import type {Failure} from '../failure.js'
 import type {Guest} from '../guest.js'
 import type {BackupJob} from '../job/job.js'
-import type {NodeHistory} from '../job/last-run.js'
+import type {BackupTask, NodeHistory} from '../job/last-run.js'
 import type {NotificationSetup} from '../job/notifications.js'
 import type {StorageDefinition} from '../storage/definition.js'
 import type {NodeStorage} from '../storage/storage.js'
@@ -57,6 +57,8 @@ export interface ClusterFacts {
     readonly reason: string
     readonly isDenied?: true
   }[]
+  /** The last backup tasks, whoever started them. Read only if a backup storage is disabled or could not be listed. */
+  readonly recentRuns?: readonly BackupTask[]
   /** All backups on all storages, newest first. */
   readonly backups: readonly Backup[]
   readonly notifications?: NotificationSetup

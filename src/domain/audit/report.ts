@@ -119,10 +119,7 @@ function rowOf(
   const {guest} = subject
   const findings = all.filter(({vmids}) => vmids.includes(guest.vmid))
   const newest = newestGood(subject)
-  const savedMs = Math.max(
-    newest === undefined ? 0 : timeOf(newest),
-    savedBeforeSleep(subject, facts.jobs ?? [], facts),
-  )
+  const savedMs = Math.max(newest === undefined ? 0 : timeOf(newest), savedBeforeSleep(subject, facts))
   return defined({
     ...guestOnNode(guest),
     state: stateOf(findings),

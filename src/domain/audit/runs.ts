@@ -6,11 +6,11 @@ import {formatDuration} from '../time/duration.js'
 import {zonedText} from '../time/zoned-run.js'
 import type {AuditCode} from './codes.js'
 import {isNewGuest, RECENT_MS, workingJobs} from './coverage.js'
-import {newestGood, storageNamed, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
+import {newestGood, timeOf, type AuditedJob, type AuditFacts, type GuestFacts} from './facts.js'
 import {backUpNow, changeJob, problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 import {finishedBackupFaults, withRunErrors} from './run-errors.js'
-import {isAsleep, savedBeforeSleep} from './sleeping.js'
+import {isAsleep, listingFailure, savedBeforeSleep} from './sleeping.js'
 
 /** A run counts as missed if it has not started this long after its time. */
 export const GRACE_MS = 15 * 60_000
@@ -40,7 +40,7 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const faults = jobs.flatMap((job) => {
     const run = history.runs.get(job.id)?.find(({state}) => state !== 'running')
     const newest = backups.find(({storage}) => storage === job.storage)
-    const backupMs = newest === undefined ? savedBeforeSleep(subject, [job], facts) : timeOf(newest)
+    const backupMs = newest === undefined ? savedBeforeSleep(subject, facts, job.storage) : timeOf(newest)
     const found = faultsOfJob({job, subject, history, run, backupMs}, facts)
     return found.map((fault) => (ABOUT_BACKUP.has(fault.code) ? fault : {...fault, job: job.id}))
   })
@@ -52,10 +52,11 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
 export function ageFaults(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number): Fault[] {
   const newest = newestGood(subject)
   if (newest !== undefined && facts.nowMs - timeOf(newest) <= maxAgeMs) return []
-  if (facts.nowMs - savedBeforeSleep(subject, facts.jobs ?? [], facts) <= maxAgeMs) return []
+  const savedMs = savedBeforeSleep(subject, facts)
+  if (facts.nowMs - savedMs <= maxAgeMs) return []
   // A newer backup may be on a storage that could not be listed.
   const offline = facts.storages.flatMap(({storage}) => offlineStorage(storage, subject.guest, facts) ?? [])
-  if (offline.length > 0) return offline
+  if (offline.length > 0 && savedMs === 0) return offline
   const fix = newest && backUpNow(newest.storage)
   return [problem('backup-too-old', `no backup from the last ${formatDuration(maxAgeMs / 1000)} was found`, {fix})]
 }
@@ -73,7 +74,11 @@ function faultsOfJob(context: JobOfGuest, facts: AuditFacts): Fault[] {
 
   const failed = run && failedBackup(context, run, facts)
   if (failed?.severity === 'problem') return [failed]
-  const fault = unseenBackups(context, facts) ?? overdueBackup(context, facts) ?? failed
+  const unseen = unseenBackups(context, facts)
+  if (unseen !== undefined && !hasLoggedRun(context)) return [unseen]
+  const overdue = overdueBackup(context, facts)
+  if (overdue?.severity === 'problem') return [overdue]
+  const fault = unseen ?? overdue ?? failed
   if (fault !== undefined) return [fault]
   return run === undefined ? [] : finishedBackupFaults(run, subject.guest.vmid)
 }
@@ -106,15 +111,20 @@ function failedBackup(
   return quoted(problem('backup-failed', reason, {fix, ...remedy}))
 }
 
-function unseenBackups({job, run, subject}: JobOfGuest, facts: AuditFacts): Fault | undefined {
+/** True if task logs can stand in for the list of backups. */
+function hasLoggedRun({backupMs, run}: JobOfGuest): boolean {
+  return run === undefined ? backupMs > 0 : run.log !== undefined
+}
+
+function unseenBackups(context: JobOfGuest, facts: AuditFacts): Fault | undefined {
+  const {job, subject} = context
   if (!isAsleep(job, facts)) return offlineStorage(job.storage, subject.guest, facts)
-  if (run?.log !== undefined) return undefined
+  if (hasLoggedRun(context)) return undefined
   return warning('not-checked', `storage ${job.storage} is disabled, and there is no log of a run of job ${job.id}`)
 }
 
 function offlineStorage(name: string, guest: Guest, facts: AuditFacts): Fault | undefined {
-  const isShared = storageNamed(facts, name)?.shared === true
-  const unlisted = facts.unlisted.find(({node, storage}) => storage === name && (isShared || node === guest.node))
+  const unlisted = listingFailure(name, guest.node, facts)
   if (unlisted === undefined) return undefined
   const code = unlisted.isDenied ? 'not-checked' : 'storage-offline'
   return warning(code, `the backups on ${name} cannot be listed: ${unlisted.reason}`)

@@ -1,4 +1,4 @@
-import type {Result} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import {hasPrivilege, type Permissions} from '../../domain/access/permissions.js'
 import {
   NOTIFICATIONS_CHECK,
@@ -12,7 +12,9 @@ import {parseRetention} from '../../domain/backup/retention.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {defined} from '../../domain/defined.js'
 import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {groupBy} from '../../domain/group-by.js'
 import {guestsOfJob, jobsOnNode, type BackupJob} from '../../domain/job/job.js'
+import type {BackupTask} from '../../domain/job/last-run.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {StorageDefinition} from '../../domain/storage/definition.js'
 import {JobRepository} from '../../repositories/cluster/jobs.js'
@@ -25,6 +27,9 @@ import {JobHistoryService} from '../job/history.js'
 import {Inventory} from '../lookup/inventory.js'
 import {within} from '../operation/within.js'
 import type {AuditRequests} from './requests.js'
+
+/** How many logs are read on each node: of the tasks for one guest, and of those for several. */
+const MAX_LOGS = {single: 3, several: 16}
 
 /** Reads the facts that all guests share, for one audit. A failed request becomes a skipped check. */
 export class ClusterFactsReader {
@@ -76,13 +81,16 @@ export class ClusterFactsReader {
     }
 
     const auditedJobs = jobs && (await Promise.all(jobs.map((job) => this.#withDefaults(job, storages ?? [], nodes))))
-    const sleeping = auditedJobs?.filter((job) => isAsleep(job, {storages: storages ?? []}))
+    const sleeping = auditedJobs?.filter((job) => isAsleep(job, {nodes, storages: storages ?? []}))
     for (const storage of new Set(sleeping?.map((job) => job.storage)))
       this.#skipped.push({
         check: `backups on ${storage}`,
         reason: 'the storage is disabled, so only the log of the last run was read',
       })
 
+    const hasDisabled = storages?.some(({content, enabled}) => !enabled && content.includes('backup'))
+    const hasUnlisted = unseen.some(({node}) => nodes.get(node)?.isOnline)
+    const recentRuns = hasDisabled || hasUnlisted ? await this.#recentRuns(nodes) : undefined
     return defined({
       nowMs: pve.serverClock.now(),
       guests: resources.guests,
@@ -93,6 +101,7 @@ export class ClusterFactsReader {
       storages: storages ?? [],
       usage: resources.storages,
       unlisted: unseen,
+      recentRuns,
       backups,
       notifications,
       skipped: this.#skipped.toSorted((a, b) => a.check.localeCompare(b.check)),
@@ -119,6 +128,22 @@ export class ClusterFactsReader {
     }
 
     return {isOnline: true, history: history.value}
+  }
+
+  #recentRuns(nodes: ReadonlyMap<string, NodeFacts>): Promise<BackupTask[]> {
+    const service = this.pve.service(JobHistoryService)
+    const tasks = [...nodes.values()].flatMap(({history}) => {
+      const backups = history?.tasks.filter(({type}) => type === 'vzdump') ?? []
+      // A task for several guests has no ID.
+      const byGuest = groupBy(backups, ({id = ''}) => id)
+      return [...byGuest].flatMap(([id, group]) => group.slice(0, id === '' ? MAX_LOGS.several : MAX_LOGS.single))
+    })
+    return Promise.all(
+      tasks.map(async (task) => {
+        const answer = await this.requests.send(task.node, async () => ok(await service.withLog(task)))
+        return answer.unwrapOr(task)
+      }),
+    )
   }
 
   /** A job takes the settings that it lacks from the node's `vzdump.conf` and from the storage. */

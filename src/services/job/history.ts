@@ -61,7 +61,8 @@ export class JobHistoryService extends Service {
     return new Map(searches.map(({found, job}) => [job.id, found]))
   }
 
-  private async withLog(task: TaskSummary): Promise<BackupTask> {
+  /** Adds the parsed log to a backup task. Never fails: `log` is absent if it cannot be read. */
+  async withLog(task: TaskSummary): Promise<BackupTask> {
     if (failedStorage(task) !== undefined) return {...task, log: readBackupLog([])}
     const lines = await this.limit.run(task.node, () =>
       readUpid(task.upid).asyncAndThen((upid) => this.taskList.log(upid)),

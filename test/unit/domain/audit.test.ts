@@ -59,6 +59,13 @@ const onceSaved = (disks: Record<string, string>): Case => ({
   backups: [backup(), backup(34, {saved: {...CONFIG, scsi1: DATA}})],
 })
 const noJob = {jobs: [], backups: []}
+const offline = {backups: [], cluster: {unlisted: [{storage: 'nas', node: 'pve1', reason: 'offline'}]}}
+
+/** The storage nas is offline. A run that no job started has saved VM 100, unless the log lines say otherwise. */
+function savedByScript(ageHours: number, storage = 'nas', ...lines: string[]): Case {
+  const log = logOf(`INFO: starting new backup job: vzdump 100 --storage ${storage}`, ...lines)
+  return {...noJob, runs: [], cluster: {...offline.cluster, recentRuns: [task(ageHours, {log})]}}
+}
 
 /** The backups are on 192.0.2.20, and the guest's disk is on a share of this server. */
 function diskOnShareOf(server: string): Case {
@@ -95,6 +102,10 @@ function secondServer(...ages: number[]): Case {
 /** Each case causes one finding, and gives the first guest this state. */
 const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'no-job': [
+    ['saved to an offline storage', 'warning', savedByScript(10)],
+    ['saved to an offline storage long ago', 'problem', savedByScript(300)],
+    ['not saved to an offline storage', 'problem', savedByScript(10, 'nas', 'ERROR: Backup of VM 100 failed - I/O')],
+    ['saved to a storage that lists no backup', 'problem', savedByScript(10, 'local')],
     ['an old guest', 'problem', noJob],
     ['a new guest', 'warning', {...noJob, otherTasks: [created]}],
     ['manual backups', 'warning', {jobs: []}],
@@ -111,7 +122,8 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   'job-never-due': [['a past date', 'problem', {jobs: [{schedule: '2020-01-01'}]}]],
   'job-storage-unusable': [
     ['deleted', 'problem', {jobs: [{storage: 'gone'}]}],
-    ['disabled', 'problem', {nas: {enabled: false}}],
+    ['disabled', 'problem', {nas: {enabled: false}, runs: [failedRun(100)]}],
+    ['disabled after a good run', 'warning', {nas: {enabled: false}, backups: []}],
     ['other content', 'problem', {nas: {content: ['iso']}}],
     ['other nodes', 'problem', {nas: {nodes: ['pve2']}}],
   ],
@@ -137,6 +149,8 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'run-failed': [['the last hook', 'warning', {runs: [task(10, {state: 'failed', exitStatus: 'hook', log: logOf()})]}]],
   'run-missed': [
+    ['an offline storage', 'problem', {...offline, runs: [task(34, {log: logOf()})]}],
+    ['an offline storage with an old manual backup', 'problem', {...savedByScript(34), jobs: [{}]}],
     ['last night', 'problem', {runs: [task(34)], backups: [backup(34)]}],
     ['a manual backup since', 'warning', {runs: [task(34)], backups: [backup(1)]}],
     ['after a change of schedule', 'problem', {jobs: [{schedule: '04:00'}], runs: [task(34)], backups: [backup(34)]}],
@@ -154,6 +168,7 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'backup-too-old': [['a limit of one hour', 'problem', {options: {maxAgeMs: 3_600_000}}]],
   'first-backup-pending': [
+    ['not in the last run to an offline storage', 'problem', {...offline, runs: [task(10, {log: readBackupLog([])})]}],
     ['a new guest', 'warning', {backups: [], otherTasks: [created]}],
     ['a reused VMID on a backup server that sleeps', 'warning', {...asleep, otherTasks: [created]}],
     ['added to the job', 'problem', {backups: [], runs: [task(10, {log: readBackupLog([])})]}],

@@ -5,9 +5,8 @@ import {canAcknowledge} from './catalog/findings.js'
 import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
 import {outageBehind} from '../core/runs/outages.js'
-import {monitored} from '../core/settings/monitored.js'
 import {highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
-import {PRIMARY, primaryTarget} from '../core/settings/target.js'
+import {PRIMARY} from '../core/settings/target.js'
 
 /** The most notices that one alert lists, because alerts are read on a phone. */
 const MAX_LISTED = 10
@@ -44,6 +43,7 @@ const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {
   'backup-damaged': 'damaged backup',
   'backup-failed': 'backup failed',
   'backup-missing': 'backup is missing',
+  'backup-too-old': 'no recent backup',
   'job-disabled': 'backup job is disabled',
   'job-storage-unusable': 'cannot use its storage',
   'no-job': 'guests are not backed up',
@@ -106,20 +106,10 @@ function possibleOutages(
   autopilot: Autopilot,
   finding: StoredFinding,
 ): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
-  const {catalog, health, settings, state} = autopilot
   const {audit, destination, code} = finding
   if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
-  const name = nameOf(finding)
-  const outage = outageBehind(autopilot, state.lastStep(name, destination === undefined ? 'backup' : 'copy'))
-  const service = settings.services.find((candidate) => candidate.name === name)
-  const job = service && catalog.owningJob(primaryTarget(settings, service))
-  if (outage !== undefined || job === undefined) return {outage}
-  const results = health.last()
-  // A stopped guest has no health check that would name its node.
-  const offline = [...results.values()].find((result) => result.kind === 'node' && result.state === 'down')
-  const node = results.has(name) ? results.get(name)?.cause?.name : offline?.name
-  const needed = [monitored('api'), monitored('storage', job.storage)].map((subject) => subject.name)
-  return {outage: node === undefined ? needed : [node, ...needed], needsNightlyRun: true}
+  const step = autopilot.state.lastStep(nameOf(finding), destination === undefined ? 'backup' : 'copy')
+  return {outage: outageBehind(autopilot, step)}
 }
 
 /** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */
@@ -133,7 +123,7 @@ function safeCommands({destination, holds = [], service}: StoredFinding): string
 
 function eventOf({audit, code, severity}: StoredFinding): ProblemEvent {
   if (audit?.code === 'no-job') return 'backup_notice'
-  if (code === 'backup-too-old') return 'backup_stale'
+  if ((audit?.code ?? code) === 'backup-too-old') return 'backup_stale'
   if (code === 'prune-failed') return 'copies_kept'
   return severity === 'problem' ? 'backup_failed' : 'backup_notice'
 }

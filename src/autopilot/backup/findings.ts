@@ -21,6 +21,7 @@ import {repositoryAddress, withoutLogin} from '../core/settings/location.js'
 import {CLUSTER_EXPORT, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import {Outbox} from '../notifications/outbox.js'
 import {findingAlerts, nameOf, plural, subjectOf} from './finding-alerts.js'
+import {makesBackups} from './catalog/audited.js'
 
 /** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
@@ -215,6 +216,8 @@ function replicaFindings(autopilot: Autopilot, target: BackupTarget): FindingDra
 function overdueFinding(autopilot: Autopilot, target: BackupTarget, hasOtherProblem: boolean): FindingDraft[] {
   const {catalog, settings, state, timing} = autopilot
   const {destination, name, service} = target
+  // The audit judges the runs of Proxmox jobs.
+  if (destination.isPrimary && !makesBackups(autopilot, service)) return []
   if (catalog.owningJob(target)?.isRunning && !isAgeReported(autopilot, target)) return []
   const now = timing.now()
   const {isOverdue, newest, reason, state: condition} = targetStatus(autopilot, target, now)

@@ -18,7 +18,7 @@ import {
 import type {Captured} from '../core/drivers/source.js'
 import {isExternalRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {targetsOf} from '../core/settings/target.js'
+import {isInCluster, targetsOf} from '../core/settings/target.js'
 import {knownBackups, readFileList} from './lookup.js'
 import {REPLICA_FINDINGS} from './findings.js'
 
@@ -96,6 +96,7 @@ export function inspectBackup(
     const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))
     const input = {
       service,
+      isAudited: isInCluster(service),
       current: {...current, ...defined({files, modified})},
       findings,
       earlier,

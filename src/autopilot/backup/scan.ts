@@ -22,6 +22,7 @@ import {addressOf} from '../core/programs/program.js'
 import {isExternalRun, isUnreachableFailure} from '../core/settings/run.js'
 import {
   isSharedDestination,
+  lacksStorage,
   sharedDestination,
   targetsBefore,
   targetsOf,
@@ -29,6 +30,7 @@ import {
 } from '../core/settings/target.js'
 import {isFromClone, reportClone} from './clones.js'
 import {applyFindings, reviewTarget} from './findings.js'
+import type {Owner} from '../core/state/catalog.js'
 
 /**
  * Maximum length of a host name read from another installation's backups, which are untrusted. This is the limit that
@@ -101,9 +103,12 @@ export function scanTarget(
   const batched = batch?.replicasBefore(target)
   const before = batched ?? catalog.replicas(target)
   const known = before.map(({receipt}) => receipt)
+  let owner: Owner = {}
   return safeTry(async function* () {
     const destination = yield* drivers.destination(target)
-    const listing = yield* destination.list({known, withOthers, ...defined({batch: batched && batch})})
+    const listed = await destination.list({known, withOthers, ...defined({batch: batched && batch})})
+    if (listed.isErr() && batched !== undefined) owner = await ownerOf(destination, batch)
+    const listing = yield* listed
     yield* checkDistinct(autopilot, target, listing)
     const foreign = state.transaction(() =>
       recordListing(autopilot, target, withLaterChanges(listing, before, catalog.replicas(target)), known),
@@ -112,12 +117,17 @@ export function scanTarget(
   }).orTee((failed) => {
     if (signal.aborted) return
     const isShared = isSharedDestination(failed)
-    catalog.recordScan(target, {
-      message: failed.message,
-      isOffline: isUnreachableFailure(failed),
-      ...(isShared && {isShared}),
-    })
+    const failure = {message: failed.message, isOffline: isUnreachableFailure(failed), ...(isShared && {isShared})}
+    catalog.recordScan(target, failure, owner)
   })
+}
+
+/** The storage of a job may sleep whenever it is scanned, so a failed listing must still tell who makes the backups. */
+async function ownerOf(destination: Destination, batch: ScanBatch | undefined): Promise<Owner> {
+  const job = await destination.owningJob?.(batch)
+  if (job === undefined) return {}
+  if (job.isOk()) return {job: job.value, isUnscheduled: undefined}
+  return lacksStorage(job.error) ? {job: undefined, isUnscheduled: true} : {}
 }
 
 /**

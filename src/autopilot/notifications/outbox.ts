@@ -28,8 +28,6 @@ const BUSY_MS = 15 * 60_000
  * alerts, such as one about a failed channel.
  */
 const MAX_ROUNDS = 5
-/** The daemon's audit finds out in this time why a job's backups are overdue. */
-const AUDIT_WAIT_MS = 10 * 60_000
 /** How long an alert waits for the health checks to confirm the outage that would explain it. */
 const MAX_SUSPICION_MS = 3_600_000
 
@@ -174,14 +172,6 @@ export class Outbox {
     return isRun && timing.now() - at < settings.cooldownMs / 4 && state.isRunning(name)
   }
 
-  /** True if an alert about a job's overdue backup waits for the audit, whose finding would replace it. */
-  private waitsForAudit({turns}: Subject): boolean {
-    const {settings, timing} = this.autopilot
-    const {at = 0, event, needsNightlyRun} = turns.at(-1) ?? {}
-    const isAudited = settings.monitoring.cluster && event === 'backup_stale' && needsNightlyRun === true
-    return isAudited && Math.abs(timing.now() - at) < AUDIT_WAIT_MS
-  }
-
   /** Returns the problems that would explain an alert. They need not be open yet. */
   private possibleCauses(alert: ProblemAlert): Pick<SubjectChange, 'causes' | 'needsNightlyRun'> {
     const {catalog, health} = this.autopilot
@@ -234,7 +224,7 @@ export class Outbox {
     const isMuted = this.mutedUntil(subject) !== undefined
     let id: string | undefined
     const seen = turns.at(-1)?.at ?? now
-    const isEarly = this.waitsForRun(topic, subject) || this.waitsForAudit(subject)
+    const isEarly = this.waitsForRun(topic, subject)
     let isSettled = isOver(subject)
     const informed = settings.channels.filter((channel) => {
       if (name === nameOf(channel)) return false

@@ -56,7 +56,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     const primaries = stored.map((service) => primaryTarget(settings, service))
     await refreshTargets(autopilot, [...primaries, ...copies, ...bundleTargets(settings)], INTERACTIVE_BYTES)
     await reviewRestoreAccess(autopilot)
-    if (flags.lost === undefined) await auditIfDue(autopilot)
+    if (flags.lost === undefined) await auditIfDue(autopilot, {isAsked: true})
     this.progress.stop()
     // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert
     // reports that.

@@ -170,7 +170,7 @@ function isDeviceNode(source: string, target = ''): boolean {
   return [source, target].every((path) => /^\/dev(?:\/|$)/.test(path))
 }
 
-function disksIn(type: GuestType, config: GuestConfig): DiskLine[] {
+export function disksIn(type: GuestType, config: GuestConfig): DiskLine[] {
   return Object.keys(config)
     .filter((key) => isDiskKey(type, key))
     .map((key) => readDisk(type, key, String(config[key])))

@@ -13,8 +13,6 @@ import {isAsleep, savedBeforeSleep} from './sleeping.js'
 /** Without a job, a backup of this age shows that something else makes backups. A weekly script stays within it. */
 export const RECENT_MS = 8 * DAY_MS
 
-export const NOT_IN_JOB = 'not in any backup job'
-
 /** The enabled jobs that include the guest on its current node, whether or not they can succeed. */
 export function enabledJobs<Job extends BackupJob>(guest: Guest, {jobs = []}: {readonly jobs?: readonly Job[]}): Job[] {
   return jobs.filter((job) => job.enabled && guestsOfJob(job, [guest]).length > 0)
@@ -43,15 +41,15 @@ export function exemptionOf(
 }
 
 export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
-  const {guest} = subject
-  if (facts.jobs === undefined) return [warning('not-checked', 'the backup jobs cannot be read')]
+  const {guest, service} = subject
   const enabled = enabledJobs(guest, facts)
   const scheduled = enabled.filter((job) => isEverDue(job, facts))
-  if (scheduled.length > 0)
+  if (scheduled.length > 0 || service?.isScheduled)
     return scheduled.flatMap((job) => storageFault(job, guest, facts) ?? wakeUpFault(job, facts) ?? [])
+  if (facts.jobs === undefined) return [warning('not-checked', 'the backup jobs cannot be read')]
 
   const recent = subject.backups.filter((backup) => facts.nowMs - timeOf(backup) <= RECENT_MS)
-  if (recent.some(({notes}) => isByAutopilot(notes))) return []
+  if (service === undefined && recent.some(({notes}) => isByAutopilot(notes))) return []
   const idleJob = enabled[0] ?? idleJobOf(guest, facts.jobs)
   if (idleJob !== undefined) return [idleJobFault(idleJob, guest, facts)]
 
@@ -60,7 +58,7 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
     return [warning('no-job', 'backed up recently, but not in any backup job', remedy)]
   if (isNewGuest(subject, facts))
     return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
-  return [problem('no-job', NOT_IN_JOB, remedy)]
+  return [problem('no-job', 'not in any backup job', remedy)]
 }
 
 /** True for a guest's first day, in which it needs no backup yet. */

@@ -84,8 +84,18 @@ export interface GuestFacts {
   readonly foreign: readonly Backup[]
   /** Keys of passed-through storage controllers. */
   readonly controllers: readonly string[]
-  /** The storage to which the autopilot backs up the guest. Only the autopilot knows it. */
-  readonly ownStorage?: string
+  /** Set if the guest is a service of the autopilot. Only the autopilot knows that. */
+  readonly service?: AuditedService
+}
+
+/** What the autopilot's config file asks for a guest. */
+export interface AuditedService {
+  /** True if the autopilot's schedule backs up the guest, which then needs no job. */
+  readonly isScheduled: boolean
+  /** The storage of those backups, if it is known. */
+  readonly storage?: string
+  /** A limit for the age of the newest backup. */
+  readonly maxAgeMs?: number
 }
 
 export interface AuditFacts extends ClusterFacts {

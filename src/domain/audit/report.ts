@@ -11,7 +11,7 @@ import {isIgnored, type IgnoreRule} from './ignore.js'
 import {integrityFaults} from './integrity.js'
 import {leftoverFaults} from './leftovers.js'
 import {notificationFaults} from './notifications.js'
-import {ageFaults, runFaults} from './runs.js'
+import {ageFaults, runFaults, scheduleFaults} from './runs.js'
 import {savedBeforeSleep} from './sleeping.js'
 import {survivalFaults} from './survival.js'
 import {syncFaults} from './synced-copies.js'
@@ -21,6 +21,7 @@ import {lastTestOf, testFaults, type LastTest} from './test-results.js'
 const RULES = [
   coverageFaults,
   runFaults,
+  scheduleFaults,
   contentFaults,
   integrityFaults,
   survivalFaults,
@@ -68,10 +69,12 @@ export interface AuditReport {
 export function auditFaults(facts: AuditFacts, {isSelection, maxAgeMs, tests = []}: AuditOptions = {}): Fault[] {
   return [
     ...facts.audited.flatMap((subject) =>
-      [...faultsOf(subject, facts, maxAgeMs), ...testFaults(subject, facts, tests)].map((fault) => ({
-        ...fault,
-        guest: subject.guest,
-      })),
+      [...faultsOf(subject, facts, subject.service?.maxAgeMs ?? maxAgeMs), ...testFaults(subject, facts, tests)].map(
+        (fault) => ({
+          ...fault,
+          guest: subject.guest,
+        }),
+      ),
     ),
     ...(isSelection ? [] : jobFaults(facts)),
     ...leftoverFaults(facts),
@@ -93,7 +96,7 @@ export function auditReport(facts: AuditFacts, options: AuditOptions = {}): Audi
 }
 
 /** Keeps one fault for each bad backup. */
-function withoutConsequences(faults: readonly Fault[]): Fault[] {
+export function withoutConsequences(faults: readonly Fault[]): Fault[] {
   const signs = faults.filter(({code}) => SIGNS_OF_DAMAGE.includes(code))
   const rank = ({code}: Fault) => SIGNS_OF_DAMAGE.indexOf(code)
   return faults.filter((fault) => !signs.some((other) => other.volume === fault.volume && rank(other) < rank(fault)))
@@ -102,12 +105,18 @@ function withoutConsequences(faults: readonly Fault[]): Fault[] {
 function faultsOf(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number | undefined): Fault[] {
   const {failure, guest} = subject
   const tooOld = maxAgeMs === undefined ? [] : ageFaults(subject, facts, maxAgeMs)
-  const exemption = subject.ownStorage === undefined ? exemptionOf(guest, facts) : undefined
+  const exemption = subject.service === undefined ? exemptionOf(guest, facts) : undefined
   if (exemption !== undefined) return [...tooOld, ...(exemption === 'excluded' ? exclusionFaults(subject, facts) : [])]
   if (facts.nodes.get(guest.node)?.isOnline !== true)
     return [...tooOld, warning('node-offline', `node ${guest.node} is offline or does not answer`)]
   const unread = failure === undefined ? [] : [warning('not-checked', failure.message)]
   return [...tooOld, ...unread, ...RULES.flatMap((rule) => rule(subject, facts))]
+}
+
+/** The time of the guest's newest good backup on any storage, in ms since 1970. 0 if there is none. */
+export function lastSavedMs(subject: GuestFacts, facts: AuditFacts): number {
+  const newest = newestGood(subject)
+  return Math.max(newest === undefined ? 0 : timeOf(newest), savedBeforeSleep(subject, facts))
 }
 
 function rowOf(
@@ -119,7 +128,7 @@ function rowOf(
   const {guest} = subject
   const findings = all.filter(({vmids}) => vmids.includes(guest.vmid))
   const newest = newestGood(subject)
-  const savedMs = Math.max(newest === undefined ? 0 : timeOf(newest), savedBeforeSleep(subject, facts))
+  const savedMs = lastSavedMs(subject, facts)
   return defined({
     ...guestOnNode(guest),
     state: stateOf(findings),

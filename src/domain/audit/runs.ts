@@ -2,7 +2,7 @@
 import type {Guest} from '../guest.js'
 import {failedStorage, nextDue, wasDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
 import type {TaskSummary} from '../task/task.js'
-import {formatDuration} from '../time/duration.js'
+import {DAY_MS, formatDuration} from '../time/duration.js'
 import {zonedText} from '../time/zoned-run.js'
 import type {AuditCode} from './codes.js'
 import {isNewGuest, RECENT_MS, workingJobs} from './coverage.js'
@@ -35,7 +35,10 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   const jobs = workingJobs(guest, facts)
   if (jobs.length === 0) return []
   const history = facts.nodes.get(guest.node)?.history
-  if (history === undefined) return [warning('not-checked', `the tasks of ${guest.node} cannot be read`)]
+  if (history === undefined) {
+    const overdue = jobs.flatMap((job) => overdueWithoutHistory(job, subject, facts) ?? [])
+    return [...overdue, warning('not-checked', `the tasks of ${guest.node} cannot be read`)]
+  }
 
   const faults = jobs.flatMap((job) => {
     const run = history.runs.get(job.id)?.find(({state}) => state !== 'running')
@@ -46,6 +49,29 @@ export function runFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   })
   if (!hasStaleLock(guest, history) || faults.some(({code}) => code === 'backup-failed')) return faults
   return [...faults, warning('guest-locked', `locked (${guest.lock}), so the next backup will fail`, unlock(guest))]
+}
+
+/** Allows the autopilot's schedule the same time for its first backup as a job. The autopilot reports its runs itself. */
+export function scheduleFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
+  const {backups, service} = subject
+  if (service?.storage === undefined || backups.some(({storage}) => storage === service.storage)) return []
+  if (!canWaitForFirstBackup(subject, facts)) return []
+  const advice = 'To make it now, run "homelab autopilot backup run".'
+  return [warning('first-backup-pending', 'the autopilot has not made its first backup yet', {advice})]
+}
+
+function canWaitForFirstBackup(subject: GuestFacts, facts: AuditFacts): boolean {
+  const elsewhere = newestGood(subject)
+  return isNewGuest(subject, facts) || (elsewhere !== undefined && facts.nowMs - timeOf(elsewhere) <= RECENT_MS)
+}
+
+/** Without the node's tasks and time zone, a run may be late or still going on. A day after it was due, it is missing. */
+function overdueWithoutHistory(job: AuditedJob, {backups}: GuestFacts, {nowMs}: AuditFacts): Fault | undefined {
+  const newest = backups.find(({storage}) => storage === job.storage)
+  const dueMs = newest && nextDue(job, timeOf(newest) + DAY_MS / 2, 'UTC')
+  if (dueMs === undefined || nowMs < dueMs + DAY_MS) return undefined
+  const reason = `job ${job.id} has made no current backup on ${job.storage}`
+  return {...problem('backup-missing', reason, {fix: backUpNow(job.storage)}), job: job.id}
 }
 
 /** Applies a fixed limit to the age of the newest good backup, whatever the schedules say. */
@@ -135,9 +161,7 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
   const {config, guest} = subject
   const fix = backUpNow(job.storage)
   const elsewhere = newestGood(subject)
-  const canWait =
-    isNewGuest(subject, facts) || (elsewhere !== undefined && facts.nowMs - timeOf(elsewhere) <= RECENT_MS)
-  const pending = (canWait ? warning : problem)(
+  const pending = (canWaitForFirstBackup(subject, facts) ? warning : problem)(
     'first-backup-pending',
     `job ${job.id} has not made its first backup yet`,
     {fix},

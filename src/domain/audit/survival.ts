@@ -16,8 +16,8 @@ const OWN_CEPH = 'the Ceph of this cluster'
 const FINGERPRINT = /^[\da-f]{2}(?::[\da-f]{2})+$/i
 
 /** The storages of the guest's scheduled backups and of its newest backup. Leftovers on other storages are not judged. */
-export function storagesInUse({backups, guest, ownStorage}: GuestFacts, facts: AuditFacts): string[] {
-  const own = facts.storages.filter(({storage}) => storage === ownStorage)
+export function storagesInUse({backups, guest, service}: GuestFacts, facts: AuditFacts): string[] {
+  const own = facts.storages.filter(({storage}) => storage === service?.storage)
   return [...new Set([...workingJobs(guest, facts), ...own, ...backups.slice(0, 1)].map(({storage}) => storage))]
 }
 

@@ -56,10 +56,11 @@ describe('API requests of the autopilot', () => {
   }
 
   it('the number of requests for status, backup list and a dry run does not grow with the number of guests', async () => {
-    // The first status also runs the audit, which reads each guest.
+    // The first status after a change also runs the audit, which reads each guest.
     await autopilot('status')
     expect((await autopilot('status')).paths).to.have.length.at.most(MAX_REQUESTS)
     expect((await autopilot('backup', 'run')).exitCode).to.equal(0)
+    await autopilot('status')
 
     for (const argv of [['status'], ['backup', 'list'], ['backup', 'run', '--dry-run']]) {
       const {exitCode, paths} = await autopilot(...argv)

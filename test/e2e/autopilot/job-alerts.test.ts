@@ -102,13 +102,17 @@ describe('the backup audit in the autopilot', () => {
     return watch()
   }
 
-  it('sends nothing for a working job, and needs two requests between its runs', async () => {
+  it('sends nothing for a working job, and needs three requests between its runs', async () => {
     expect([...(await start()), ...(await night())]).to.deep.equal([])
     expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
     await cluster.simulator.advance(3 * HOUR)
     cluster.requests.length = 0
     await auditIfDue(autopilot)
-    expect(cluster.requests.map(({path}) => path)).to.have.members(['/cluster/backup', '/cluster/tasks'])
+    expect(cluster.requests.map(({path}) => path)).to.have.members([
+      '/cluster/backup',
+      '/cluster/resources',
+      '/cluster/tasks',
+    ])
   })
 
   it('sends one alert for a job that fails for three nights, and one when it works again', async () => {
@@ -126,9 +130,9 @@ describe('the backup audit in the autopilot', () => {
     expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
   })
 
-  for (const [change, title] of [
-    ['disabled', 'backup audit: backup job is disabled'],
-    ['deleted', 'backup audit: guests are not backed up'],
+  for (const [change, title, state] of [
+    ['disabled', 'backup audit: backup job is disabled', 'problem'],
+    ['deleted', 'backup audit: guests are not backed up', 'ok'],
   ]) {
     it(`sends one alert if the job is ${change} and the config file names no storage`, async () => {
       ignore = [{code: 'no-job', guest: '201'}, {code: 'disk-excluded'}]
@@ -137,7 +141,7 @@ describe('the backup audit in the autopilot', () => {
       if (change === 'deleted') jobs.delete('nightly')
       else jobs.update('nightly', {enabled: 0})
       expect(titles(await watch())).to.deep.equal([title])
-      expect(new Set(states())).to.deep.equal(new Set(['problem']))
+      expect(new Set(states())).to.deep.equal(new Set([state]))
       expect([...(await night()), ...(await night()), ...(await night())]).to.deep.equal([])
     })
   }
@@ -153,10 +157,59 @@ describe('the backup audit in the autopilot', () => {
       expect(exitCode, stderr).to.equal(0)
       services.push(guest('fresh', 'vm', 300))
       expect([...(await watch()), ...(await watch(12 * HOUR))]).to.deep.equal([])
-      expect(states().at(-1)).to.equal('problem')
+      expect(states().at(-1)).to.equal('ok')
       expect(titles([...(await night()), ...(await night())])).to.deep.equal(['backup audit: guests are not backed up'])
+      expect(states().at(-1)).to.equal('problem')
     })
   }
+
+  it('makes a service without a job a problem once its backups are old, whatever audit.ignore says', async () => {
+    await start(IN_JOB, {})
+    cluster.simulator.world.store.of('backupJobs').delete('nightly')
+    expect(titles(await watch(9 * 24 * HOUR))).to.deep.equal(['backup audit: guests are not backed up'])
+    expect(new Set(states())).to.deep.equal(new Set(['problem']))
+  })
+
+  it('trusts the runs of a job whose storage sleeps at every scan, until one fails', async () => {
+    const {store} = cluster.simulator.world
+    store.of('backupJobs').update('nightly', {script: '/usr/local/bin/wake'})
+    const storage = (verb: string) => cluster.run(['proxmox', 'storage', verb, 'nas', '--yes'])
+    await storage('disable')
+    await start()
+    const sent: Message[] = []
+    for (let nights = 0; nights < 4; nights++) {
+      await storage('enable')
+      await runJob()
+      await storage('disable')
+      sent.push(...(await watch(10 * HOUR)))
+      expect(states()).to.deep.equal(['ok', 'ok', 'ok'])
+    }
+
+    expect(titles(sent).filter((title) => !title.includes('resolved'))).to.deep.equal([])
+    expect(await night()).to.have.length(1)
+    expect(new Set(states())).to.deep.equal(new Set(['problem']))
+  })
+
+  it('does not call the guests of a job ok while it cannot audit', async () => {
+    await start()
+    const {id} = await cluster.simulator.faults.add({kind: 'fail', path: '/cluster/tasks', times: 'always'})
+    await watch()
+    expect(new Set(states())).to.deep.equal(new Set(['unknown']))
+    await cluster.simulator.faults.clear(id)
+    await watch()
+    expect(new Set(states())).to.deep.equal(new Set(['ok']))
+  })
+
+  it('applies max_age and not_backed_up to the guests of a job', async () => {
+    ignore = [{code: 'no-job'}]
+    await start([
+      {...IN_JOB[0], notBackedUp: ['scsi1']},
+      {...IN_JOB[1], maxAgeMs: 5 * HOUR * 1000},
+    ])
+    expect(codes()).to.deep.equal([])
+    expect(titles(await watch(6 * HOUR))).to.deep.equal(['backup audit: no recent backup'])
+    expect(states()).to.deep.equal(['ok', 'problem'])
+  })
 
   it('does not call a failing job recovered when it is disabled', async () => {
     await start(IN_JOB, {})
@@ -216,7 +269,7 @@ describe('the backup audit in the autopilot', () => {
     await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
     await cluster.simulator.faults.add({kind: 'fail', path: '/nodes/*/tasks', status: 403, times: 'always'})
     const alerts = [...(await night()), ...(await night()), ...(await night()), ...(await watch(900))]
-    expect(titles(alerts)).to.deep.equal(['second: no recent backup'])
+    expect(titles(alerts)).to.deep.equal(['job nightly: backup is missing'])
   })
 
   it('sends one alert for a missed run', async () => {

@@ -33,12 +33,12 @@ export function findGaps(facts: AuditFacts, detected: readonly Fault[]): AuditGa
 }
 
 /** The audit's rules notice a storage that could not be listed only if a job uses it. */
-function mayHaveUnlistedBackups({backups, guest, ownStorage}: GuestFacts, facts: AuditFacts): boolean {
+function mayHaveUnlistedBackups({backups, guest, service}: GuestFacts, facts: AuditFacts): boolean {
   if (facts.storages.length === 0) return true
   const unlisted = facts.unlisted.filter(
     ({node, storage}) => node === guest.node || storageNamed(facts, storage)?.shared,
   )
-  return unlisted.some(({storage}) => storage === ownStorage || backups.length === 0)
+  return unlisted.some(({storage}) => storage === service?.storage || backups.length === 0)
 }
 
 /** A stuck run does not count, because it may never end. */
@@ -93,10 +93,13 @@ export function findingsToAlert(
 ): StoredFinding[] {
   const worse = current.filter((finding) => {
     const previous = recorded.find(({id}) => id === finding.id)
-    return previous !== undefined && isWorse(finding, previous)
+    return previous !== undefined && (isSilent(previous) || isWorse(finding, previous))
   })
-  // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
-  return [...opened, ...worse].filter(({audit}) => !audit?.faults[0]?.isNew)
+  return [...opened, ...worse].filter((finding) => !isSilent(finding))
+}
+
+function isSilent({audit}: StoredFinding): boolean {
+  return audit?.faults.every((fault) => fault.isSilent) ?? false
 }
 
 /** True if a finding became a problem, or another guest has it. For a job, that guest must also fail for a new reason. */

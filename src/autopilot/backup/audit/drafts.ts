@@ -6,7 +6,8 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {monitored} from '../../core/settings/monitored.js'
 import type {AuditedFault, FindingDraft} from '../../core/state/catalog-records.js'
 import {causeOf} from './compare.js'
-import {makesBackups, NO_JOB, serviceOfGuest} from './scope.js'
+import {isSilent, NO_JOB, serviceOfGuest} from './scope.js'
+import {makesBackups} from '../catalog/audited.js'
 
 /** Alerts are read on a phone. */
 const MAX_MESSAGES = 3
@@ -46,7 +47,7 @@ function nextStep(findings: readonly AuditFinding[], faults: readonly AuditedFau
 }
 
 function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
-  const {code, guest, isNew, job, paths, reason, severity, volume} = fault
+  const {code, guest, job, paths, reason, severity, volume} = fault
   const service = guest && serviceOfGuest(autopilot, guest)
   const stopsJob = severity === 'problem' && (job !== undefined || NO_JOB.has(code))
   return {
@@ -54,7 +55,8 @@ function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
     reason,
     severity,
     stopsBackups: stopsJob && service !== undefined && !makesBackups(autopilot, service),
-    ...defined({isNew, paths, volume, vmid: guest?.vmid, service: service?.name}),
+    isSilent: isSilent(autopilot, fault),
+    ...defined({paths, volume, vmid: guest?.vmid, service: service?.name}),
   }
 }
 

@@ -1,8 +1,8 @@
-import {NOT_IN_JOB} from '../../../domain/audit/coverage.js'
+import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
 import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
-import {auditFaults} from '../../../domain/audit/report.js'
+import {auditFaults, lastSavedMs, withoutConsequences} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FindingDraft, StoredFinding} from '../../core/state/catalog-records.js'
@@ -10,7 +10,10 @@ import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
 import {applyFindings} from '../findings.js'
 import {carriedOverFaults, findGaps, findingsToAlert, isConclusive} from './compare.js'
 import {draftFindings} from './drafts.js'
-import {isReported, makesBackups, serviceOfGuest} from './scope.js'
+import {applies, NO_JOB, serviceOfGuest} from './scope.js'
+import {parseBackupVolume} from '../../../domain/backup/backup.js'
+import {primaryTarget} from '../../core/settings/target.js'
+import {AUDITED_GUESTS, makesBackups} from '../catalog/audited.js'
 
 /**
  * Applies the audit's rules to the facts, saves one finding per failing job or other cause, and queues their alerts.
@@ -22,40 +25,75 @@ export function recordAudit(
   collected: AuditFacts,
   ignore: readonly IgnoreRule[],
 ): {readonly needsRecheck: boolean} {
-  const facts = {...collected, audited: collected.audited.map((subject) => withOwnStorage(autopilot, subject))}
-  const detected = auditFaults(facts).map((fault) => withoutGracePeriod(autopilot, fault))
+  const facts = {...collected, audited: collected.audited.map((subject) => withService(autopilot, subject))}
+  const detected = auditFaults(facts, {tests: autopilot.testRecord?.list() ?? []})
   const gaps = findGaps(facts, detected)
-  const confirmed = detected.filter((fault) => isConclusive(fault, gaps) && isReported(autopilot, fault, facts))
+  const counts = (fault: Fault) => !isIgnored(ignore, fault) || leavesServiceUnsaved(autopilot, fault)
+  const open = withoutConsequences(detected.filter(counts)).filter((fault) => applies(autopilot, fault, facts))
+  // The status reads a failed test from the test record, and the test sends the alert.
+  const known = open.filter(({code}) => !UNKNOWN_CODES.has(code) && code !== 'test-failed')
+  const confirmed = known.filter((fault) => isConclusive(fault, gaps))
 
   const recorded = autopilot.catalog.findings(ALL_SERVICES)
   const carriedOver = carriedOverFaults(recorded, {facts, detected, confirmed, gaps})
-  const faults = [...confirmed, ...carriedOver].filter((fault) => !isIgnored(ignore, fault))
+  const faults = [...confirmed, ...carriedOver.filter(counts)]
   const drafts = draftFindings(autopilot, faults, facts)
 
   saveAndAlert(autopilot, recorded, drafts)
+  saveGuests(autopilot, facts, {
+    unknown: open.filter(({code}) => UNKNOWN_CODES.has(code)),
+    unconfirmed: known.filter((fault) => fault.severity === 'problem' && !isConclusive(fault, gaps)),
+    ignoredTests: detected.filter((fault) => fault.code === 'test-failed' && !counts(fault)),
+  })
   const hasGaps = gaps.uncheckedVmids.size > 0 || gaps.runningJobs.size > 0
   return {needsRecheck: hasGaps || drafts.some(isProblemOfService)}
 }
 
-/** Tells the rules where the autopilot stores the backups that it makes of a guest. */
-function withOwnStorage(autopilot: Autopilot, subject: GuestFacts): GuestFacts {
+/** Tells the rules what the config file asks for a guest. */
+function withService(autopilot: Autopilot, subject: GuestFacts): GuestFacts {
+  const {catalog, settings} = autopilot
   const service = serviceOfGuest(autopilot, subject.guest)
-  if (service === undefined || !makesBackups(autopilot, service)) return subject
-  return {...subject, ...defined({ownStorage: service.storage ?? autopilot.settings.backup.storage})}
+  if (service === undefined) return subject
+  if (!makesBackups(autopilot, service))
+    return {...subject, service: defined({isScheduled: false, maxAgeMs: service.maxAgeMs ?? settings.backup.maxAgeMs})}
+  const [newest] = catalog.eachReplica(primaryTarget(settings, service))
+  const storage = parseBackupVolume(newest?.receipt.id ?? '')?.storage ?? service.storage ?? settings.backup.storage
+  return {...subject, service: defined({isScheduled: true, storage})}
 }
 
-/**
- * The audit only warns about a guest without a job while it is new or has recent backups. For a service that depends on
- * a job, that would hide a deleted job until each guest sends its own "no recent backup".
- */
-function withoutGracePeriod(autopilot: Autopilot, fault: Fault): Fault {
-  if (fault.code !== 'no-job' || fault.guest === undefined) return fault
-  const service = serviceOfGuest(autopilot, fault.guest)
-  if (service === undefined || makesBackups(autopilot, service)) return fault
-  return {...fault, severity: 'problem', reason: fault.isNew ? fault.reason : NOT_IN_JOB}
+/** The config file asks for the backups of a service, so `audit.ignore` cannot declare it intended that it has none. */
+function leavesServiceUnsaved(autopilot: Autopilot, {code, guest, severity}: Fault): boolean {
+  const isService = guest !== undefined && serviceOfGuest(autopilot, guest) !== undefined
+  return isService && severity === 'problem' && NO_JOB.has(code)
 }
 
-/** Replaces the recorded audit findings with the drafts. This is the only step that writes to the database. */
+/** Saves what the status needs besides the findings. */
+function saveGuests(
+  autopilot: Autopilot,
+  facts: AuditFacts,
+  faults: Readonly<Record<'ignoredTests' | 'unconfirmed' | 'unknown', readonly Fault[]>>,
+): void {
+  const {settings, state} = autopilot
+  const subjects = new Map(facts.audited.map((subject) => [serviceOfGuest(autopilot, subject.guest), subject]))
+  for (const service of settings.services) {
+    const subject = subjects.get(service)
+    if (subject === undefined) {
+      AUDITED_GUESTS.delete(state, service.name)
+      continue
+    }
+
+    const isOfGuest = ({guest}: Fault) => guest === subject.guest
+    const audited = defined({
+      savedAt: lastSavedMs(subject, facts) || undefined,
+      doubt: faults.unknown.find(isOfGuest)?.reason,
+      problem: faults.unconfirmed.find(isOfGuest)?.reason,
+      ignoredTest: faults.ignoredTests.find(isOfGuest)?.volume,
+    })
+    AUDITED_GUESTS.set(state, service.name, audited)
+  }
+}
+
+/** Replaces the recorded audit findings with the drafts. */
 function saveAndAlert(autopilot: Autopilot, recorded: readonly StoredFinding[], drafts: readonly FindingDraft[]): void {
   const changes = reconcile(recorded, {service: ALL_SERVICES, codes: ['audit']}, drafts, autopilot.timing.now())
   applyFindings(autopilot, {...changes, opened: findingsToAlert(changes, recorded)})

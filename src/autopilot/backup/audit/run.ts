@@ -1,5 +1,5 @@
 import {createHash} from 'node:crypto'
-import {err, ok, ResultAsync} from 'neverthrow'
+import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import {GRACE_MS} from '../../../domain/audit/runs.js'
 import {nextDue} from '../../../domain/job/last-run.js'
@@ -10,17 +10,29 @@ import {BackupAuditService} from '../../../services/audit/audit.js'
 import {within} from '../../../services/operation/within.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {ALL_NODES} from '../../core/settings/monitored.js'
-import {isInCluster, primaryTargets} from '../../core/settings/target.js'
+import {isInCluster, primaryTargets, type BackupTarget} from '../../core/settings/target.js'
 import {recordAudit} from './record.js'
 import {refreshTargets} from '../verify.js'
 import {StoredValue} from '../../core/state/stored-value.js'
+import type {ClusterResources} from '../../../domain/cluster/resources.js'
+import type {Failure} from '../../../domain/failure.js'
+import type {Guest} from '../../../domain/guest.js'
+import type {TaskSummary} from '../../../domain/task/task.js'
+import type {Pve} from '../../../repositories/pve.js'
+import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
+import {AUDIT_FAILURE} from '../catalog/audited.js'
+import {assess} from '../catalog/verdict.js'
+import {serviceOfGuest} from './scope.js'
 
 /** Times are in ms since 1970, by the server's clock. */
 interface LastAudit {
   readonly auditedAt: number
   readonly dueAt: number
+  readonly needsRecheck: boolean
   /** Digest of the jobs and settings that were audited. */
   readonly inputs: string
+  /** Digest of what was known about the backups, the tests and the cluster. */
+  readonly evidence: string
   /** When the newest backup task that the audit covers ended. */
   readonly lastEnd: number
 }
@@ -30,7 +42,7 @@ const LAST_AUDIT = new StoredValue<LastAudit>('last-audit')
 const POLL_TIMEOUT_MS = 8000
 /** An audit reads a saved configuration of every guest, which wakes the backup disks. */
 const MAX_AGE_MS = 12 * 3_600_000
-/** Applies instead of `MAX_AGE_MS` while a service has a problem, or after an incomplete audit. */
+/** Applies instead of `MAX_AGE_MS` while a service has a problem or a `max_age`, or after an incomplete audit. */
 const RECHECK_MS = 3_600_000
 /** Limits the audits of a job that runs every few minutes. */
 const MIN_GAP_MS = 30 * 60_000
@@ -38,29 +50,44 @@ const MIN_GAP_MS = 30 * 60_000
 const SCHEDULER = 'root@pam'
 
 /**
- * Keeps the findings of `homelab proxmox backup audit` in the catalog up to date, using only GET requests. Audits if a
- * job has ended or should have started, if jobs or settings have changed, or if the last audit is old. Otherwise sends
- * two requests. Never fails: if the cluster does not answer, the recorded findings stay.
+ * Keeps the results of `homelab proxmox backup audit` in the catalog up to date, using only GET requests. Audits if a
+ * job has ended or should have started, if jobs, settings, backups, tests or the cluster have changed, or if the last
+ * audit is old. Otherwise sends three requests. Never fails: if the cluster does not answer, the recorded findings stay,
+ * and the guests of jobs become unknown.
+ * @param isAsked true if somebody waits for the result. It is then at most an hour old, and problems are checked again.
  */
-export async function auditIfDue(autopilot: Autopilot): Promise<void> {
-  const {catalog, installation, settings, signal, state} = autopilot
+export async function auditIfDue(autopilot: Autopilot, {isAsked = false} = {}): Promise<void> {
+  const {settings, signal, state} = autopilot
   if (!settings.monitoring.cluster || state.updating().has(ALL_NODES)) return
-  const pve = (await autopilot.cluster()).unwrapOr(undefined)
-  if (pve === undefined) return
+  const pve = await autopilot.cluster()
+  const result = pve.isOk() ? await pollAndAudit(autopilot, pve.value, isAsked) : pve
+  if (result.isOk()) AUDIT_FAILURE.delete(state, '')
+  else if (!signal.aborted) AUDIT_FAILURE.set(state, '', result.error.message)
+}
+
+async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): Promise<Result<void, Failure>> {
+  const {catalog, installation, settings, signal, state} = autopilot
   const visibleJobs = pve
     .repository(JobRepository)
     .list()
     .orElse((failure) => (failure.kind === 'permission' ? ok([]) : err(failure)))
-  const requests = [visibleJobs, pve.repository(TaskRepository).recent()] as const
+  const requests = [
+    visibleJobs,
+    pve.repository(TaskRepository).recent(),
+    pve.repository(ClusterRepository).resources(),
+  ] as const
   const polled = await within(ResultAsync.combine(requests), POLL_TIMEOUT_MS)
-  if (polled.isErr()) return
+  if (polled.isErr()) return err(polled.error)
 
-  const [jobs, tasks] = polled.value
+  const [jobs, tasks, resources] = polled.value
   const ignore = (await installation.auditIgnore?.()) ?? []
   const inputs = digest([
     jobs.map((job) => ({...job, nextRunAt: undefined})),
     ignore,
-    settings.services.filter(isInCluster).map(({backup, name, storage}) => [name, backup, storage]),
+    settings.services
+      .filter(isInCluster)
+      .map(({backup, maxAgeMs, name, notBackedUp, storage}) => [name, backup, storage, maxAgeMs, notBackedUp]),
+    settings.backup.maxAgeMs,
     settings.backup.storage,
     settings.except,
     settings.copies.map(({name}) => name),
@@ -71,31 +98,66 @@ export async function auditIfDue(autopilot: Autopilot): Promise<void> {
 
   // While a job is failing, any backup can be the fix.
   const isFailing = catalog.openFindings().some(({audit}) => audit?.job !== undefined)
-  const backups = tasks.filter(({type, user}) => type === 'vzdump' && (isFailing || user === SCHEDULER))
-  const isRunning = backups.some((task) => task.state === 'running')
-  const ended = isRunning ? [] : backups.filter((task) => endOf(task) > lastEnd)
-  const hasNews = ended.some((task) => (task.state === 'failed') !== isFailing || now - auditedAt >= MIN_GAP_MS)
+  const allBackups = tasks.filter(({type}) => type === 'vzdump')
+  const backups = allBackups.filter(({user}) => isAsked || isFailing || user === SCHEDULER)
+  const ended = backups.some(isRunning) ? [] : backups.filter((task) => endOf(task) > lastEnd)
+  const isGapOver = isAsked || now - auditedAt >= MIN_GAP_MS
+  const hasNews = ended.some((task) => (task.state === 'failed') !== isFailing || isGapOver)
+  // During a run, the list of backups changes with every guest.
+  const hasEvidence = (isGapOver || !allBackups.some(isRunning)) && evidenceOf(autopilot, resources) !== last?.evidence
   const isOld = now >= (last?.dueAt ?? 0) || isInFuture(auditedAt, now)
-  if (!hasNews && !isOld && inputs === last?.inputs) return
+  const isWanted = isAsked && (last?.needsRecheck === true || now - auditedAt >= RECHECK_MS)
+  if (!hasNews && !hasEvidence && !isOld && !isWanted && inputs === last?.inputs) return ok()
 
-  const facts = await pve.service(BackupAuditService).collect({signal})
-  if (facts.isErr()) return
-  // The catalog must know the same backups. Otherwise it would call them overdue when a job's failure is resolved.
-  const targets = primaryTargets(settings).filter(({service}) => isInCluster(service))
-  await refreshTargets(autopilot.fresh(), targets, 0)
-  if (signal.aborted || settings !== autopilot.settings) return
+  // The scans tell which guests the autopilot backs up itself.
+  await refreshTargets(autopilot.fresh(), guestTargets(autopilot), 0)
+  const evidence = evidenceOf(autopilot, resources)
+  const skip = (guest: Guest) => guest.template && serviceOfGuest(autopilot, guest) === undefined
+  const facts = await pve.service(BackupAuditService).collect({signal, skip, templates: true})
+  if (facts.isErr()) return err(facts.error)
+  if (signal.aborted || settings !== autopilot.settings) return ok()
   state.transaction(() => {
     // Another process may have recorded a newer audit meanwhile.
     if ((LAST_AUDIT.get(state, '')?.auditedAt ?? 0) !== auditedAt) return
     const {needsRecheck} = recordAudit(autopilot, facts.value, ignore)
-    const dueAt = Math.min(now + (needsRecheck ? RECHECK_MS : MAX_AGE_MS), ...runDeadlines(facts.value))
+    const hasAgeLimit = [settings.backup, ...settings.services].some(({maxAgeMs}) => maxAgeMs !== undefined)
+    const dueAt = Math.min(now + (needsRecheck || hasAgeLimit ? RECHECK_MS : MAX_AGE_MS), ...runDeadlines(facts.value))
     LAST_AUDIT.set(state, '', {
       auditedAt: now,
       dueAt: Math.max(dueAt, now + MIN_GAP_MS),
       inputs,
+      evidence,
+      needsRecheck,
       lastEnd: Math.max(isInFuture(lastEnd, now) ? 0 : lastEnd, ...ended.map(endOf)),
     })
   })
+  return ok()
+}
+
+function guestTargets({settings}: Autopilot): BackupTarget[] {
+  return primaryTargets(settings).filter(({service}) => isInCluster(service))
+}
+
+/** A digest of the facts that can change an audit's result, as far as they are known without a request for each guest. */
+function evidenceOf(autopilot: Autopilot, {guests, nodes, storages}: ClusterResources): string {
+  const {catalog, testRecord} = autopilot
+  const scans = guestTargets(autopilot).map((target) => {
+    const [newest] = catalog.eachReplica(target)
+    const findings = catalog.openFindings(target.service.name).map(({id}) => id)
+    const isListed = catalog.scan(target)?.failure === undefined
+    return [isListed, newest?.receipt.id, newest && assess(newest).condition, findings]
+  })
+  // Proxmox VE lists its resources in a changing order.
+  const cluster = [
+    ...nodes.map(({node, status}) => `${node} ${status}`),
+    ...storages.map(({available, node, storage}) => `${node}/${storage} ${available}`),
+    ...guests.map(({node, vmid}) => `${node}/${vmid}`),
+  ].sort()
+  return digest([scans, cluster, testRecord?.list()[0]])
+}
+
+function isRunning({state}: TaskSummary): boolean {
+  return state === 'running'
 }
 
 /** The times at which the next run of each job would count as missed, in ms since 1970. */

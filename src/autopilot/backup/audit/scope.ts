@@ -1,5 +1,5 @@
 /** Decides which faults of the backup audit the autopilot reports. */
-import {UNKNOWN_CODES, type AuditCode} from '../../../domain/audit/codes.js'
+import type {AuditCode} from '../../../domain/audit/codes.js'
 import {enabledJobs} from '../../../domain/audit/coverage.js'
 import type {AuditFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
@@ -7,66 +7,99 @@ import type {Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FindingCode} from '../../core/state/catalog-records.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, primaryTarget} from '../../core/settings/target.js'
+import {copyTargets} from '../../core/settings/target.js'
+import {makesBackups} from '../catalog/audited.js'
+import {disksIn} from '../../../domain/audit/contents.js'
 
 /** The codes which say that no job will back up a guest. */
 export const NO_JOB: ReadonlySet<AuditCode> = new Set(['job-disabled', 'job-never-due', 'job-on-other-node', 'no-job'])
 
-const NEVER_REPORTED: ReadonlySet<AuditCode> = new Set<AuditCode>([
-  ...UNKNOWN_CODES,
+const WITHOUT_ALERT: ReadonlySet<AuditCode> = new Set([
   // The next run fixes these.
   'disk-not-in-backup',
   'first-backup-pending',
   // The monitoring of the cluster reports these.
   'guest-locked',
   'storage-nearly-full',
+  // The finding `not-restorable` says so if the autopilot really lacks that access.
+  'restore-needs-root',
 ])
 
 /** The audit cannot see the autopilot's copies, which remove these risks. */
 const ONE_LOCATION: ReadonlySet<AuditCode> = new Set(['same-node', 'same-storage', 'stored-in-itself'])
 
-/** The catalog's own findings for the same faults. It checks for all of them in the backups that the autopilot makes. */
+/** The findings that the autopilot's own runs open for the same faults, in order to hold the last good backup. */
 const IN_CATALOG: Partial<Record<AuditCode, FindingCode>> = {
   'backup-damaged': 'replica-damaged',
   'backup-had-errors': 'source-warning',
   'backup-shrank': 'size-dropped',
   'disk-excluded': 'component-excluded',
-  'host-data': 'component-excluded',
   'no-disks': 'component-excluded',
   'not-frozen': 'source-warning',
   'older-backup-damaged': 'replica-damaged',
   'vmid-reused': 'guest-replaced',
 }
 
-/** False for a fault that is normal for a while, does not apply beside the autopilot, or is reported elsewhere. */
-export function isReported(autopilot: Autopilot, {code, guest, severity}: Fault, facts: AuditFacts): boolean {
-  const {catalog, settings} = autopilot
-  if (NEVER_REPORTED.has(code)) return false
+/** A backup run of the autopilot sends its own notice for these. */
+const SEEN_BY_RUNS: ReadonlySet<AuditCode> = new Set([
+  'backup-had-errors',
+  'backup-shrank',
+  'not-frozen',
+  'older-backup-damaged',
+  'vmid-reused',
+])
+
+/** False only for a fault that the autopilot's config file answers, which the audit cannot read. */
+export function applies(autopilot: Autopilot, fault: Fault, facts: AuditFacts): boolean {
+  const {settings} = autopilot
+  const {code, guest, severity} = fault
   if (code === 'no-notification') return settings.channels.length === 0
-  // The guest is new, or something other than a job backs it up.
-  if (code === 'no-job' && severity === 'warning') return false
   if (guest === undefined) return true
 
   const service = serviceOfGuest(autopilot, guest)
   if (service === undefined) {
-    if (code === 'no-job') return !isLeftOut(autopilot, guest)
-    return NO_JOB.has(code) || enabledJobs(guest, facts).length > 0
+    if (code === 'no-job') return severity === 'problem' && !isLeftOut(autopilot, guest)
+    return !WITHOUT_ALERT.has(code) && (NO_JOB.has(code) || enabledJobs(guest, facts).length > 0)
   }
 
   if (ONE_LOCATION.has(code)) return copyTargets(settings, [service]).length === 0
-  if (makesBackups(autopilot, service)) return !NO_JOB.has(code) && !(code in IN_CATALOG)
-  return !catalog.findings(service.name).some(({destination, code: kind}) => kind === IN_CATALOG[code] && !destination)
+  return !isNotBackedUp(service, fault, facts) && !isInCatalog(autopilot, service, fault)
+}
+
+/** True if the service's `not_backed_up` names the disk or folder of a fault, by its key or by its path. */
+function isNotBackedUp({notBackedUp = []}: ServiceSettings, fault: Fault, facts: AuditFacts): boolean {
+  const {code, guest, paths, reason} = fault
+  if (guest === undefined || (code !== 'disk-excluded' && code !== 'host-data')) return false
+  // Only the reason names a passed-through controller.
+  if (paths === undefined) return notBackedUp.some((key) => reason.endsWith(` ${key}`))
+  const {config = {}} = facts.audited.find((subject) => subject.guest === guest) ?? {}
+  const disks = disksIn(guest.type, config).filter(({key}) => notBackedUp.includes(key))
+  return paths.every((path) => notBackedUp.includes(path) || disks.some(({volume}) => volume === path))
+}
+
+/** True if the catalog has a finding for this fault that weighs as much, or the user has acknowledged it there. */
+function isInCatalog(autopilot: Autopilot, service: ServiceSettings, {code, paths, severity}: Fault): boolean {
+  const same = autopilot.catalog
+    .findings(service.name)
+    .filter((finding) => finding.code === IN_CATALOG[code] && finding.destination === undefined)
+    .filter(({subject}) => paths?.includes(subject) ?? true)
+  if (code === 'backup-shrank' && makesBackups(autopilot, service))
+    return severity !== 'problem' || same.every(({acknowledgedAt}) => acknowledgedAt !== undefined)
+  return same.some((finding) => severity !== 'problem' || finding.severity === 'problem')
+}
+
+/** True for a fault that is normal for a while, or whose alert comes from the monitoring or from a backup run. */
+export function isSilent(autopilot: Autopilot, {code, guest, isNew, severity}: Fault): boolean {
+  // The owner has a day to add a new guest to a job, or to delete it. After that, it gets another finding.
+  if (isNew === true || WITHOUT_ALERT.has(code)) return true
+  const service = guest && serviceOfGuest(autopilot, guest)
+  const isSeenByRuns = code === 'disk-excluded' ? severity === 'problem' : SEEN_BY_RUNS.has(code)
+  return isSeenByRuns && service !== undefined && makesBackups(autopilot, service)
 }
 
 /** The service that makes or watches the backups of a guest. */
 export function serviceOfGuest({settings}: Autopilot, guest: Guest): ServiceSettings | undefined {
   return settings.services.find((service) => service.backup && isGuest(service, guest))
-}
-
-/** True if the autopilot makes the scheduled backups of a service itself. */
-export function makesBackups({catalog, settings}: Autopilot, service: ServiceSettings): boolean {
-  const scan = catalog.scan(primaryTarget(settings, service))
-  return scan?.job === undefined && !scan?.isUnscheduled
 }
 
 /** For a guest that no service backs up: true if the config file says that this is intended. */

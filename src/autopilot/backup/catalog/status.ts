@@ -6,15 +6,16 @@ import {utcText} from '../../../domain/time/zone.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, primaryTarget, UNSCHEDULED, type BackupTarget} from '../../core/settings/target.js'
+import {copyTargets, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
 import {adviceFor, ALL_SERVICES, noticeExpiry} from './findings.js'
 import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {untestedDumps} from './load-history.js'
-import {targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
+import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {problemOf} from './verdict.js'
 import {hasPassed, testHistory, type ServiceTest, type ServiceTestResult, type TestView} from './test-outcome.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
+import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
 export interface Evidence {
@@ -111,38 +112,43 @@ export function serviceStatus(
     const isBackedUp = service.backup || service.isGone === true
     const primary = primaryTarget(settings, service)
     const stored = targetStatus(view, primary, now)
-    const backup = backupState(service, stored)
     const targets = service.backup ? copyTargets(settings, [service]) : []
     const copied = targets.map((target) => ({target, status: targetStatus(view, target, now)}))
     const copies = copied.map(({status, target}) => copyStatus(state, target, status))
     const findings = service.backup ? findingsAbout(allFindings, service, targets) : []
+    const audited = auditedGuest(view, service)
+    const isOwn = !service.backup || makesBackups(view, service)
+    const backup = isOwn ? backupState(service, stored) : auditedState(audited, stored, findings)
+    const savedAt = isOwn ? stored.newest?.time : Math.max(stored.newest?.time ?? 0, audited.savedAt ?? 0) || undefined
     const unsaved = service.backup ? addedPaths(service, stored.newest) : []
     const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
     // Health checks from before a guest was deleted no longer matter.
     const health = service.isGone ? undefined : checked.get(name)
     const {current, latest} = testHistory(view, service, recorded)
-    const isDatedAhead = backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
+    const isTestFailed = current?.result === 'failed' && !service.isGone && !isIgnoredTest(current, audited)
+    const isDatedAhead =
+      isOwn && backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
 
     const problems = [
       interruptedRestore(state, name),
       health?.state === 'maintenance' ? undefined : health?.problem,
-      stepProblem(failedStep(state, service, catalog.owningJob(primary) && stored.newest?.time)),
-      current?.result === 'failed' && !service.isGone ? testProblem(current) : undefined,
+      stepProblem(failedStep(state, service, isOwn ? 0 : savedAt)),
+      isTestFailed ? testProblem(current) : undefined,
       backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
       findings.find(({severity}) => severity === 'problem')?.message,
       // The findings are only a cache. They may be newer than the newest backup that still exists.
       service.backup && stored.newest ? problemOf(stored.newest) : undefined,
-      service.backup && catalog.scan(primary)?.isUnscheduled ? UNSCHEDULED : undefined,
+      audited.problem,
       unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
       backup === 'missing' ? lostPrimary(copies) : undefined,
       copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
     ].filter((problem) => problem !== undefined)
-    const backupDoubt =
-      backup === 'unverified' && !isDatedAhead
-        ? `cannot check its backups: ${stored.reason ?? 'they were not scanned yet'}`
-        : undefined
+    const isUnscanned = isOwn && backup === 'unverified' && !isDatedAhead
+    const unchecked = isUnscanned ? (stored.reason ?? 'they were not scanned yet') : audited.doubt
+    const backupDoubt = unchecked && `cannot check its backups: ${unchecked}`
     const doubt = backupDoubt ?? copies.find((copy) => copy.state === 'unverified')?.problem
-    const isProblem = problems.length > 0 || backup === 'missing' || backup === 'stale'
+    const mayWait = !isOwn || findings.some(({audit}) => audit?.code === 'first-backup-pending')
+    const isProblem = problems.length > 0 || (backup === 'missing' && !mayWait) || backup === 'stale'
     const isCertain = doubt === undefined ? 'ok' : 'unknown'
 
     return {
@@ -160,8 +166,8 @@ export function serviceStatus(
         leftOut: nonEmpty([...excluded, ...unsaved]),
         warnings: nonEmpty(stored.newest?.warnings ?? []),
         findings: nonEmpty(findings.map((finding) => findingStatus(finding))),
-        backupTime: stored.newest && iso(stored.newest.time),
-        backupAgeSeconds: stored.ageSeconds,
+        backupTime: savedAt === undefined ? undefined : iso(savedAt),
+        backupAgeSeconds: ageSecondsOf(savedAt, now),
         sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
         updates: updates.get(name)?.filter((update) => update.state === undefined).length,
         notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
@@ -311,6 +317,18 @@ function backupState({backup, isGone}: ServiceSettings, {state}: TargetStatus): 
   // The guest was deleted, so do not report its backups as overdue or missing. It cannot be backed up any more, and the
   // user may have removed its backups on purpose.
   return state === 'ok' || state === 'stale' || state === 'missing' ? 'gone' : state
+}
+
+/** The backup state of a guest that the autopilot only watches. Its scans add damage, which shows only on reading. */
+function auditedState(audited: AuditedGuest, stored: TargetStatus, findings: readonly StoredFinding[]): Condition {
+  if (stored.state === 'damaged') return 'damaged'
+  if (stored.state === 'stale' && findings.some(({severity}) => severity === 'problem')) return 'stale'
+  if (audited.doubt !== undefined) return 'unverified'
+  return audited.savedAt === undefined ? 'missing' : 'ok'
+}
+
+function isIgnoredTest({backup}: ServiceTest, {ignoredTest}: AuditedGuest): boolean {
+  return backup !== undefined && backup.volume === ignoredTest
 }
 
 function copyStatus(records: AutopilotState, {destination, name}: BackupTarget, status: TargetStatus): CopyStatus {

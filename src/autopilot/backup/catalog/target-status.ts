@@ -43,7 +43,7 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
 
   const scan = catalog.scan(target)
   const isAhead = newest !== undefined && isInFuture(newest.time, now)
-  const ageSeconds = newest === undefined || isAhead ? undefined : Math.max(0, Math.round((now - newest.time) / 1000))
+  const ageSeconds = ageSecondsOf(newest?.time, now)
   const waitedSeconds = ageSeconds ?? (now - (scan?.firstAt ?? now)) / 1000
   const isOverdue = waitedSeconds > maxReplicaAge(schedulesOf({catalog, settings}, target), target, now)
   const facts = {newest, ageSeconds, isOverdue, evidence: latest?.evidence ?? []}
@@ -61,6 +61,11 @@ export function targetStatus({catalog, settings}: CatalogView, target: BackupTar
   if (isAhead && isUsable(latest))
     return {...facts, state: 'unverified', reason: 'the newest backup has a date in the future; check the clocks'}
   return {...facts, state: isOverdue && isUsable(latest) ? 'stale' : latest.condition, reason: latest.reason}
+}
+
+/** Undefined if the time, in ms since 1970, is absent or in the future. */
+export function ageSecondsOf(time: number | undefined, now: number): number | undefined {
+  return time === undefined || isInFuture(time, now) ? undefined : Math.max(0, Math.round((now - time) / 1000))
 }
 
 /** Returns the settings with the backup schedule that applies to a service, which may be that of a Proxmox job. */

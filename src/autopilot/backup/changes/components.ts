@@ -15,6 +15,8 @@ export interface ComponentContext extends InspectionContext {
   readonly notBackedUp: readonly string[]
   /** True if `previous` is a backup that was restored in place after the last backup. */
   readonly isRestored: boolean
+  /** True if the audit judges what is left out. A finding is then needed only to hold a backup. */
+  readonly isAudited: boolean
   /** True if a `pre` hook runs before each backup. It may recreate a directory, with new files under the old names. */
   readonly hasPreHook: boolean
 }
@@ -137,13 +139,15 @@ function excludedFinding(component: Component, context: ComponentContext): Findi
   // disks were included. For other services, the contents are unknown.
   if (isIntended || previous === undefined || (previous.components === undefined && !isGuest)) return undefined
   if (componentIn(previous, name)?.leftOut !== undefined) return undefined
+  const holds = lastHolds(name, context)
+  if (context.isAudited && holds.length === 0) return undefined
   return {
     code: 'component-excluded',
     subject: name,
     severity: 'problem',
     message: `${quotedPath(name)} is not in the backup: ${quoted(leftOut)}`,
     advice: retryStep(remedy === undefined ? 'Include it' : `To include it in the backup: ${remedy}`, context),
-    holds: lastHolds(name, context),
+    holds,
     ignore: {setting: 'not_backed_up', subject: name},
   }
 }

@@ -25,6 +25,8 @@ export interface History extends FileHistory, GuestHistory {
  */
 export interface InspectionInput {
   readonly service: Pick<ServiceSettings, 'name' | 'notBackedUp' | 'paths' | 'pre' | 'volatile'>
+  /** True for a Proxmox guest, whose left-out disks the audit judges. */
+  readonly isAudited?: boolean
   readonly current: Hold & {
     readonly sizeBytes: number
     readonly components: readonly Component[]
@@ -91,6 +93,7 @@ export function inspect(input: InspectionInput): Inspection {
     wasRemoved: (path) => wasConfigured(path) && !isWithinAny(path, service.paths),
     notBackedUp: service.notBackedUp ?? [],
     isRestored,
+    isAudited: input.isAudited === true,
     hasPreHook: service.pre !== undefined,
   })
   const replaced = componentFindings.flatMap((draft) => (draft.code === 'component-empty' ? componentOf(draft)! : []))

@@ -222,11 +222,13 @@ export interface AuditDetails {
 }
 
 /** The part of an audit finding that concerns one guest, or a job as a whole. */
-export interface AuditedFault extends Pick<Fault, 'code' | 'isNew' | 'paths' | 'reason' | 'severity' | 'volume'> {
+export interface AuditedFault extends Pick<Fault, 'code' | 'paths' | 'reason' | 'severity' | 'volume'> {
   readonly vmid?: number
   readonly service?: string
   /** True if the service gets no new backups because of this fault. */
   readonly stopsBackups: boolean
+  /** True if the fault shows in the status, but sends no alert. */
+  readonly isSilent?: boolean
 }
 
 /** A problem, notice or warning that is reported to the user. */

@@ -40,6 +40,12 @@ export interface Scan extends Partial<
   readonly failure?: {readonly message: string; readonly isOffline: boolean; readonly isShared?: true}
 }
 
+/** Who makes the backups at a destination that could not be listed. An absent key keeps its last value. */
+export interface Owner {
+  readonly job?: OwningJob | undefined
+  readonly isUnscheduled?: true | undefined
+}
+
 export const CATALOG_TABLES = ['replicas', 'scans', 'findings', 'histories']
 
 /** A full verification of a backup makes its earlier check results obsolete. Only this many of them are kept. */
@@ -80,7 +86,7 @@ export class Catalog {
 
   /**
    * Returns the Proxmox backup job that makes and deletes a service's backups at a destination, as of the last
-   * successful scan. Undefined if that is the autopilot's task. For the service as a whole, pass its `primaryTarget`.
+   * scan. Undefined if that is the autopilot's task. For the service as a whole, pass its `primaryTarget`.
    */
   owningJob(target: BackupTarget): OwningJob | undefined {
     return this.scan(target)?.job
@@ -105,7 +111,7 @@ export class Catalog {
     }
   }
 
-  recordScan(target: BackupTarget, result: Listing | NonNullable<Scan['failure']>): void {
+  recordScan(target: BackupTarget, result: Listing | NonNullable<Scan['failure']>, owner: Owner = {}): void {
     const at = this.now()
     const before = this.scan(target)
     const isOtherDisk = 'replicas' in result && before?.medium !== undefined && before.medium !== result.medium
@@ -123,7 +129,7 @@ export class Catalog {
             isUnscheduled: result.isUnscheduled,
             isPrunedByServer: result.isPrunedByServer,
           }
-        : {...before, at, firstAt, device: undefined, failure: result}
+        : {...before, ...owner, at, firstAt, device: undefined, failure: result}
     const unclaimed = 'replicas' in result ? result.replicas.filter(({origin}) => origin === undefined) : []
     const isUnsigned = unclaimed.length > 0 && unclaimed.every(({isAuthentic}) => !isAuthentic)
     const text = JSON.stringify({...scan, ...(isUnsigned && {isUnsigned})})

@@ -1,6 +1,7 @@
 import type {Autopilot} from '../../../core/autopilot.js'
 import {refreshTargets} from '../../../backup/verify.js'
 import {primaryTargets} from '../../../core/settings/target.js'
+import {auditIfDue} from '../../../backup/audit/run.js'
 
 const MIN_INTERVAL_MS = 60_000
 
@@ -24,6 +25,7 @@ export class BackupScans {
     if (this.#running === undefined && age() >= MIN_INTERVAL_MS) {
       this.#startedAt = timing.now()
       this.#running = refreshTargets(this.autopilot.fresh(), primaryTargets(settings), 0)
+        .then(() => auditIfDue(this.autopilot))
         .catch(this.onError)
         .finally(() => (this.#running = undefined))
     }

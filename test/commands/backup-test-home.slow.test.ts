@@ -62,15 +62,12 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
     expect(docker?.reason).to.contain('the agent of the original answers')
   })
 
-  it('a failed unit fails a VM whose original can be asked, and is a warning otherwise', async () => {
+  it('a failed unit is a warning in a VM and in a container', async () => {
     await plant({101: 'unit-fail', 200: 'unit-fail'})
     const [docker, pihole] = await test('docker pihole --memory-ceiling 200')
-    expect(docker?.result).to.equal('failed')
-    expect(docker?.reason).to.contain('postgresql.service')
-    expect(pihole?.result).to.equal('booted')
-    expect(pihole?.warnings).to.deep.equal([
-      'postgresql.service failed in the test guest; the original could not be asked',
-    ])
+    const warnings = ['postgresql.service failed in the test guest, which has no network']
+    expect(docker).to.deep.include({result: 'booted', warnings})
+    expect(pihole).to.deep.include({result: 'booted', warnings})
   })
 
   it('a container from an OCI image boots if its entry point keeps running', async () => {

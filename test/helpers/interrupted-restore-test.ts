@@ -14,7 +14,7 @@ export async function interruptedRestoreTest(lab: UpdateLab, seed: number): Prom
   lab.configureTest()
   await lab.run('backup', 'run')
   const all = () => [...cluster.simulator.world.store.of('guests').values()]
-  // Asking an original which of its units have failed leaves a process id behind.
+  // A guest agent's process IDs are not a change of the guest.
   const others = (): unknown =>
     all()
       .filter(({vmid}) => vmid !== 99_000)

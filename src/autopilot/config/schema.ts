@@ -595,11 +595,6 @@ const deploy = z.strictObject({
     'Additional addresses or networks from which hosts accept the SSH key of a deployed autopilot, such as your public address for a host behind NAT. `*` allows all addresses.',
   ),
   start_stop: optional(someGuests, `Let a deployed autopilot start and stop guests. ${WHICH_GUESTS}`, false),
-  inspect_originals: optional(
-    someGuests,
-    `Let a deployed autopilot run programs in the original VM, to list its failed systemd units. A restore test then ignores those units in the restored VM. ${WHICH_GUESTS}`,
-    false,
-  ),
 })
 
 const common = {

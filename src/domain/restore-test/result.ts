@@ -5,7 +5,7 @@ import type {GuestRef} from '../guest.js'
  * - `booted`: the agent answered, a command ran, a login prompt appeared, or the VM obeyed its power button. Only this
  *   counts as tested.
  * - `unconfirmed`: the guest was restored and started, but nothing proves that it booted.
- * - `failed`: the restore, the boot, a unit or a check failed.
+ * - `failed`: the restore, the boot or a check failed.
  * - `skipped`: the test could not run.
  */
 export type TestResult = 'booted' | 'failed' | 'skipped' | 'unconfirmed'

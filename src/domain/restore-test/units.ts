@@ -10,13 +10,7 @@ const NEEDS_NETWORK =
 const NEEDS_HOST =
   /^(?:(?:sys|dev|proc|run)-.*\.(?:auto)?mount|tmp\.mount|systemd-(?:modules-load\.service|journald-audit\.socket))$/
 
-/** The failed units of a test guest. */
-export interface FailedUnits {
-  /** Those that have not failed in the original. */
-  readonly broken: readonly string[]
-  /** Those that may have nothing to do with the backup. */
-  readonly doubtful: readonly string[]
-}
+const MAX_NAMED_UNITS = 5
 
 /** Reads the output of `FAILED_UNITS`. Omits the units that cannot work without a network, or in a container. */
 export function parseFailedUnits(output: string): string[] {
@@ -25,11 +19,8 @@ export function parseFailedUnits(output: string): string[] {
     .filter((unit) => !NEEDS_NETWORK.test(unit) && !NEEDS_HOST.test(unit))
 }
 
-/** @param inOriginal the failed units of the original, or undefined if it cannot be asked */
-export function compareUnits(failed: readonly string[], inOriginal: readonly string[] | undefined): FailedUnits {
-  if (inOriginal === undefined) return {broken: [], doubtful: failed}
-  const added = failed.filter((unit) => !inOriginal.includes(unit))
-  // The name of a mount does not tell whether it is a network share.
-  const isMount = (unit: string): boolean => /\.(?:auto)?mount$/.test(unit)
-  return {broken: added.filter((unit) => !isMount(unit)), doubtful: added.filter((unit) => isMount(unit))}
+/** Failed units never fail a test, because a healthy service may need the network that the test guest lacks. */
+export function failedUnitsWarning(units: readonly string[]): string {
+  const more = units.length > MAX_NAMED_UNITS ? ` and ${units.length - MAX_NAMED_UNITS} more` : ''
+  return `${units.slice(0, MAX_NAMED_UNITS).join(', ')}${more} failed in the test guest, which has no network`
 }

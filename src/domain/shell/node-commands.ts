@@ -120,7 +120,6 @@ export const NODE_OPERATIONS = {
   dropUpload: {words: [...bash('file=$(pvesm path "$1") && rm -f "$file.tmp"'), archive]},
 
   runInContainer: {words: ['pct', 'exec', vmid, '--'], rest: 'any'},
-  listFailedUnits: {words: ['pct', 'exec', vmid, '--', '/bin/sh', '-c', FAILED_UNITS_IF_SYSTEMD]},
   // Neither the API nor pct can change raw LXC lines.
   removeLxcLines: {
     words: [

@@ -20,7 +20,7 @@ import type {Pve} from '../../repositories/pve.js'
 import {checkNode} from '../lookup/node.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
-import {askOriginal} from '../restore-test/original.js'
+import {pingOriginal} from '../restore-test/original.js'
 import type {TestAccess} from '../restore-test/scripts.js'
 import {
   TestGuests,
@@ -205,8 +205,8 @@ export class BackupTestService extends Service {
     const waitOptions = this.options.waitOptions()
     const isInterrupted = (): boolean => waitOptions.signal?.aborted === true
     if (isInterrupted()) return this.resultOf(subject, INTERRUPTED)
-    const original = await askOriginal(this.pve, this.options, subject.guest, subject.homeNode)
-    const claimed = await this.claim(subject, node, reserved, original.agentAnswers === false)
+    const originalAnswers = await pingOriginal(this.pve, subject.guest, subject.homeNode)
+    const claimed = await this.claim(subject, node, reserved, originalAnswers === false)
     const afterFailure = (failed: Failure) =>
       isVmidTaken(failed) && races < MAX_RACES
         ? this.test(subject, node, reserved, races + 1)
@@ -225,7 +225,7 @@ export class BackupTestService extends Service {
     }
     const guest: Guest = {vmid, name, type, node, status: 'stopped', template: false, tags: []}
     const hasBooted = hasBootedBefore(this.options.earlierTests ?? [], describe(subject))
-    const options = {...this.options, hasBootedBefore: hasBooted, onIsolated, original, waitOptions}
+    const options = {...this.options, hasBootedBefore: hasBooted, onIsolated, originalAnswers, waitOptions}
     const trial = new Trial(this.pve, this.#testGuests, plan, guest, options)
     const verdict = await trial.run()
     if (restore.conflict !== undefined) {

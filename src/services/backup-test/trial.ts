@@ -7,7 +7,7 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isApplicationContainer} from '../../domain/restore-test/adapt.js'
 import {isBackupFault} from '../../domain/restore-test/blame.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
-import {compareUnits} from '../../domain/restore-test/units.js'
+import {failedUnitsWarning} from '../../domain/restore-test/units.js'
 import {SWITCHED_OFF} from '../../domain/restore-test/vm-watch.js'
 import {isShellRefused} from '../../domain/shell/shell-refused.js'
 import {counted} from '../../domain/text/lines.js'
@@ -19,7 +19,6 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import type {Boot} from '../restore-test/boot.js'
 import {FitService} from '../restore-test/fit.js'
 import {refusedKeys} from '../restore-test/isolate.js'
-import type {Original} from '../restore-test/original.js'
 import type {TestGuestPlan, TestGuests} from '../restore-test/test-guests.js'
 import {Service} from '../service.js'
 
@@ -28,7 +27,6 @@ const CHECK_RETRY_MS = 60_000
 const PAUSE_MS = 2000
 const OUTPUT_LENGTH = 2000
 const DEGRADED = 'systemd is degraded'
-const MAX_UNITS = 5
 const NO_MEMORY = /of memory|cannot allocate memory/i
 
 export type Verdict = Pick<BackupTest, 'hint' | 'reason' | 'result'>
@@ -44,8 +42,8 @@ export interface TrialOptions {
   /** The time limit for the boot, and for each check. */
   readonly bootTimeoutMs: number
   readonly waitOptions: WaitOptions
-  /** The guest to compare the test guest with. */
-  readonly original?: Original | undefined
+  /** True if the agent of the original VM answers. A lack of evidence is then a failure. */
+  readonly originalAnswers?: boolean | undefined
   /** True if an earlier backup of the guest has passed a test. A lack of evidence is then a failure. */
   readonly hasBootedBefore?: boolean | undefined
   /** True to start a VM again that the power button has switched off. */
@@ -175,7 +173,7 @@ export class Trial extends Service {
     const boot = await testGuests.watch(guest, this.signal, options.bootTimeoutMs, {
       isApplication: isApplicationContainer(this.plan.prepared.plan.saved.values),
       powerButton: {
-        waitsForAgent: options.checks.length > 0 || options.original?.agentAnswers === true,
+        waitsForAgent: options.checks.length > 0 || options.originalAnswers === true,
         beforePress: () => this.takeScreenshot(guest),
       },
     })
@@ -184,9 +182,8 @@ export class Trial extends Service {
     if (evidence.isOk()) observed.bootSeconds = this.secondsSince(startedMs)
     if (evidence.isOk() && evidence.value === SWITCHED_OFF) return this.switchedOff(guest)
 
-    const verdict = evidence.isOk()
-      ? ((await this.checkUnits(guest, evidence.value)) ?? (await this.runChecks(guest, evidence.value)))
-      : this.notBooted(evidence.error, boot)
+    if (evidence.isOk()) await this.warnOfFailedUnits(guest, evidence.value)
+    const verdict = evidence.isOk() ? await this.runChecks(guest, evidence.value) : this.notBooted(evidence.error, boot)
     if (guest.type === 'qemu') await this.takeScreenshot(guest)
     return verdict
   }
@@ -210,10 +207,10 @@ export class Trial extends Service {
   }
 
   private notBooted({hint, kind, message}: Failure, {wasAsked, wasPressed}: Boot): Verdict {
-    const {hasBootedBefore, original} = this.options
+    const {hasBootedBefore, originalAnswers} = this.options
     if (kind === 'check-failed') return this.bootFailure(message)
     if (kind !== 'timeout') return {result: 'skipped', reason: message, ...defined({hint})}
-    if (wasAsked && original?.agentAnswers === true)
+    if (wasAsked && originalAnswers === true)
       return this.bootFailure(`${message}, although the agent of the original answers`)
     // The earlier backup may have passed only because of the power button.
     if (wasAsked && hasBootedBefore === true && (wasPressed || this.guest.type === 'lxc'))
@@ -228,19 +225,10 @@ export class Trial extends Service {
     return {result: 'unconfirmed', reason: `${reason} (the test guest lacks ${lacks.join(', ')})`}
   }
 
-  /** Returns a verdict if a systemd unit has failed only in the test guest. */
-  private async checkUnits(guest: Guest, evidence: string): Promise<Verdict | undefined> {
-    const {bootTimeoutMs, original} = this.options
-    const mayHaveFailed = guest.type === 'qemu' || evidence === DEGRADED
-    const failed = mayHaveFailed ? await this.testGuests.failedUnits(guest, this.signal, bootTimeoutMs) : []
-    if (failed.length === 0) return undefined
-
-    const inOriginal = await original?.failedUnits()
-    const {broken, doubtful} = compareUnits(failed, inOriginal)
-    const doubt = inOriginal === undefined ? 'the original could not be asked' : 'it may need the network'
-    if (doubtful.length > 0) this.warnings.push(`${unitList(doubtful)} failed in the test guest; ${doubt}`)
-    if (broken.length === 0) return undefined
-    return this.bootFailure(`${unitList(broken)} failed in the test guest, but not in the original`)
+  private async warnOfFailedUnits(guest: Guest, evidence: string): Promise<void> {
+    if (guest.type === 'lxc' && evidence !== DEGRADED) return
+    const failed = await this.testGuests.failedUnits(guest, this.signal, this.options.bootTimeoutMs)
+    if (failed.length > 0) this.warnings.push(failedUnitsWarning(failed))
   }
 
   private async runChecks(guest: Guest, evidence: string): Promise<Verdict> {
@@ -291,11 +279,6 @@ export class Trial extends Service {
   private secondsSince(startedMs: number): number {
     return Math.round((this.clock.now() - startedMs) / 1000)
   }
-}
-
-function unitList(units: readonly string[]): string {
-  const more = units.length > MAX_UNITS ? ` and ${units.length - MAX_UNITS} more` : ''
-  return units.slice(0, MAX_UNITS).join(', ') + more
 }
 
 /** True if the command ran, and failed or did not end. */

@@ -84,7 +84,7 @@ const CONFIGURATIONS: Readonly<Record<string, Configuration>> = {
   everything: {
     settings: {
       backup: {storage: 'nas'},
-      deploy: {restore_in_place: true, start_stop: true, inspect_originals: true},
+      deploy: {restore_in_place: true, start_stop: true},
       guests: 'all',
       except: ['git', 'ci', 'scratch', 'proxy', 'playground'],
       services: [{...DB, update: {strategy: 'apt'}}],

@@ -110,7 +110,7 @@ export const SCENARIOS: readonly Scenario[] = [
     title: 'backups with restore tests',
     config: () => ({backup: {storage: 'nas'}, services: [dns, db]}),
     commands: ['backup run', 'restore-test dns', 'restore-test db'],
-    allowed: [nodeCommand('listFailedUnits', 200), testVm(), testVm(...ADAPTATIONS)],
+    allowed: [testVm(), testVm(...ADAPTATIONS)],
     refused: [...AS_ROOT, IN_CONTAINER, nodeCommand('readArchive', OWN_VM, 'from', 1), nodeCommand('readSystemFiles')],
   },
   {

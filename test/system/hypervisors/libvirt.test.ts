@@ -207,7 +207,7 @@ describeAsRoot('libvirt', () => {
       const sandbox = autopilot.drivers.source(lab.service).sandbox!
       const backup = await succeeded(chooseBackup(autopilot, lab.service))
       const data = {backup, open: () => openBackup(autopilot, lab.service, backup)}
-      const guest = await succeeded(sandbox.restore(RUNS[0], data, {failedUnits: []}))
+      const guest = await succeeded(sandbox.restore(RUNS[0], data, {}))
       await succeeded(guest.isolate())
       host.virsh('attach-interface', guest.name, 'bridge', 'br0', '--config')
       expect((await failed(guest.isolate())).message).to.contain('interface (bridge)')

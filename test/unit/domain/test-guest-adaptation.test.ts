@@ -6,7 +6,7 @@ import {
   memoryOverrides,
   vmOverrides,
 } from '../../../src/domain/restore-test/adapt.js'
-import {compareUnits, parseFailedUnits} from '../../../src/domain/restore-test/units.js'
+import {parseFailedUnits} from '../../../src/domain/restore-test/units.js'
 import {GIB} from '../../../src/domain/units.js'
 
 const DRIVES = {
@@ -42,17 +42,9 @@ describe('the adaptation of a test guest', () => {
     expect(configs.map((config) => isApplicationContainer(config))).to.deep.equal([false, false, true, true])
   })
 
-  it('a failed unit counts only if it could work in a test guest, and has not failed in the original', () => {
-    const units = [
-      'sys-kernel-debug.mount',
-      'networking.service',
-      'old.service',
-      'db.service',
-      'mnt-nas.mount',
-      '\u001B',
-    ]
+  it('a failed unit counts only if it could work in a test guest', () => {
+    const units = ['sys-kernel-debug.mount', 'networking.service', 'db.service', 'mnt-nas.mount', '\u001B']
     const failed = parseFailedUnits(units.map((unit) => `${unit} failed\r\n`).join(''))
-    expect(compareUnits(failed, ['old.service'])).to.deep.equal({broken: ['db.service'], doubtful: ['mnt-nas.mount']})
-    expect(compareUnits(failed, undefined).broken).to.deep.equal([])
+    expect(failed).to.deep.equal(['db.service', 'mnt-nas.mount'])
   })
 })

@@ -314,8 +314,6 @@ export interface Sandbox {
 
 /** Facts about the original guest. A restore test uses them to decide what should work in the restored guest. */
 export interface OriginalGuestFacts {
-  /** The systemd units that have already failed in the original guest. The restore test ignores them. */
-  readonly failedUnits: readonly string[]
   /** Why commands cannot be run inside the guest, for example: `its guest agent is off`. */
   readonly silent?: string
   /**

@@ -269,12 +269,7 @@ export interface HypervisorLogin {
  * The permissions that the config file's `deploy` section can grant. They apply to an autopilot that runs in its own
  * container.
  */
-export type DeployOption =
-  | 'inspect_originals'
-  | 'restore_as_new'
-  | 'restore_as_root'
-  | 'restore_in_place'
-  | 'start_stop'
+export type DeployOption = 'restore_as_new' | 'restore_as_root' | 'restore_in_place' | 'start_stop'
 
 /** The default permissions of a deployed autopilot. */
 export const DEPLOY_DEFAULTS = {
@@ -282,7 +277,6 @@ export const DEPLOY_DEFAULTS = {
   restore_in_place: false,
   restore_as_root: false,
   start_stop: false,
-  inspect_originals: false,
   storage_passwords: false,
 } as const
 

@@ -1,6 +1,5 @@
 import {FAILED_UNITS} from '../../../domain/shell/node-commands.js'
 import {namedScript} from '../../../domain/shell/script-name.js'
-import {shellWord} from '../../../domain/text/shell-words.js'
 import {described} from '../../../domain/described.js'
 import {sshHost, text} from '../../core/settings/fields.js'
 import {command} from './command.js'
@@ -28,14 +27,10 @@ export function unitCheck(unit: string) {
 /** The text that the systemd health check prints in a guest without systemd, such as Alpine or OpenWrt. */
 export const NO_SYSTEMD = 'no systemd'
 
-/**
- * Returns a check that fails if systemd reports failed units in a restored guest.
- * @param ignored failed units to ignore, because they also fail in the original guest
- */
-export function systemCheck(ignored: readonly string[] = []): InsideCheck {
-  const others = ignored.length === 0 ? '' : ` | grep -vxF ${ignored.map((line) => `-e ${shellWord(line)}`).join(' ')}`
+/** Returns a check that waits until systemd has started a restored guest, and prints the failed units. */
+export function systemCheck(): InsideCheck {
   const script = `command -v systemctl >/dev/null || { echo '${NO_SYSTEMD}'; exit; }
 systemctl is-system-running --wait >/dev/null 2>&1
-{ ${FAILED_UNITS}${others}; } || true`
+${FAILED_UNITS}`
   return {name: 'systemd', script: namedScript('check-systemd', script)}
 }

@@ -1,7 +1,5 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
-import {FAILED_UNITS_IF_SYSTEMD} from '../../../domain/shell/node-commands.js'
-import {trimmedLines} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
@@ -61,17 +59,17 @@ export function domainSandbox(service: ServiceSettings, autopilot: Autopilot): O
   }
 
   function prepare(): ResultAsync<OriginalGuestFacts, Failure> {
-    const unknown: OriginalGuestFacts = {failedUnits: [], shell: 'unknown'}
+    const unknown: OriginalGuestFacts = {shell: 'unknown'}
     return safeTry<OriginalGuestFacts, Failure>(async function* () {
       const definition = yield* original.persistentIfExists()
       if (definition === undefined) return ok(unknown)
-      if (!hasAgentChannel(definition)) return ok({failedUnits: [], silent: 'the VM has no guest agent'})
+      if (!hasAgentChannel(definition)) return ok({silent: 'the VM has no guest agent'})
       if ((yield* original.state()) !== 'running') return ok(unknown)
       const agent = agentOf(textAt(definition, 'uuid'))
-      if ((await agent.ping()).isErr()) return ok({failedUnits: [], silent: "the VM's guest agent does not answer"})
-      const failed = await agent.execute(FAILED_UNITS_IF_SYSTEMD)
-      if (failed.isOk()) return ok({failedUnits: trimmedLines(failed.value)})
-      return ok({failedUnits: [], shell: isShellRefused(failed.error) ? 'refused' : 'unknown'})
+      if ((await agent.ping()).isErr()) return ok({silent: "the VM's guest agent does not answer"})
+      const ran = await agent.execute('true')
+      if (ran.isOk()) return ok({})
+      return ok({shell: isShellRefused(ran.error) ? 'refused' : 'unknown'})
     })
   }
 

@@ -32,8 +32,7 @@ export function pluginSandbox(host: PluginHost, service: string): Sandbox {
           return run !== undefined && isSelected(run) ? testGuest(host, guest) : []
         }),
       ),
-    prepare: () =>
-      host.require(FEATURES['restore-test'], 'test restores').map(() => ({failedUnits: [], silent: NO_PROGRAMS})),
+    prepare: () => host.require(FEATURES['restore-test'], 'test restores').map(() => ({silent: NO_PROGRAMS})),
     restore: (run, {backup, open}) =>
       safeTry(async function* () {
         const guest = `${TEMPORARY_GUEST.test}${run}-${shortHash(service)}`

@@ -2,6 +2,7 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
+import {failedUnitsWarning, parseFailedUnits} from '../../../domain/restore-test/units.js'
 import {isShellRefused} from '../../../domain/shell/shell-refused.js'
 import {until} from '../../../domain/time/until.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
@@ -52,8 +53,7 @@ function bootAndCheck(
     const signOfLife = yield* stopwatch.measure('boot', () => boot(trial, guest, baseline))
     if (signOfLife !== undefined) return ok([signOfLife])
 
-    const checks = [systemCheck(baseline.failedUnits), ...healthChecksOf(trial)]
-    const passed = yield* stopwatch.measure('check', () => retry(trial, CHECK_MS, () => runChecks(guest, checks)))
+    const passed = yield* stopwatch.measure('check', () => checkGuest(trial, guest))
     if (passed.length > 0) return ok(passed)
     warn(
       'the guest has neither systemd nor health checks, so the test only boots it; add restore_testing.health_checks',
@@ -92,6 +92,21 @@ async function boot(
   )
 }
 
+/** Waits for systemd, warns of its failed units, and runs the health checks. Returns the names of the passed checks. */
+function checkGuest(trial: RunningTest, guest: TestGuest): ResultAsync<string[], Failure> {
+  const {name, script} = systemCheck()
+  const askSystemd = async () =>
+    guest.execute(script).mapErr((failed) => ({...failed, message: `${name}: ${failed.message}`}))
+  return safeTry(async function* () {
+    const output = yield* await retry(trial, CHECK_MS, askSystemd)
+    const failedUnits = parseFailedUnits(output)
+    if (failedUnits.length > 0) trial.warn(failedUnitsWarning(failedUnits))
+
+    const passed = yield* await retry(trial, CHECK_MS, () => runChecks(guest, healthChecksOf(trial)))
+    return ok(output.trim() === NO_SYSTEMD ? passed : [name, ...passed])
+  })
+}
+
 /** Returns the health checks that a restore test runs inside the restored guest. */
 export function healthChecksOf({healthChecks, service}: RunningTest): InsideCheck[] {
   // Skip `command` checks. They run on this machine or over SSH, so they would test the original instead of the test
@@ -116,7 +131,6 @@ async function runChecks(guest: TestGuest, checks: readonly InsideCheck[]): Prom
     // If one health check cannot run, continue with the others, because they may still find a fault in the restored
     // guest.
     else if (output.startsWith(CANNOT_CHECK)) obstacle ??= notTestable(failed)
-    else if (output === NO_SYSTEMD) continue
     else return err(failed)
   }
 

@@ -42,7 +42,6 @@ export type Purpose =
   | 'backups'
   | 'copies'
   | 'finding guests without backups'
-  | 'inspecting originals'
   | 'monitoring'
   | 'restore tests'
   | 'restores as new guests'
@@ -238,8 +237,6 @@ function serviceUses(
       ...(storage === undefined ? [] : [storageGrant(storage)]),
     ]
     restores.push({purpose: 'restore tests', grants, usesNodes: isContainer})
-    if (deployAllows(settings, 'inspect_originals', service))
-      uses.push({purpose: 'inspecting originals', grants: [[own, ...agent]]})
   }
 
   return [...uses, ...restores, {purpose: 'root-only restores', usesNodes: restores.length > 0 && guest.needsRoot}]

@@ -132,11 +132,11 @@ function clusterTrials(
  * Proxmox login. The restrictions in the `deploy` settings do not apply here.
  */
 function needsOfOwnLogin(pve: Pve, settings: AutopilotSettings, batch: object): ResultAsync<AccessNeeds, Failure> {
-  const deploy = {inspect_originals: true, restore_in_place: true, start_stop: true}
+  const deploy = {restore_in_place: true, start_stop: true}
   return readNeeds(pve, {...settings, deploy}, 'this-login', batch).map((needs) => {
     const privileges = needs.privileges.flatMap((need) => {
-      // Skip privileges that are not essential. Finding guests without backups is optional, and VM.GuestAgent.Audit is
-      // covered by VM.GuestAgent.Unrestricted.
+      // Skip privileges that are not essential. Finding guests without backups is optional, and so is pinging the
+      // original VM in a restore test.
       if (need.purpose === 'finding guests without backups' || need.privilege === 'VM.GuestAgent.Audit') return []
       const vmid = need.purpose === 'restore tests' ? settings.restoreTests.vmids.first : need.guest?.vmid
       return need.path.startsWith('/pool/') ? {...need, path: `/vms/${vmid}`} : need

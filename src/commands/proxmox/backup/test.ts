@@ -24,7 +24,7 @@ export default class BackupTestCommand extends BaseCommand {
 Each test has one of four results:
 - booted: the guest agent answered, a login prompt appeared, the VM obeyed its power button, or a container's init finished booting.
 - unconfirmed: the guest started, but nothing proves that it booted. The report shows a VM's screen.
-- failed: the restore, the boot, a systemd unit or a check failed.
+- failed: the restore, the boot or a check failed.
 - skipped: the test could not run.
 
 The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. Ctrl-C deletes the test guests. After a kill, the next run on this machine deletes them.`

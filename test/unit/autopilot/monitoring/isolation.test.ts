@@ -41,20 +41,15 @@ describe('restore tests', () => {
     expect(stdout.trim()).to.equal(NO_SYSTEMD)
   })
 
-  it('a restore test ignores a unit that also fails in the original', () => {
+  it('a restore test lists the failed units', () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-units-'))
     const list = 'a.service loaded failed failed A\nb.service loaded failed failed B\n'
     fs.writeFileSync(path.join(folder, 'systemctl'), `#!/bin/sh\n[ "$1" != list-units ] || printf '${list}'\n`, {
       mode: 0o755,
     })
-    const run = (usual: readonly string[]): string =>
-      spawnSync('/bin/sh', ['-c', systemCheck(usual).script], {
-        encoding: 'utf8',
-        env: {PATH: `${folder}:${process.env.PATH}`},
-      }).stdout
-    expect(run([])).to.equal('a.service failed\nb.service failed\n')
-    expect(run(['a.service failed'])).to.equal('b.service failed\n')
-    expect(run(['b.service failed', 'a.service failed'])).to.equal('')
+    const env = {PATH: `${folder}:${process.env.PATH}`}
+    const {stdout} = spawnSync('/bin/sh', ['-c', systemCheck().script], {encoding: 'utf8', env})
+    expect(stdout).to.equal('a.service failed\nb.service failed\n')
     fs.rmSync(folder, {recursive: true, maxRetries: 10})
   })
 

@@ -72,7 +72,7 @@ describe('restore tests', () => {
     inside = () => ok('')
     replaced = {}
     phases = []
-    original = {failedUnits: []}
+    original = {}
     stateFolder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-state-'))
   })
   afterEach(() => fs.rmSync(stateFolder, {recursive: true}))
@@ -177,7 +177,7 @@ describe('restore tests', () => {
     inside = () => err(failure('command-not-found', 'no sh', {details: {reason: 'no-such-program'}}))
     expect(await test()).to.include({message: 'boot: unlike the original, the test guest cannot run a shell: no sh'})
     for (const shell of ['refused', 'unknown'] as const) {
-      original = {failedUnits: [], shell}
+      original = {shell}
       expect(await test()).to.deep.include({checks: ['guest agent answers']})
     }
   })
@@ -195,7 +195,7 @@ describe('restore tests', () => {
   })
 
   it('a guest test warns first if a VM has no guest agent, and then watches its console', async () => {
-    original = {failedUnits: [], silent: 'its guest agent is off'}
+    original = {silent: 'its guest agent is off'}
     const notes: string[] = []
     clock.advance(SECOND)
     const options = {parallel: 1, signal: new AbortController().signal}
@@ -208,10 +208,19 @@ describe('restore tests', () => {
     expect(did).to.deep.equal(['restore', 'isolate', 'start', 'watch', 'delete 900'])
   })
 
+  it('a failed unit is only a warning', async () => {
+    inside = (script) => ok(script.includes('systemctl') ? 'networking.service failed\nnginx.service failed\n' : '')
+    expect(await test()).to.deep.include({
+      checks: ['systemd'],
+      warnings: ['nginx.service failed in the test guest, which has no network'],
+    })
+  })
+
   it('a guest test does not retry a check that cannot run', async () => {
+    monitored = [{name: 'db', dependsOn: [], checks: [{type: 'tcp', host: 'db.lan', port: 5432, timeoutMs: 1}]}]
     inside = (script) => (script === 'true' ? ok('') : ok('cannot check: curl is not installed\n'))
     const begun = clock.now()
-    expect(await test()).to.include({message: 'unconfirmed: check: systemd: cannot check: curl is not installed'})
+    expect(await test()).to.include({message: 'unconfirmed: check: port 5432: cannot check: curl is not installed'})
     expect(clock.now() - begun).to.equal((1 + 33) * SECOND)
   })
 
@@ -277,7 +286,7 @@ describe('restore tests', () => {
     expect(await test()).to.deep.include({checks: ['systemd', 'port 5432']})
     const begun = clock.now()
     inside = (script) => (script === 'true' ? ok('') : ok('a\nb\nc\nd\n'))
-    expect(await test()).to.include({kind: 'check-failed', message: 'check: systemd: a; b; c'})
+    expect(await test()).to.include({kind: 'check-failed', message: 'check: port 5432: a; b; c'})
     expect(clock.now() - begun).to.equal((1 + 33 + 300) * SECOND)
     inside = () => err(failure('task-failed', 'no agent'))
     expect(await test()).to.include({kind: 'check-failed', message: 'boot: no agent'})

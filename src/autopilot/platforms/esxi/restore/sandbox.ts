@@ -40,7 +40,7 @@ export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' 
         })
         return selected.map((folder) => testGuest(context, folder, false))
       }),
-    prepare: () => okAsync({failedUnits: [], silent: NO_PROGRAMS}),
+    prepare: () => okAsync({silent: NO_PROGRAMS}),
     restore(run, data) {
       const folder = `${PREFIX}${run}-${service.name}`.slice(0, MAX_NAME_LENGTH)
       const identity = {name: folder, uuid: randomUUID(), network: 'none'} as const

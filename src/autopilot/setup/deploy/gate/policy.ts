@@ -95,7 +95,7 @@ function updateGrants(guests: Guests): NodeGrant[] {
 }
 
 function testGrants(guests: Guests): NodeGrant[] {
-  const {listFailedUnits, removeLxcLines, removePassthrough, runInContainer} = NODE_OPERATIONS
+  const {removeLxcLines, removePassthrough, runInContainer} = NODE_OPERATIONS
   const tested = guests.withPrivileges('restore tests')
   if (tested.length === 0) return []
   const {first, last} = guests.settings.restoreTests.vmids
@@ -104,7 +104,6 @@ function testGrants(guests: Guests): NodeGrant[] {
   const containers = tested.filter(isContainer)
   const vms = guests.withNodes('root-only restores').filter((need) => !isContainer(need) && hasGuest(tested, need))
   const grants: NodeGrant[] = [
-    ...guests.grant(containers, (guestNames) => `list the failed systemd units of ${guestNames}`, [listFailedUnits]),
     ...guests.grant(vms, (guestNames) => `create test guests from the backups of ${guestNames}`, [
       testVmRestore(scope.vmids, TEST_POOL, TEST_TAG),
     ]),

@@ -65,9 +65,18 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
   it('a failed unit is a warning in a VM and in a container', async () => {
     await plant({101: 'unit-fail', 200: 'unit-fail'})
     const [docker, pihole] = await test('docker pihole --memory-ceiling 200')
-    const warnings = ['postgresql.service failed in the test guest, which has no network']
+    const warnings = ['postgresql.service failed or kept restarting in the test guest, which has no network']
     expect(docker).to.deep.include({result: 'booted', warnings})
     expect(pihole).to.deep.include({result: 'booted', warnings})
+  })
+
+  it('the audit names a unit in a crash loop, although systemd is not degraded', async () => {
+    const guests = lab.cluster.simulator.world.store.of('guests')
+    guests.update(200, {config: {...guests.get(200)!.config, unprivileged: 0}})
+    await plant({200: 'unit-crash-loop'})
+    const [pihole] = await test('pihole --memory-ceiling 200')
+    expect(pihole).to.deep.include({result: 'booted', failedUnits: ['postgresql.service']})
+    expect((await lab.run('backup audit pihole')).stdout).to.contain('postgresql.service')
   })
 
   it('a container from an OCI image boots if its entry point keeps running', async () => {

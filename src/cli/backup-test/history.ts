@@ -4,7 +4,13 @@ import path from 'node:path'
 import * as z from 'zod/mini'
 import {stateFolder, type AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
-import {conclusiveTest, currentTest, type RecordedTest, type TestRecord} from '../../domain/restore-test/recorded.js'
+import {
+  conclusiveTest,
+  currentTest,
+  testWithUnits,
+  type RecordedTest,
+  type TestRecord,
+} from '../../domain/restore-test/recorded.js'
 import type {BackupTest} from '../../domain/restore-test/result.js'
 
 /** `restore` avoids the backups that have failed a test, so more than the last test is kept. */
@@ -22,6 +28,7 @@ const stored = z.object({
     reason: z.string(),
     testedAt: z.iso.datetime(),
     backup: z.optional(z.looseObject({time: z.string(), volume: z.string()})),
+    failedUnits: z.optional(z.array(z.string())),
     leftOut: texts,
     removed: texts,
     warnings: texts,
@@ -104,7 +111,7 @@ function readEntry(file: string, endpoints: readonly string[]): Entry | undefine
 function prune(latestFirst: readonly Entry[]): void {
   const tests = latestFirst.map(({test}) => test)
   const current = currentTest(tests)
-  const needed = new Set([tests[0], current, conclusiveTest(tests)])
+  const needed = new Set([tests[0], current, conclusiveTest(tests), testWithUnits(tests)])
   const volumes = new Set<string | undefined>()
   for (const {file, test} of latestFirst) {
     const isConclusive = test.result === 'booted' || test.result === 'failed'

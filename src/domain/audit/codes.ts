@@ -32,6 +32,7 @@ export const AUDIT_CODES = [
   'backup-damaged',
   'older-backup-damaged',
   'test-failed',
+  'unit-failed',
   'not-verified',
   'backup-shrank',
   'no-checksum',

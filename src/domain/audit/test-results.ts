@@ -1,8 +1,9 @@
 /** Applies the results of backup tests to the audit. */
 import {parseBackupVolume} from '../backup/backup.js'
-import {currentTest, repairAdvice, type RecordedTest} from '../restore-test/recorded.js'
+import {currentTest, repairAdvice, testWithUnits, type RecordedTest} from '../restore-test/recorded.js'
+import {failedUnitsWarning} from '../restore-test/units.js'
 import {timeOf, type AuditFacts, type GuestFacts} from './facts.js'
-import {problem, type Fault} from './finding.js'
+import {problem, warning, type Fault} from './finding.js'
 import {lifetimeOf} from './lifetime.js'
 
 export interface LastTest extends Pick<RecordedTest, 'reason' | 'testedAt'> {
@@ -29,12 +30,23 @@ export function lastTestOf(
 }
 
 /**
- * Reports a failed test until a later backup passes one. A newer backup alone may have the same fault.
+ * Reports a failed test or unit until a later test is clean. A newer backup alone may have the same fault.
  * @param tests the tests of all guests, latest first
  */
 export function testFaults(subject: GuestFacts, facts: AuditFacts, tests: readonly RecordedTest[]): Fault[] {
-  const test = lastTestOf(subject, facts, tests)
-  if (test?.result !== 'failed') return []
+  const own = tests.filter((test) => isOwn(test, subject, facts))
+  return [...failedTestFaults(currentTest(own)), ...unitFaults(testWithUnits(own))]
+}
+
+/** One fault per unit and without a volume, so that an ignore rule covers this unit in all backups, and no other unit. */
+function unitFaults(test: RecordedTest | undefined): Fault[] {
+  const advice =
+    'Check the unit in the original guest. If it only needs the network, ignore this finding. Otherwise fix it, then back up and test again.'
+  return (test?.failedUnits ?? []).map((unit) => warning('unit-failed', failedUnitsWarning([unit]), {advice}))
+}
+
+function failedTestFaults(test: RecordedTest | undefined): Fault[] {
+  if (test?.result !== 'failed' || test.backup === undefined) return []
   const advice = repairAdvice(parseBackupVolume(test.backup.volume)?.server === true)
   return [
     problem('test-failed', `a backup failed its test, and no later one has passed: ${test.reason}`, {

@@ -3,7 +3,10 @@ import {DAY_MS} from '../time/duration.js'
 import type {BackupTest} from './result.js'
 
 /** The part of a test that the audit needs. */
-export type RecordedTest = Pick<BackupTest, 'backup' | 'name' | 'reason' | 'result' | 'testedAt' | 'type' | 'vmid'>
+export type RecordedTest = Pick<
+  BackupTest,
+  'backup' | 'failedUnits' | 'name' | 'reason' | 'result' | 'testedAt' | 'type' | 'vmid'
+>
 
 /** The tests of one cluster's guests on this machine, whichever command ran them. */
 export interface TestRecord {
@@ -38,6 +41,14 @@ export function currentTest<T extends DatedTest>(tests: readonly T[]): T | undef
  */
 export function conclusiveTest<T extends DatedTest>(tests: readonly T[]): T | undefined {
   return newestBackupFirst(tests).find(({result}) => result !== 'skipped' && result !== 'unconfirmed')
+}
+
+/**
+ * Returns the test of the newest backup that booted and listed its failed units.
+ * @param tests the tests of one guest, latest first
+ */
+export function testWithUnits<T extends RecordedTest>(tests: readonly T[]): T | undefined {
+  return newestBackupFirst(tests).find(({failedUnits, result}) => result === 'booted' && failedUnits !== undefined)
 }
 
 /** Returns the `currentTest` of each VMID. */

@@ -30,6 +30,8 @@ export interface BackupTest extends GuestRef {
   readonly restore?: 'full' | 'live'
   readonly restoreSeconds?: number
   readonly bootSeconds?: number
+  /** The systemd units that failed or kept restarting. Absent if the guest could not be asked. */
+  readonly failedUnits?: readonly string[]
   /** Disks and mounts that the backup does not contain. */
   readonly leftOut: readonly string[]
   /** Devices and settings that were removed to isolate the test guest. */

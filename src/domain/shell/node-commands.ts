@@ -71,8 +71,9 @@ part=$(mktemp "\${file%/*}/.upload.XXXXXX") || exit
 trap 'rm -f "$part"' EXIT
 cat >"$part" && test "$(sha256sum <"$part")" = "$3  -" && chmod "$2" "$part" && mv -fT "$part" "$file"`
 
-/** Lists the failed units of systemd, one per line. */
-export const FAILED_UNITS = "systemctl list-units --failed --plain --no-legend | sed 's/ .*/ failed/'"
+/** Lists the failed units of systemd, one per line. A unit in a crash loop is `activating (auto-restart)` instead. */
+export const FAILED_UNITS =
+  "systemctl list-units --state=failed,auto-restart --plain --no-legend | sed 's/ .*/ failed/'"
 export const FAILED_UNITS_IF_SYSTEMD = namedScript(
   'list-failed-units',
   `command -v systemctl >/dev/null || exit 0; ${FAILED_UNITS}`,

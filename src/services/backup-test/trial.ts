@@ -31,9 +31,9 @@ const NO_MEMORY = /of memory|cannot allocate memory/i
 
 export type Verdict = Pick<BackupTest, 'hint' | 'reason' | 'result'>
 type Observations = {
-  -readonly [Key in 'bootSeconds' | 'consoleText' | 'restore' | 'restoreSeconds' | 'screenshot']?: NonNullable<
-    BackupTest[Key]
-  >
+  -readonly [
+    Key in 'bootSeconds' | 'consoleText' | 'failedUnits' | 'restore' | 'restoreSeconds' | 'screenshot'
+  ]?: NonNullable<BackupTest[Key]>
 }
 
 export interface TrialOptions {
@@ -226,8 +226,11 @@ export class Trial extends Service {
   }
 
   private async warnOfFailedUnits(guest: Guest, evidence: string): Promise<void> {
-    if (guest.type === 'lxc' && evidence !== DEGRADED) return
+    // A crash loop does not make systemd degraded, so a running one is asked too.
+    if (guest.type === 'lxc' && !evidence.startsWith('systemd ')) return
     const failed = await this.testGuests.failedUnits(guest, this.signal, this.options.bootTimeoutMs)
+    if (failed === undefined) return
+    this.observed.failedUnits = failed
     if (failed.length > 0) this.warnings.push(failedUnitsWarning(failed))
   }
 

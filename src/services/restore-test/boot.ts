@@ -61,8 +61,8 @@ export class BootService extends Service {
     return guest.type === 'qemu' ? this.watchVm(guest, options) : this.watchContainer(guest, options)
   }
 
-  /** Returns the failed systemd units of a booted guest, or none if it cannot be asked. */
-  async failedUnits({type}: Guest, {execute, limitMs, signal}: BootOptions): Promise<string[]> {
+  /** Returns the failed systemd units of a booted guest, or undefined if it cannot be asked. */
+  async failedUnits({type}: Guest, {execute, limitMs, signal}: BootOptions): Promise<string[] | undefined> {
     const {clock} = this
     // The agent of a VM answers before its services have started.
     const hasSettled = async (): Promise<true | undefined> => {
@@ -71,7 +71,8 @@ export class BootService extends Service {
     }
     const deadline = clock.now() + Math.min(limitMs, SETTLE_MS)
     if (type === 'qemu') await until(hasSettled, {clock, deadline, late: () => true, pauseMs: PAUSE_MS, signal})
-    return parseFailedUnits((await execute(FAILED_UNITS_IF_SYSTEMD)).unwrapOr(''))
+    const listed = await execute(FAILED_UNITS_IF_SYSTEMD)
+    return listed.map((output) => parseFailedUnits(output)).unwrapOr(undefined)
   }
 
   private async watchContainer(guest: Guest, {execute, isApplication, limitMs, signal}: BootOptions): Promise<Boot> {

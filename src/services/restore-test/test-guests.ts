@@ -248,7 +248,7 @@ export class TestGuests extends Service {
   }
 
   /** Returns the failed systemd units of a booted guest, or none if it cannot be asked. */
-  failedUnits(guest: Guest, signal: AbortSignal | undefined, limitMs: number): Promise<string[]> {
+  failedUnits(guest: Guest, signal: AbortSignal | undefined, limitMs: number): Promise<string[] | undefined> {
     const execute = (script: string) => this.execute(guest, script, PROBE_MS)
     return this.pve.service(BootService).failedUnits(guest, {execute, limitMs, signal})
   }

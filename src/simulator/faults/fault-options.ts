@@ -75,6 +75,7 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'kernel-panic': {needs: ['vmid']},
   'emergency-mode': {needs: ['vmid']},
   'unit-fail': {needs: ['vmid']},
+  'unit-crash-loop': {needs: ['vmid']},
   'storage-full': {needs: ['storage'], takes: ['node', 'freeBytes']},
   'storage-offline': {needs: ['storage']},
   'storage-unmounted': {needs: ['storage']},

@@ -85,7 +85,13 @@ export const BACKUP_DAMAGES = ['truncated', 'bit-flip', 'empty'] as const
 export type BackupDamage = (typeof BACKUP_DAMAGES)[number]
 
 /** Damage to a guest's disk that shows from its next start. Later backups have the damage too. */
-export type BootFault = 'boot-hang' | 'emergency-mode' | 'init-missing' | 'kernel-panic' | 'unit-fail'
+export type BootFault =
+  | 'boot-hang'
+  | 'emergency-mode'
+  | 'init-missing'
+  | 'kernel-panic'
+  | 'unit-crash-loop'
+  | 'unit-fail'
 
 /** A fault that happens at once, so there is nothing to clear. */
 export type FaultEvent =
@@ -94,7 +100,8 @@ export type FaultEvent =
   | {readonly kind: 'backup-damage'; readonly vmid: number; readonly storage?: string; readonly damage?: BackupDamage}
   /**
    * `boot-hang`: a VM finds no bootable disk, and a container never finishes booting. `init-missing`: the same, but a
-   * container fails to start. `unit-fail`: the guest boots, but its database does not start.
+   * container fails to start. `unit-fail`: the guest boots, but its database does not start. `unit-crash-loop`: the
+   * same, but systemd keeps restarting it.
    */
   | {readonly kind: BootFault; readonly vmid: number}
   /** A backup server verifies all its snapshots, also verified ones. Damaged ones fail. */

@@ -101,6 +101,7 @@ export class Faults {
       case 'emergency-mode':
       case 'init-missing':
       case 'kernel-panic':
+      case 'unit-crash-loop':
       case 'unit-fail':
         if (!this.world.store.of('guests').has(spec.vmid))
           throw new FaultError('not-found', `there is no guest ${spec.vmid}`)

@@ -33,7 +33,7 @@ export function newRun(
     startedAt: world.clock.nowMs(),
     config,
     ...(bootFault && {bootFault}),
-    ...(bootFault && bootFault !== 'unit-fail' && {isBootStuck: true}),
+    ...(bootFault && bootFault !== 'unit-fail' && bootFault !== 'unit-crash-loop' && {isBootStuck: true}),
   }
 }
 

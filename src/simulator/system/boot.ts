@@ -27,6 +27,11 @@ export function failedUnits({config, run}: GuestRecord): string[] {
   ]
 }
 
+/** The units in `activating (auto-restart)`. They are not failed, and do not make the system degraded. */
+export function restartingUnits({run}: GuestRecord): string[] {
+  return run?.bootFault === 'unit-crash-loop' ? ['postgresql.service'] : []
+}
+
 /** How much longer the boot of a container waits for a disconnected interface. */
 export function networkSecondsLeft(world: World, {run}: GuestRecord): number {
   if (!run) return 0

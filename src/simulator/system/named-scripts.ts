@@ -1,7 +1,7 @@
 import {RESULT_EXIT} from '../../domain/guest-config/seed-scripts.js'
 import {parseScriptHeader, type ScriptName} from '../../domain/shell/script-name.js'
 import {hasProgram} from '../qemu/agent/guest-programs.js'
-import {failedUnits} from './boot.js'
+import {failedUnits, restartingUnits} from './boot.js'
 import {hasCloudInit, resultFile} from './cloud-init/status.js'
 import {changeSystem, systemOf} from './disk.js'
 import {type CommandResult, failed, scriptOf, success} from './shell.js'
@@ -37,7 +37,7 @@ const HANDLERS: Readonly<Record<Exclude<ScriptName, 'install-agent' | 'update-jo
   'check-unit': passCheck,
   'cloud-init-result': cloudInitResult,
   'find-program': ({args: [program = ''], guest, world}) => exitWith(hasProgram(world, guest, program) ? 0 : NOT_FOUND),
-  'list-failed-units': ({guest}) => listFailedUnits(guest),
+  'list-failed-units': listFailedUnits,
   'list-updates': ({guest, script, variant, world}) =>
     variant === 'apt' ? listUpdates(world, guest.vmid, script) : undefined,
   'needs-reboot': () => exitWith(1),
@@ -78,8 +78,9 @@ function resetIdentity({guest, world}: ScriptCall): CommandResult {
   return success()
 }
 
-function listFailedUnits(guest: GuestRecord): CommandResult {
-  const lines = failedUnits(guest).map((unit) => `${unit} failed\n`)
+function listFailedUnits({guest, script}: ScriptCall): CommandResult {
+  const restarting = script.includes('auto-restart') ? restartingUnits(guest) : []
+  const lines = [...failedUnits(guest), ...restarting].map((unit) => `${unit} failed\n`)
   return success(lines.join(''))
 }
 

@@ -46,6 +46,7 @@ const failedTest: RecordedTest = {
   backup: backup(),
 }
 const olderBooted: RecordedTest = {...failedTest, result: 'booted', testedAt: hoursAgo(1), backup: backup(34)}
+const withUnits = (...failedUnits: string[]): RecordedTest => ({...olderBooted, failedUnits})
 const leftover = (ageHours: number): Case => ({
   otherTasks: [task(ageHours, {type: 'qmrestore', id: '900000'}), task(200, {type: 'qmrestore', id: '900000'})],
   cluster: {testGuests: [{...WEB, vmid: 900_000, name: 'test-web'}]},
@@ -216,6 +217,10 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
     ['never', 'warning', {nas: {type: 'pbs'}, backups: [backup(), backup(200)]}],
     ['never, with a short retention', 'warning', {nas: {type: 'pbs'}, otherTasks: [task(900)]}],
     ['no longer', 'warning', {nas: {type: 'pbs'}, backups: [backup(), backup(800), backup(900, {verified: true})]}],
+  ],
+  'unit-failed': [
+    ['in the last test', 'warning', {options: {tests: [withUnits('db.service')]}}],
+    ['a later test could not ask', 'warning', {options: {tests: [olderBooted, withUnits('db.service')]}}],
   ],
   'test-failed': [
     ['the newest backup', 'problem', {options: {tests: [failedTest]}}],
@@ -545,6 +550,17 @@ describe('the rules of the backup audit', () => {
     expect(state({options: {ignore: [{code: 'disk-excluded', guest: 'web'}]}})).to.equal('problem')
     expect(state({options: {ignore}})).to.equal('ok')
     expect(state({options: {ignore}, backups: [backup()]})).to.equal('ok')
+  })
+
+  it('a clean test ends the warning about a unit', () => {
+    expect(audit({options: {tests: [withUnits(), withUnits('db.service')]}}).findings).to.deep.equal([])
+  })
+
+  it('ignoring a unit covers later backups, but no other unit', () => {
+    const ignore = auditFaults(auditFacts({}), {tests: [withUnits('db@1.service')]}).map((fault) => ruleFor(fault))
+    const later = {...withUnits('db@1.service', 'db@2.service'), backup: backup()}
+    const {findings} = audit({options: {ignore, tests: [later]}})
+    expect(findings.map(({reason}) => reason.split(' ')[0])).to.deep.equal(['db@2.service'])
   })
 
   it('rejects an invalid ignore rule', () => {

@@ -212,7 +212,7 @@ describe('restore tests', () => {
     inside = (script) => ok(script.includes('systemctl') ? 'networking.service failed\nnginx.service failed\n' : '')
     expect(await test()).to.deep.include({
       checks: ['systemd'],
-      warnings: ['nginx.service failed in the test guest, which has no network'],
+      warnings: ['nginx.service failed or kept restarting in the test guest, which has no network'],
     })
   })
 

@@ -2,7 +2,7 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {defined} from '../../domain/defined.js'
-import {conclusiveTest, type RecordedTest} from '../../domain/restore-test/recorded.js'
+import {conclusiveTest, isFailedRestore, type RecordedTest} from '../../domain/restore-test/recorded.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {Component} from '../core/settings/component.js'
@@ -182,7 +182,8 @@ function problemsOf(backup: Backup, all: readonly Backup[]): Problem[] {
 
 function testProblems({id}: Backup, tests: readonly RecordedTest[]): Problem[] {
   const test = conclusiveTest(tests.filter(({backup}) => backup?.volume === id))
-  return test?.result === 'failed' ? [{message: `it failed its test: ${test.reason}`, isTest: true}] : []
+  if (test?.result !== 'failed') return []
+  return [{message: isFailedRestore(test) ? test.reason : `it failed its test: ${test.reason}`, isTest: true}]
 }
 
 function pathsOf(component: Component | undefined): readonly string[] {

@@ -1,6 +1,6 @@
 /** Applies the results of backup tests to the audit. */
 import {parseBackupVolume} from '../backup/backup.js'
-import {currentTest, repairAdvice, testWithUnits, type RecordedTest} from '../restore-test/recorded.js'
+import {currentTest, isFailedRestore, repairAdvice, testWithUnits, type RecordedTest} from '../restore-test/recorded.js'
 import {failedUnitsWarning} from '../restore-test/units.js'
 import {timeOf, type AuditFacts, type GuestFacts} from './facts.js'
 import {problem, warning, type Fault} from './finding.js'
@@ -48,8 +48,11 @@ function unitFaults(test: RecordedTest | undefined): Fault[] {
 function failedTestFaults(test: RecordedTest | undefined): Fault[] {
   if (test?.result !== 'failed' || test.backup === undefined) return []
   const advice = repairAdvice(parseBackupVolume(test.backup.volume)?.server === true)
+  const reason = isFailedRestore(test)
+    ? `${test.reason}; no later backup has passed a test`
+    : `a backup failed its test, and no later one has passed: ${test.reason}`
   return [
-    problem('test-failed', `a backup failed its test, and no later one has passed: ${test.reason}`, {
+    problem('test-failed', reason, {
       advice: `${advice} with "homelab proxmox backup test".`,
       volume: test.backup.volume,
     }),

@@ -1,3 +1,4 @@
+import {isDamageInLog} from '../backup/damage.js'
 import type {Failure} from '../failure.js'
 
 /**
@@ -37,4 +38,17 @@ export function isBackupFault({details, kind, message, taskLog = []}: Failure): 
   if (kind === 'check-failed') return true
   if (details?.['exitStatus'] === undefined || ENVIRONMENT_FAILURES.has(kind)) return false
   return !NODE_FAULT.test([message, ...taskLog].join('\n'))
+}
+
+/** A stopped task or a lost storage also cuts the stream short, which the decompressor reports like damage. */
+const CUT_OFF =
+  /interrupted by signal|received interrupt|is not online|connection (?:refused|reset|closed)|timed out|no route to host|host is down|stale file handle|input\/output error|permission denied/i
+
+/**
+ * True if a restore task failed on the backup's data. This is stricter than `isBackupFault`, because a real restore can
+ * also fail on the user's settings or on the guest that it overwrites.
+ */
+export function isUnreadableBackup(failed: Failure): boolean {
+  const text = [failed.message, ...(failed.taskLog ?? [])].join('\n')
+  return isBackupFault(failed) && isDamageInLog(failed) && !CUT_OFF.test(text)
 }

@@ -67,6 +67,14 @@ export function hasRecentFullTest(tests: readonly BackupTest[], volume: string, 
   return latest !== undefined && latest.result !== 'failed' && Math.abs(nowMs - Date.parse(latest.testedAt)) <= DAY_MS
 }
 
+/** Begins the reason of a record that comes from a real restore, so that every output says so. */
+export const RESTORE_FAILED = 'a restore failed: '
+
+/** True if a failure was recorded by a real restore, not by a test. */
+export function isFailedRestore({reason}: Pick<RecordedTest, 'reason'>): boolean {
+  return reason.startsWith(RESTORE_FAILED)
+}
+
 /** Says how to get rid of a failed test. Later snapshots on a backup server reuse a lost chunk until a verification fails. */
 export function repairAdvice(isOnBackupServer: boolean): string {
   return isOnBackupServer

@@ -8,7 +8,7 @@ import {utcText} from '../time/zone.js'
 const RESTORE_KIB_PER_SECOND = 50 * 1024
 const MAX_LOG_LINES = 2
 const LOG_CAUSE =
-  /premature end|checksum|crc error|corrupt|unexpected e(?:nd|of)|short vma|wrong magic|chunk.*failed|failed to exec|error occurred during live-restore/i
+  /premature end|checksum|crc error|corrupt|unexpected e(?:nd|of)|short vma|wrong magic|unable to load (?:blob|chunk)|chunk.*failed|failed to exec|error occurred during live-restore/i
 
 interface VmidUsers {
   readonly backups: readonly Backup[]

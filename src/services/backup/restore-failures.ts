@@ -1,11 +1,16 @@
 import type {Result} from 'neverthrow'
-import {isTaskStillRunning} from '../operation/wait-options.js'
+import {isTaskStillRunning, type WaitOptions} from '../operation/wait-options.js'
 import type {Failure} from '../../domain/failure.js'
 import {guestLabel, guestNoun, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {defined} from '../../domain/defined.js'
+import {isUnreadableBackup} from '../../domain/restore-test/blame.js'
+import {RESTORE_FAILED} from '../../domain/restore-test/recorded.js'
+import {reasonOf} from '../../domain/restore-test/rules.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {fullLogHint} from '../task/causes.js'
+import type {PreparedRestore} from './restore-request.js'
 import type {BackupMade} from './verify.js'
 
 /** True if a restore task failed in its checks of permissions or of the uid, which come before it changes anything. */
@@ -114,4 +119,25 @@ export function withSafetyCopyHint(failed: Failure, copy: BackupMade | undefined
     hint: [failed.hint, back].filter(Boolean).join('. '),
     details: {...failed.details, safetyCopy: copy.volume},
   }
+}
+
+/** Records a restore task that failed on the backup's data like a failed test. Only warns if that cannot be saved. */
+export function recordDamage(pve: Pve, prepared: PreparedRestore, failed: Failure, options: WaitOptions): void {
+  const {backup, node, plan, request, type} = prepared
+  const {sizeBytes, time, vmid, volume} = backup
+  if (vmid === undefined || !isUnreadableBackup(failed)) return
+  const warning = request.testRecord?.add({
+    vmid,
+    type,
+    ...defined({name: prepared.target?.name ?? plan.saved.values[type === 'qemu' ? 'name' : 'hostname']}),
+    result: 'failed',
+    reason: RESTORE_FAILED + reasonOf(failed),
+    testedAt: new Date(pve.clock.now()).toISOString(),
+    backup: defined({sizeBytes, time, volume}),
+    node,
+    leftOut: [],
+    removed: [],
+    warnings: [],
+  })
+  if (warning !== undefined) options.onWarning?.(warning)
 }

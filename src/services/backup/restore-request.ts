@@ -3,7 +3,7 @@ import type {RestoreKind, RestorePlan, RestoreTarget} from '../../domain/backup/
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Guest, GuestType} from '../../domain/guest.js'
 import type {NodeRequirements} from '../../domain/placement/placement.js'
-import type {BackupTest} from '../../domain/restore-test/result.js'
+import type {TestRecord} from '../../domain/restore-test/recorded.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {PlacementReport} from '../create/placement.js'
 import type {BackupPlaces} from './find.js'
@@ -33,8 +33,8 @@ export interface RestoreRequest extends Pick<NodeRequirements, 'memoryCeiling' |
   readonly stop: boolean
   /** In place: back up the guest first. */
   readonly safetyCopy: boolean
-  /** In place: the recorded tests, latest first. A safety copy may share data only with a tested backup. */
-  readonly tests?: readonly BackupTest[] | undefined
+  /** Receives a restore that fails on the backup's data. In place, a safety copy may share data only with a tested backup. */
+  readonly testRecord?: Pick<TestRecord, 'add' | 'list'> | undefined
   /** Set for a plan that is only shown, if the one that is applied decides whether a test is needed. */
   readonly isCheckedLater?: boolean | undefined
   /** Bandwidth limit in KiB/s. */

@@ -22,6 +22,7 @@ import type {PreparedRestore, RestoreRequest} from './restore-request.js'
 import {RestoreCompletion} from './complete-restore.js'
 import {
   afterRollback,
+  recordDamage,
   wasRefused,
   withKeptCopy,
   withLeftovers,
@@ -138,7 +139,11 @@ export class BackupRestoreService extends Service {
     }
     const creation = prepared.route.via === 'ssh' ? overSsh : createTask(this.pve, newGuest, node)
     const made = await this.creations.submit(creation, waitOptions)
-    if (made.isErr()) return err(await withLeftovers(this.pve, made.error, type, node))
+    if (made.isErr()) {
+      recordDamage(this.pve, prepared, made.error, waitOptions)
+      return err(await withLeftovers(this.pve, made.error, type, node))
+    }
+
     const {task, vmid: madeVmid} = made.value
     const fresh = {vmid: madeVmid, name: plan.name, type, node}
     // If another guest took the name, rename the restored guest instead of removing it: the restore may have taken
@@ -184,6 +189,7 @@ export class BackupRestoreService extends Service {
     const what = `restore of ${guestLabel(target)}`
     waitOptions.onStep?.({text: what})
     const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
+    if (ended.isErr()) recordDamage(this.pve, prepared, ended.error, waitOptions)
     const start = request.start ?? running
     if (ended.isErr() && start && isTaskStillRunning(ended.error))
       return err(withKeptCopy(withStartHint(ended.error, target), copy))
@@ -247,6 +253,7 @@ export class BackupRestoreService extends Service {
       live: false,
       safetyCopy: false,
       ssh: request.ssh,
+      testRecord: request.testRecord,
       start: running,
       stop: true,
     }).andThen((plan) => plan.apply(waitOptions))

@@ -56,7 +56,8 @@ export class SafetyCopies extends Service {
     const shortage = `no other storage can take the safety copy (about ${formatSize(neededBytes)})`
     if (!isOnBackupServer(backup)) return ok({storage, warnings: [`${shortage}, and it may fill ${storage}`]})
     const risk = `${shortage}, and on ${storage} it shares data with the backup`
-    const isTested = backup.verified !== false && hasRecentFullTest(request.tests ?? [], volume, this.clock.now())
+    const isTested =
+      backup.verified !== false && hasRecentFullTest(request.testRecord?.list() ?? [], volume, this.clock.now())
     if (isTested || request.isCheckedLater === true) return ok({storage, warnings: [risk]})
     return fail(
       'refused',

@@ -93,6 +93,15 @@ describe('autopilot backup test', () => {
     expect((await lab.run('status')).result[0].testResult).to.equal('booted')
   })
 
+  it('counts a restore that fails on the data as a failed test', async () => {
+    lab.configureTest()
+    await lab.run('backup', 'run')
+    await lab.cluster.simulator.faults.add({kind: 'backup-damage', vmid: 100, damage: 'bit-flip'})
+    const {exitCode, result} = await lab.run('restore', 'db', '--in-place', '--yes')
+    expect(exitCode, JSON.stringify(result)).to.equal(11)
+    expect((await lab.run('status')).result[0].testResult).to.equal('failed')
+  })
+
   for (const [what, {check, prepare, verdict}] of Object.entries(BROKEN)) {
     it(`reports a backup when ${what}`, async () => {
       lab.configureTest(check)

@@ -76,7 +76,9 @@ describe('the place of a safety copy with 300 bytes of data', () => {
         ...test,
       }))
       const config = {scsi0: 'thin:vm-101-disk-0,size=1G'}
-      const placed = await pve.service(SafetyCopies).place(db, config, {backup, request: {tests} as never})
+      const placed = await pve
+        .service(SafetyCopies)
+        .place(db, config, {backup, request: {testRecord: {list: () => tests}} as never})
       expect(placed.isOk() ? placed.value.storage : placed.error.kind).to.equal(expected)
     })
   }

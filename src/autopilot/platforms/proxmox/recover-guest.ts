@@ -33,7 +33,7 @@ export function checkVmidFree(pve: Pve, vmid: number): ResultAsync<void, Failure
  * backup, the VMID is free again for another one.
  */
 export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<RestoredGuest, Failure> {
-  const {context, options, pve, service, ssh, volume} = attempt
+  const {context, options, pve, service, ssh, testRecord, volume} = attempt
   const {node, vmid} = recovery
   const type: GuestType = service.type === 'lxc' ? 'lxc' : 'qemu'
   const {before} = context.progress
@@ -69,6 +69,7 @@ export function recoverGuest(attempt: Attempt, recovery: Recovery): ResultAsync<
       },
       recovery: {without},
       ssh,
+      testRecord,
       ...(isRestored && {done: {task: ended, guest}}),
     })
     if (!isRestored) context.onProgress({before: {wasRunning: false, tasks: tasks.map(({upid}) => upid)}})

@@ -17,7 +17,8 @@ import {TaskService} from '../../../services/task/tasks.js'
 import type {OriginalState, RestoreContext, RestoreFailure, RestoreRequest} from '../../core/drivers/restorer.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 
-interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'tests'> {
+interface GuestChoice
+  extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<GuestRequest, 'isCheckedLater' | 'testRecord'> {
   /** Back up the guest before it is overwritten. Default: true. */
   readonly safetyCopy?: boolean
   /** Whether to start the guest after the restore. By default, it is started only if it was running before. */
@@ -28,7 +29,7 @@ interface GuestChoice extends Pick<RestoreRequest, 'as' | 'inPlace'>, Pick<Guest
 }
 
 /** One attempt to restore a guest from a volume on a Proxmox storage. */
-export interface Attempt extends Pick<GuestRequest, 'tests'> {
+export interface Attempt extends Pick<GuestRequest, 'testRecord'> {
   readonly ssh: NodeShell
   readonly pve: Pve
   readonly service: ServiceSettings
@@ -46,7 +47,7 @@ export function planGuestRestore(
   volume: string,
   choice: GuestChoice,
 ): ReturnType<BackupRestoreService['plan']> {
-  const {as, isCheckedLater, pool, safetyCopy = true, ssh, start, tests} = choice
+  const {as, isCheckedLater, pool, safetyCopy = true, ssh, start, testRecord} = choice
   const vmid = parseBackupVolume(volume)?.vmid
   return safeTry(async function* () {
     const found = await pve.service(GuestService).find(...guestSelector(service))
@@ -61,7 +62,7 @@ export function planGuestRestore(
       safetyCopy: inPlace && safetyCopy,
       live: false,
       settings: {storage: {from: new Map()}, options: {}},
-      ...defined({isCheckedLater, ssh, start, tests}),
+      ...defined({isCheckedLater, ssh, start, testRecord}),
       ...(!inPlace && defined({pool})),
       ...(isGone && defined({vmid})),
       ...(!inPlace && !isGone && {name: as ?? `${service.name}-restored`}),
@@ -92,7 +93,7 @@ export function guestToOverwrite(
 
 /** Restores a guest, or completes an interrupted restore. Fails with a `RestoreFailure`. */
 export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failure> {
-  const {context, options, pool, pve, request, service, ssh, volume} = attempt
+  const {context, options, pool, pve, request, service, ssh, testRecord, volume} = attempt
   const {before, task} = context.progress
   const {as, inPlace} = request
   const guests = pve.service(GuestService)
@@ -111,13 +112,19 @@ export function restoreGuest(attempt: Attempt): ResultAsync<RestoredGuest, Failu
     }
 
     const start = before?.wasRunning || undefined
-    const plan = yield* planGuestRestore(pve, service, volume, {inPlace, pool, ssh, ...defined({as, start})})
+    const plan = yield* planGuestRestore(pve, service, volume, {
+      inPlace,
+      pool,
+      ssh,
+      testRecord,
+      ...defined({as, start}),
+    })
     return plan.apply(options)
   })
 }
 
 function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, Failure> {
-  const {context, options, pve, request, service, ssh, tests, volume} = attempt
+  const {context, options, pve, request, service, ssh, testRecord, volume} = attempt
   const recorded = context.progress.before
   return safeTry(async function* () {
     if (recorded !== undefined) yield* waitForTasks(attempt, guest)
@@ -139,7 +146,7 @@ function overwrite(attempt: Attempt, guest: Guest): ResultAsync<RestoredGuest, F
     const choice = {
       inPlace: true,
       ssh,
-      tests,
+      testRecord,
       safetyCopy: request.skipsSafetyCopy !== true && (!hasBegun || mayBeRolledBack),
       ...(before.wasRunning && {start: true}),
     }

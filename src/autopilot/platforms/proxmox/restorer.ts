@@ -83,7 +83,7 @@ function plan(
         ...choice,
         pool,
         safetyCopy: request.skipsSafetyCopy !== true,
-        tests: autopilot.testRecord?.list(),
+        testRecord: autopilot.testRecord,
         // A half-restored guest gets no safety copy.
         isCheckedLater: request.isResumed,
         ssh: restoreShell(autopilot, service),
@@ -191,7 +191,8 @@ function restore(
       context,
       options,
       pool,
-      tests: autopilot.testRecord?.list(),
+      // An uploaded archive is temporary, and says nothing about the backups on the cluster's storages.
+      testRecord: isStaged ? undefined : autopilot.testRecord,
       ssh: restoreShell(autopilot, service),
     }
     const restoring = recovery === undefined ? restoreGuest(attempt) : recoverGuest(attempt, recovery)

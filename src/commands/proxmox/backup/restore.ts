@@ -97,8 +97,8 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
     }
 
     const ssh = nodeShell(this.runtime, await this.pve(), settings.ssh)
-    const tests = new TestFiles(this.environment, settings.endpoints).list()
-    const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, tests}))
+    const testRecord = new TestFiles(this.environment, settings.endpoints)
+    const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, testRecord}))
     const {target} = plan.prepared
     const result = await runChange(
       this,

@@ -8,6 +8,7 @@ import {EXIT_CODES} from '../domain/failure.js'
 import type {Severity} from '../domain/finding.js'
 import type {CheckName} from '../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../services/doctor/doctor.js'
+import {identifyCluster} from '../services/backup-test/identify.js'
 
 interface DoctorReport {
   readonly findings: readonly CheckedDiagnosis[]
@@ -43,11 +44,13 @@ export default class Doctor extends BaseCommand<DoctorReport> {
     const checks = CHECK_NAMES.filter(
       (name) => (flags.check ?? CHECK_NAMES).includes(name) && !flags.skip?.includes(name),
     )
+    const testRecord = new TestFiles(this.environment, endpoints)
+    await identifyCluster(await this.pve(), testRecord, flags.timeout)
     const doctor = new DoctorService(await this.pve(), {
       timeoutMs: flags.timeout ?? TIMEOUT_MS,
       login: login?.kind === 'token' ? login.id : (login?.username ?? ''),
       auditIgnore,
-      backupTests: new TestFiles(this.environment, endpoints).list(),
+      backupTests: testRecord.list(),
       ...(ssh !== undefined && {ssh}),
     })
     this.progress.start('check the cluster')

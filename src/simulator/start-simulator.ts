@@ -10,7 +10,7 @@ import {frontDoorChecks} from './front-door/checks.js'
 import {startHighAvailability} from './ha/start.js'
 import {startGuestsAtBoot} from './bulk/start-at-boot.js'
 import type {Certificate} from '../domain/access/certificate.js'
-import {loadCertificate, makeCertificate} from './http/certificate.js'
+import {CLUSTER_CA, loadCertificate, makeCertificate} from './http/certificate.js'
 import {type Interference, type InterferedRequest, type Interruption, NodeServer} from './http/server.js'
 import {Router} from './kernel/router.js'
 import {openWorld, type World} from './kernel/world.js'
@@ -243,6 +243,7 @@ class RunningSimulator implements Simulator {
 
   /** Starts a server for each running node that has none. */
   private async openServers(): Promise<void> {
+    this.world.caCertificate = (await this.certificate(CLUSTER_CA)).cert
     const nodes = [...this.world.store.of('nodes').values()]
     for (const node of nodes) {
       const server = this.servers.get(node.node)

@@ -20,6 +20,12 @@ describe('a restore that fails on the data', () => {
   })
   afterEach(() => lab.stop())
 
+  it('shows in an audit through another address', async () => {
+    await restore()
+    const {port} = new URL(lab.cluster.simulator.url)
+    expect(await audit({HOMELAB_ENDPOINTS: `https://localhost:${port}`})).to.contain('test-failed')
+  })
+
   it('is a problem until a later backup passes a test, even if it fails again', async () => {
     const {volume} = JSON.parse(await audit()).guests[0].newest
     await restore()

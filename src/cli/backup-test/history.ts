@@ -19,6 +19,7 @@ const MAX_REASON_LENGTH = 500
 
 const texts = z.prefault(z.array(z.string()), [])
 const stored = z.object({
+  cluster: z.optional(z.string()),
   endpoints: z.array(z.string()),
   // The object is loose, so that it keeps the optional fields that only the report shows.
   test: z.looseObject({
@@ -41,23 +42,35 @@ interface Entry {
 }
 
 /**
- * Stores each test in a file of its own, so that concurrent runs need no lock. Contexts that share an endpoint share
- * their tests.
+ * Stores each test in a file of its own, so that concurrent runs need no lock. Tests belong to a cluster's ID. While
+ * that is unknown, contexts that share an endpoint share their tests.
  */
 export class TestFiles implements TestRecord {
   readonly #folder: string
+  readonly #clusterFile: string
 
   constructor(
     private readonly environment: AppEnvironment,
     private readonly endpoints: readonly string[],
   ) {
     this.#folder = path.join(stateFolder(environment), 'backup-tests')
+    this.#clusterFile = path.join(this.#folder, `cluster-${hashOf(endpoints.join(' '))}`)
+  }
+
+  setCluster(id: string): void {
+    if (id === this.#cluster()) return
+    try {
+      fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
+      replaceFile(this.#clusterFile, id, this.environment.unique())
+    } catch {
+      // `add` warns about an unusable folder.
+    }
   }
 
   add({screenshot, ...complete}: BackupTest): string | undefined {
     const test = {...complete, reason: complete.reason.slice(0, MAX_REASON_LENGTH)}
-    const text = `${JSON.stringify({endpoints: this.endpoints, test})}\n`
-    const file = path.join(this.#folder, `${test.vmid}-${createHash('sha256').update(text).digest('hex')}.json`)
+    const text = `${JSON.stringify({cluster: this.#cluster(), endpoints: this.endpoints, test})}\n`
+    const file = path.join(this.#folder, `${test.vmid}-${hashOf(text)}.json`)
     try {
       fs.mkdirSync(this.#folder, {recursive: true, mode: 0o700})
       replaceFile(file, text, this.environment.unique())
@@ -78,13 +91,22 @@ export class TestFiles implements TestRecord {
     return entry !== undefined && fs.existsSync(pictureOf(entry.file)) ? pictureOf(entry.file) : undefined
   }
 
+  #cluster(): string | undefined {
+    try {
+      return fs.readFileSync(this.#clusterFile, 'utf8')
+    } catch {
+      return undefined
+    }
+  }
+
   /** Returns the readable files of this cluster, latest test first. */
   #entries(prefix = ''): Entry[] {
+    const cluster = this.#cluster()
     try {
       return fs
         .readdirSync(this.#folder)
         .filter((name) => name.startsWith(prefix) && name.endsWith('.json'))
-        .flatMap((name) => readEntry(path.join(this.#folder, name), this.endpoints) ?? [])
+        .flatMap((name) => readEntry(path.join(this.#folder, name), cluster, this.endpoints) ?? [])
         .sort((a, b) => Date.parse(b.test.testedAt) - Date.parse(a.test.testedAt))
     } catch {
       return []
@@ -92,14 +114,21 @@ export class TestFiles implements TestRecord {
   }
 }
 
+function hashOf(text: string): string {
+  return createHash('sha256').update(text).digest('hex')
+}
+
 function pictureOf(file: string): string {
   return file.replace(/\.json$/, '.png')
 }
 
-function readEntry(file: string, endpoints: readonly string[]): Entry | undefined {
+function readEntry(file: string, cluster: string | undefined, endpoints: readonly string[]): Entry | undefined {
   try {
     const record = stored.parse(JSON.parse(fs.readFileSync(file, 'utf8')))
-    const isSameCluster = record.endpoints.some((endpoint) => endpoints.includes(endpoint))
+    const hasIds = cluster !== undefined && record.cluster !== undefined
+    const isSameCluster = hasIds
+      ? record.cluster === cluster
+      : record.endpoints.some((endpoint) => endpoints.includes(endpoint))
     return isSameCluster ? {file, test: record.test as BackupTest} : undefined
   } catch {
     // The file is damaged, or another run has just pruned it.

@@ -10,6 +10,8 @@ export type RecordedTest = Pick<
 
 /** The tests of one cluster's guests on this machine, whichever command ran them. */
 export interface TestRecord {
+  /** Saves the cluster's ID, so that the tests from its other addresses are listed too, even offline. */
+  setCluster(id: string): void
   /** Saves a test, and deletes outdated ones. Returns a warning if it could not be saved. */
   add(test: BackupTest): string | undefined
   /** Returns the tests without their screenshots, latest first. */

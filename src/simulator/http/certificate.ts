@@ -4,8 +4,13 @@ import {join} from 'node:path'
 import {selfSignedCertificate, type Certificate} from '../../domain/access/certificate.js'
 import {SIMULATOR_ORGANIZATION} from '../../domain/shell/simulator-identity.js'
 
+/** The name for the cluster's CA, which no node can have. The CA only identifies the cluster, and signs nothing. */
+export const CLUSTER_CA = 'root_ca'
+
 /** Creates a self-signed certificate for a node's name and the loopback addresses. */
 export function makeCertificate(node: string): Promise<Certificate> {
+  if (node === CLUSTER_CA)
+    return selfSignedCertificate({subject: 'CN=Proxmox Virtual Environment', hosts: [], now: Date.now(), days: 3650})
   const loopback = Array.from({length: 9}, (_, index) => `127.0.0.${index + 1}`)
   const subject = `CN=${node}, O=${SIMULATOR_ORGANIZATION}`
   return selfSignedCertificate({subject, hosts: [...loopback, 'localhost', node], now: Date.now(), days: 730})

@@ -57,6 +57,8 @@ export class World {
   readonly fingerprints = new Map<string, string>()
   /** Certificate of each node in PEM, set by the server. */
   readonly certificates = new Map<string, string>()
+  /** Certificate of the cluster's CA in PEM, set by the server. */
+  caCertificate: string | undefined
   /** When each node first tried to reach a failed one, in epoch ms. */
   private readonly searches = new Map<string, number>()
   /** Cached replies of this second and the one before, and the version of the state that they belong to. */

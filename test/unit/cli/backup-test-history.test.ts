@@ -23,10 +23,19 @@ describe('the saved results of backup tests', () => {
   })
   afterEach(() => fs.rmSync(environment.dataDir, {recursive: true}))
 
-  it('shares results only between contexts with a common endpoint', () => {
+  it('shares results by endpoint while the cluster is unknown', () => {
     record()
     expect(results(CLUSTER.slice(1))).to.deep.equal(['booted'])
     expect(results(['https://other:8006'])).to.deep.equal([])
+  })
+
+  it('shares results by cluster once that is known, whatever the endpoints', () => {
+    const byAddress = ['https://192.0.2.1:8006']
+    for (const endpoints of [CLUSTER, byAddress]) new TestFiles(environment, endpoints).setCluster('AA')
+    record()
+    expect(results(byAddress)).to.deep.equal(['booted'])
+    new TestFiles(environment, CLUSTER).setCluster('BB')
+    expect(results()).to.deep.equal([])
   })
 
   it('keeps the latest result of a backup, whichever run saves last, and the last skip', () => {

@@ -32,6 +32,7 @@ import {guestTester} from './sandbox.js'
 import {archiveNameOf, checkUploadEnabled, stage, unstage} from './staging.js'
 import {taskOptions} from './tasks.js'
 import {nodeShell} from './volume-files.js'
+import {identifyCluster} from '../../../services/backup-test/identify.js'
 
 const RESTORE_TASK = /:(?:qm|vz)restore:/
 
@@ -183,6 +184,7 @@ function restore(
     const options = taskOptions(autopilot, (task) => {
       if (RESTORE_TASK.test(task)) context.onTask(task)
     })
+    await identifyCluster(pve, autopilot.testRecord)
     const attempt = {
       pve,
       service,

@@ -15,6 +15,7 @@ import {guestAccess, GuestPrograms} from '../../core/programs/guest-programs.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isDeployed, TEST_POOL} from './deployed.js'
 import {stage, unstage} from './staging.js'
+import {identifyCluster} from '../../../services/backup-test/identify.js'
 
 /** The default of `--timeout`. A large guest takes hours to restore. */
 const RESTORE_MS = 12 * 3_600_000
@@ -67,6 +68,7 @@ function testVolume(autopilot: Autopilot, volume: string, request: GuestTestRequ
   const {delayMs, keep} = autopilot.settings.restoreTests
   return safeTry(async function* () {
     const {access, pve, settings} = yield* connect(autopilot)
+    await identifyCluster(pve, autopilot.testRecord)
     const {timeoutMs = RESTORE_MS} = overrides
     const waitOptions = () => ({...autopilot.installation.waitOptions(timeoutMs), signal})
     const engine = new BackupTestService(pve, {

@@ -10,6 +10,7 @@ import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import {identifyCluster} from '../../../services/backup-test/identify.js'
 
 export default class BackupAudit extends BaseCommand<AuditReport> {
   static override summary = 'Check whether your existing backups would bring each guest back.'
@@ -57,12 +58,14 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     const vmids = await this.chosenVmids(argv as string[], flags.selector ?? [], flags.templates)
     const service = await this.use(BackupAuditService)
     this.progress.start('audit the backups')
+    const testRecord = new TestFiles(this.environment, endpoints)
+    await identifyCluster(await this.pve(), testRecord, flags.timeout)
     const report = await this.unwrap(
       service.audit({
         ...defined({vmids, maxAgeMs: flags['max-age'], timeoutMs: flags.timeout}),
         ignore: [...auditIgnore, ...ignore],
         templates: flags.templates,
-        tests: new TestFiles(this.environment, endpoints).list(),
+        tests: testRecord.list(),
         signal: this.signal,
         onProgress: (done, total) => this.progress.update('audit the backups', done / total),
       }),

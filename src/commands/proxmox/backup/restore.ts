@@ -18,6 +18,7 @@ import {GuestService} from '../../../services/lookup/guests.js'
 import {BackupRestoreService} from '../../../services/backup/restore.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
 import {createdText} from '../../../cli/create/created-text.js'
+import {identifyCluster} from '../../../services/backup-test/identify.js'
 
 export default class BackupRestore extends BaseCommand {
   static override summary = 'Restore a VM or container from a backup.'
@@ -98,6 +99,7 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
 
     const ssh = nodeShell(this.runtime, await this.pve(), settings.ssh)
     const testRecord = new TestFiles(this.environment, settings.endpoints)
+    await identifyCluster(await this.pve(), testRecord)
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, testRecord}))
     const {target} = plan.prepared
     const result = await runChange(

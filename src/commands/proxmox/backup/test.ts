@@ -16,6 +16,7 @@ import {guestLabel} from '../../../domain/guest.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
 import {oneLine} from '../../../domain/text/lines.js'
 import {BackupTestService, type BackupTestPlan} from '../../../services/backup-test/backup-test.js'
+import {identifyCluster} from '../../../services/backup-test/identify.js'
 
 export default class BackupTestCommand extends BaseCommand {
   static override summary = 'Restore backups as isolated guests, and check that they boot.'
@@ -84,6 +85,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     const {endpoints, memoryCeiling, ssh} = await this.settings()
     const pve = await this.pve()
     const record = new TestFiles(this.environment, endpoints)
+    await identifyCluster(pve, record)
     return new BackupTestService(pve, {
       ...defined({
         node: flags.node === 'auto' ? undefined : flags.node,

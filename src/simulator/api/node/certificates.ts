@@ -9,9 +9,11 @@ const PATH = '/nodes/{node}/certificates'
 /** The certificates of a node. The server always uses the node's own one; a custom certificate is only stored and listed. */
 export const nodeCertificatesRoutes: Routes = {
   [`GET ${PATH}/info`](call) {
+    const {caCertificate} = call.world
     const own = call.world.certificates.get(call.node)
     const custom = customCertificate(call)
     return [
+      ...(caCertificate === undefined ? [] : [described('pve-root-ca.pem', caCertificate)]),
       ...(own === undefined ? [] : [described('pve-ssl.pem', own)]),
       ...(custom === undefined ? [] : [described('pveproxy-ssl.pem', custom)]),
     ]

@@ -173,7 +173,8 @@ describe('the backup audit in the autopilot', () => {
   it('trusts the runs of a job whose storage sleeps at every scan, until one fails', async () => {
     const {store} = cluster.simulator.world
     store.of('backupJobs').update('nightly', {script: '/usr/local/bin/wake'})
-    const storage = (verb: string) => cluster.run(['proxmox', 'storage', verb, 'nas', '--yes'])
+    const storage = async (verb: string) =>
+      expect((await cluster.run(['proxmox', 'storage', verb, 'nas'])).exitCode).to.equal(0)
     await storage('disable')
     await start()
     const sent: Message[] = []

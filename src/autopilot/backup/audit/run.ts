@@ -23,6 +23,7 @@ import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
 import {AUDIT_FAILURE} from '../catalog/audited.js'
 import {assess} from '../catalog/verdict.js'
 import {serviceOfGuest} from './scope.js'
+import {identifyCluster} from '../../../services/backup-test/identify.js'
 
 /** Times are in ms since 1970, by the server's clock. */
 interface LastAudit {
@@ -111,6 +112,7 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
 
   // The scans tell which guests the autopilot backs up itself.
   await refreshTargets(autopilot.fresh(), guestTargets(autopilot), 0)
+  await identifyCluster(pve, autopilot.testRecord)
   const evidence = evidenceOf(autopilot, resources)
   const skip = (guest: Guest) => guest.template && serviceOfGuest(autopilot, guest) === undefined
   const facts = await pve.service(BackupAuditService).collect({signal, skip, templates: true})

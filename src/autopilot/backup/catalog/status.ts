@@ -1,6 +1,6 @@
 import type {AuditCode} from '../../../domain/audit/codes.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
-import {repairAdvice} from '../../../domain/restore-test/recorded.js'
+import {isFailedRestore, repairAdvice} from '../../../domain/restore-test/recorded.js'
 import {defined} from '../../../domain/defined.js'
 import {utcText} from '../../../domain/time/zone.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -273,7 +273,8 @@ export function failedStep(
 function testProblem({backup, reason}: ServiceTest): string {
   if (backup === undefined) return reason
   const advice = repairAdvice(parseBackupVolume(backup.volume)?.server === true)
-  return `the backup of ${utcText(backup.time)} failed its test: ${reason}. ${advice}`
+  const outcome = isFailedRestore({reason}) ? 'cannot be read' : 'failed its test'
+  return `the backup of ${utcText(backup.time)} ${outcome}: ${reason}. ${advice}`
 }
 
 function testStatus(current: ServiceTest | undefined, latest: ServiceTest | undefined): Partial<ServiceStatus> {

@@ -343,7 +343,7 @@ const monitoring = z.strictObject({
   maintenance: optional(z.array(maintenanceWindow), 'Maintenance windows during which failed checks send no alerts.'),
   alert_cooldown: optional(
     duration,
-    'Time window that limits repeated alerts. A service that goes down three times within this window is reported as unstable. If a service stays down, the first reminder is sent after four such windows (4 hours by default).',
+    'Time window that limits repeated alerts. A service that goes down three times within this window is reported as unstable. A problem that lasts sends at most one alert in this window.',
     '1h',
   ),
 })

@@ -26,7 +26,7 @@ export interface ProblemAlert extends AlertText {
   /** The alert's severity. By default, it is determined by the event. */
   readonly severity?: Severity
   /**
-   * A consequence of the problem, such as missed backups. The text also appears in reminders, and in the notification
+   * A consequence of the problem, such as missed backups. The text also appears in the notification
    * that the problem is resolved.
    */
   readonly impact?: string

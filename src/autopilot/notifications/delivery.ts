@@ -38,7 +38,7 @@ export class Delivery {
     return uuidFrom(() => (timing.random() + offset * ++digit) % 1)
   }
 
-  /** Converts an alert to a one-time notification. No reminders or "resolved" message will follow it. */
+  /** Converts an alert to a one-time notification. No "resolved" message will follow it. */
   announcement(alert: Alert): Notification {
     const {body, event, name, nextStep: step, title} = alert
     return {

@@ -29,8 +29,6 @@ export interface DueMessage extends Pick<Notification, 'cause' | 'event' | 'next
 
 export interface AlertRules {
   readonly cooldownMs: number
-  /** False to send no reminders about an outage. Default: true. */
-  readonly reminds?: boolean
   /** Formats a time with its time zone. */
   timeText(time: number): string
 }
@@ -46,24 +44,24 @@ const UNSTABLE_COUNT = 3
  */
 const STABLE_FRACTION = 1 / 4
 /**
- * The first reminder of an ongoing outage is sent after this multiple of the alert cooldown. The gap between reminders
- * then doubles, up to one day.
- */
-const REMINDER_COOLDOWNS = 4
-/**
  * A problem may end before its alert could be sent. It is then reported afterwards, unless it began more than this many
  * ms ago.
  */
 const LATE_REPORT_MS = 3 * DAY_MS
-/** A backup that keeps failing for the same reason is reported again after this time. */
+/** A failure that happens again for the same reason is reported again after this time. */
 const REPEAT_MS = 7 * DAY_MS
 
 const isEnd = ({event}: SubjectChange): boolean => kindOfEvent(event).isEnd === true
 
 const resolvedTitle = (title: string): string => (title === '' ? 'resolved' : `resolved (${title})`)
 
-/** Removes dates, sizes and IDs from a failure's text, so that repeats of the same failure compare as equal. */
-const reasonOf = ({text}: SubjectChange): string => text.replaceAll(/[\w-]*\d[\w-]*/g, '')
+/**
+ * Returns a text that is equal for repeats of the same failure, so without dates, sizes and IDs. An outage is known by
+ * its event, because health checks and missed runs describe it in different words.
+ */
+function reasonOf({event, text}: SubjectChange): string {
+  return kindOfEvent(event).topic === 'health' ? event : text.replaceAll(/[\w-]*\d[\w-]*/g, '')
+}
 
 /**
  * Returns the next notification to send to a channel about one problem. Returns undefined if the channel is up to date.
@@ -74,7 +72,7 @@ export function dueMessage(
   recorded: readonly SubjectChange[],
   last: LastReceived | undefined,
   now: number,
-  {cooldownMs, reminds = true, timeText}: AlertRules,
+  {cooldownMs, timeText}: AlertRules,
 ): DueMessage | undefined {
   // An event that is dated in the future comes from a wrong clock. Treat it as old, so that it does not suppress new
   // alerts.
@@ -98,7 +96,7 @@ export function dueMessage(
     const isResolved = phase === 'ends' && topic !== 'health'
     return {
       phase,
-      event: phase === 'ends' ? newest.event : begun.event,
+      event: (latest ?? newest).event,
       begun: begun.event,
       severity: highestSeverity(current.map(({event, severity}) => severity ?? kindOfEvent(event).severity)),
       text: [...new Set([...texts, ...impacts].flatMap((text) => text.split('\n'))), period, nextStep]
@@ -130,19 +128,10 @@ export function dueMessage(
 
   if (sent === undefined || knownPhase === undefined || knownPhase === 'ends' || knownPhase === 'unstable')
     return compose('begins', texts, since())
-  if (topic === 'health') {
-    const pause = Math.min(DAY_MS, Math.max(cooldownMs * REMINDER_COOLDOWNS, sent.sentAt - begun.at))
-    const duration = `for ${formatDuration((now - from) / 1000)}`
-    const isDue = reminds && cooldownMs > 0 && now - sent.sentAt >= pause
-    return isDue ? compose('lasts', [duration, ...texts], since()) : undefined
-  }
 
-  // If a backup keeps failing for the same reason, one alert per week is enough. The user also gets a separate alert
-  // when the backup is overdue.
-  const repeatMs = topic === 'backup' ? Math.max(cooldownMs, REPEAT_MS) : cooldownMs
   const known = new Set(problems.flatMap((turn) => (turn.at <= sent.at ? reasonOf(turn) : [])))
   const isNew = (turn: SubjectChange): boolean =>
-    turn.at > sent.at && (turn.at - sent.sentAt >= repeatMs || !known.has(reasonOf(turn)))
+    turn.at > sent.at && (turn.at - sent.sentAt >= REPEAT_MS || !known.has(reasonOf(turn)))
   const newTexts = problems.filter((turn) => isNew(turn)).map(({text}) => text)
   return newTexts.length > 0 && now - sent.sentAt >= cooldownMs ? compose('begins', newTexts, since()) : undefined
 }

@@ -218,9 +218,7 @@ export class Outbox {
     const {key, name, turns} = subject
     const topic = key.split(' ')[0] as Topic
     const now = timing.now()
-    // The outage of a node or a storage is one alert, however long it lasts.
-    const reminds = serviceInName(name) !== undefined
-    const rules = {cooldownMs: settings.cooldownMs, reminds, timeText: this.timeText}
+    const rules = {cooldownMs: settings.cooldownMs, timeText: this.timeText}
     const isMuted = this.mutedUntil(subject) !== undefined
     let id: string | undefined
     const seen = turns.at(-1)?.at ?? now
@@ -239,7 +237,7 @@ export class Outbox {
       if (isSilent) isSettled = false
       const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, last, now, rules), last)
       const due = isEarly ? undefined : wanted
-      const isSame = waiting !== undefined && isSamePhase(waiting, due)
+      const isSame = waiting !== undefined && waiting.phase === due?.phase
       if (waiting !== undefined && !isSame && !(isDoubtful && due === undefined)) state.messages.withdraw(waiting)
       if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text)
         state.messages.rewrite(waiting, due, seen)
@@ -339,8 +337,4 @@ function wantedBy({on}: Channel, due: DueMessage | undefined, last: LastReceived
   if (due === undefined) return undefined
   const isWanted = on.has(due.event) || (due.phase === 'ends' && (last !== undefined || on.has(due.begun)))
   return isWanted ? due : undefined
-}
-
-function isSamePhase({phase}: StoredNotification, due: DueMessage | undefined): boolean {
-  return phase === due?.phase || (phase === 'lasts' && due?.phase === 'begins')
 }

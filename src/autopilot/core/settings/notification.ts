@@ -88,10 +88,10 @@ export const EVENT_GROUPS = dictionary<readonly NotificationEvent[]>({
 })
 
 /**
- * What a notification says about a problem: it has begun (`begins`), is resolved (`ends`), is still ongoing (`lasts`),
+ * What a notification says about a problem: it has begun (`begins`), is resolved (`ends`),
  * or keeps coming back (`unstable`).
  */
-export type Phase = 'begins' | 'ends' | 'lasts' | 'unstable'
+export type Phase = 'begins' | 'ends' | 'unstable'
 
 /** One alert for one notification channel. Webhooks, commands and plugins receive these fields as JSON. */
 export interface Notification {
@@ -184,7 +184,7 @@ export function titleOf(group: readonly Notification[]): string {
   if (first === undefined) return ''
   const names = group.length === 1 ? first.service : `${first.service} and ${counted(group.length - 1, 'other')}`
   const title = first.title ?? EVENTS[first.event].title
-  const state = first.phase === 'unstable' ? 'unstable' : first.phase === 'lasts' ? `still ${title}` : title
+  const state = first.phase === 'unstable' ? 'unstable' : title
   return [names, state].filter(Boolean).join(': ')
 }
 

@@ -51,11 +51,8 @@ describe('when a channel sends an alert', () => {
     ])
   })
 
-  it('reminders about an outage come at growing intervals of up to a day', () => {
-    const said = story({0: down}, 60 * 24 * 4)
-    const hours = said.map((text) => Number.parseInt(text) / 60)
-    expect(hours).to.deep.equal([0, 4, 8, 16, 32, 56, 80])
-    expect(said[1]).to.equal(`240 lasts: for 4h; refuses connections; Since minute 0.; ${SEE}`)
+  it('an outage is one alert, however it is described', () => {
+    expect(story({0: down, 600: ['service_down', 'no answer']}, 4 * 1440)).to.have.length(1)
   })
 
   it('a failed backup is reported once for each reason, and again when a backup succeeds', () => {
@@ -68,11 +65,13 @@ describe('when a channel sends an alert', () => {
     ])
   })
 
-  it('a backup that fails every night for the same reason is reported once a week', () => {
-    const nights = Array.from({length: 9}, (_, night) => [night * 1440, ['backup_failed', `cannot write ${night}.tar`]])
-    const said = story(Object.fromEntries(nights), 9 * 1440)
-    expect(said.map((text) => Number.parseInt(text) / 1440)).to.deep.equal([0, 7])
-  })
+  for (const event of ['backup_failed', 'restore_test_failed', 'update_failed', 'node_down']) {
+    it(`${event} every night for the same reason is reported once a week`, () => {
+      const nights = Array.from({length: 9}, (_, night) => [night * 1440, [event, `cannot write ${night}.tar`]])
+      const said = story(Object.fromEntries(nights), 9 * 1440)
+      expect(said.map((text) => Number.parseInt(text) / 1440)).to.deep.equal([0, 7])
+    })
+  }
 
   it('an outage that ended before the channel worked sends only one alert', () => {
     const turns = [down, up].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))

@@ -17,6 +17,8 @@ export interface AuditedJob extends BackupJob {
   readonly excludedPaths?: readonly string[]
   /** True if a hook script runs with the job. */
   readonly hasHook?: boolean
+  /** When the job got its schedule or was enabled, in ms since 1970. Only the autopilot knows it. */
+  readonly scheduledSinceMs?: number
 }
 
 export const NOTIFICATIONS_CHECK = 'notifications'

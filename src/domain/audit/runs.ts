@@ -170,6 +170,11 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
   if (isRunning) return backupMs === 0 ? {...pending, fix: undefined} : undefined
 
   const isCurrent = backupMs > 0 && !isOverdue(context, backupMs, facts)
+  if (awaitsFirstRun(context, facts)) {
+    if (isCurrent || facts.nowMs - backupMs <= RECENT_MS) return undefined
+    return backupMs === 0 ? pending : {...pending, reason: `job ${job.id} has not run on its new schedule yet`}
+  }
+
   if (run !== undefined && isOverdue(context, lastStartOf(context, run, facts), facts)) {
     const reason = `job ${job.id} has not run since ${localTime(run, history)}, although its schedule is "${job.schedule}"`
     return (isCurrent ? warning : problem)('run-missed', reason, catchUp(job))
@@ -197,6 +202,12 @@ function overdueBackup(context: JobOfGuest, facts: AuditFacts): Fault | undefine
     `the backup from the last run of job ${job.id} is not on ${job.storage}, or is incomplete`,
     {fix},
   )
+}
+
+/** True if no run can have been missed, because none was due since the job got its schedule. */
+function awaitsFirstRun({history, job}: JobOfGuest, {nowMs}: AuditFacts): boolean {
+  if (job.scheduledSinceMs === undefined) return false
+  return nowMs < (nextDue(job, job.scheduledSinceMs, history.timeZone) ?? 0) + GRACE_MS
 }
 
 /** The start of the job's last run for this guest, in ms since 1970. The guest may have been on another node then. */

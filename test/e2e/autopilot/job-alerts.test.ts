@@ -282,6 +282,23 @@ describe('the backup audit in the autopilot', () => {
     expect(titles(await night())).to.deep.equal(['job nightly: resolved (did not run)'])
   })
 
+  for (const earlier of [{schedule: '2099-01-01 02:00'}, {enabled: 0}] as const) {
+    it(`misses only the runs that were due after a change from ${JSON.stringify(earlier)}`, async () => {
+      await start([])
+      const jobs = cluster.simulator.world.store.of('backupJobs')
+      jobs.update('nightly', earlier)
+      await night()
+      await night()
+      jobs.update('nightly', {schedule: '02:00', enabled: 1})
+      await watch(0)
+      expect(codes()).not.to.include('run-missed')
+      const {id} = await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve2'})
+      await night()
+      await cluster.simulator.faults.clear(id)
+      expect(titles(await watch(2 * HOUR))).to.deep.equal(['job nightly: did not run'])
+    })
+  }
+
   it('adds no alert to the outage of a storage', async () => {
     await start()
     await cluster.simulator.faults.add({kind: 'storage-offline', storage: 'nas'})

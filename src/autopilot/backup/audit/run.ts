@@ -12,6 +12,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import {ALL_NODES} from '../../core/settings/monitored.js'
 import {isInCluster, primaryTargets, type BackupTarget} from '../../core/settings/target.js'
 import {recordAudit} from './record.js'
+import {trackSchedules} from './schedules.js'
 import {refreshTargets} from '../verify.js'
 import {StoredValue} from '../../core/state/stored-value.js'
 import type {ClusterResources} from '../../../domain/cluster/resources.js'
@@ -121,7 +122,7 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
   state.transaction(() => {
     // Another process may have recorded a newer audit meanwhile.
     if ((LAST_AUDIT.get(state, '')?.auditedAt ?? 0) !== auditedAt) return
-    const {needsRecheck} = recordAudit(autopilot, facts.value, ignore)
+    const {needsRecheck} = recordAudit(autopilot, trackSchedules(autopilot, facts.value), ignore)
     const hasAgeLimit = [settings.backup, ...settings.services].some(({maxAgeMs}) => maxAgeMs !== undefined)
     const dueAt = Math.min(now + (needsRecheck || hasAgeLimit ? RECHECK_MS : MAX_AGE_MS), ...runDeadlines(facts.value))
     LAST_AUDIT.set(state, '', {

@@ -1,10 +1,4 @@
-import {
-  highestSeverity,
-  kindOfEvent,
-  type Notification,
-  type NotificationEvent,
-  type Phase,
-} from '../core/settings/notification.js'
+import {highestSeverity, kindOfEvent, type Notification, type Phase} from '../core/settings/notification.js'
 import {defined} from '../../domain/defined.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
@@ -23,8 +17,6 @@ export interface LastReceived {
 
 export interface DueMessage extends Pick<Notification, 'cause' | 'event' | 'nextStep' | 'severity' | 'text' | 'title'> {
   readonly phase: Phase
-  /** The event with which the problem began, such as a failed backup. */
-  readonly begun: NotificationEvent
 }
 
 export interface AlertRules {
@@ -97,7 +89,6 @@ export function dueMessage(
     return {
       phase,
       event: (latest ?? newest).event,
-      begun: begun.event,
       severity: highestSeverity(current.map(({event, severity}) => severity ?? kindOfEvent(event).severity)),
       text: [...new Set([...texts, ...impacts].flatMap((text) => text.split('\n'))), period, nextStep]
         .filter(Boolean)
@@ -119,10 +110,15 @@ export function dueMessage(
   }
 
   if (isEnd(newest)) {
-    const isUnreported = begun.at > Math.max(sent?.at ?? -Infinity, now - LATE_REPORT_MS)
-    if (!isUnreported && (sent === undefined || knownPhase === 'ends')) return undefined
+    const period = `From ${timeText(from)} to ${timeText(changed.at)}.`
+    // Only a channel that got the alert gets the all-clear.
+    if (last === undefined || (last.isCertain && last.phase === 'ends')) {
+      const isUnreported = begun.at > Math.max(sent?.at ?? -Infinity, now - LATE_REPORT_MS)
+      return isUnreported ? compose('begins', texts, period) : undefined
+    }
+
     return topic === 'health'
-      ? compose('ends', [newest.text], `From ${timeText(from)} to ${timeText(changed.at)}.`)
+      ? compose('ends', [newest.text], period)
       : compose('ends', [newest.text], `The problem began at ${timeText(from)}: ${texts[0]?.split('\n')[0]}`)
   }
 

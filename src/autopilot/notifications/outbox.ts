@@ -235,16 +235,15 @@ export class Outbox {
       const isFailing = topic === 'channel' && state.messages.isOpen(topic, nameOf(channel))
       const isSilent = isMuted || isFailing || (!isOver(subject) && this.waitsForCause(subject, channel))
       if (isSilent) isSettled = false
-      const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, last, now, rules), last)
+      const wanted = isSilent ? undefined : wantedBy(channel, dueMessage(turns, last, now, rules))
       const due = isEarly ? undefined : wanted
       const isSame = waiting !== undefined && waiting.phase === due?.phase
       if (waiting !== undefined && !isSame && !(isDoubtful && due === undefined)) state.messages.withdraw(waiting)
       if (isSame && !isDoubtful && due !== undefined && waiting.text !== due.text)
         state.messages.rewrite(waiting, due, seen)
       if (!isSame && due !== undefined) {
-        const {begun: _, ...content} = due
         id ??= this.delivery.newId()
-        state.messages.add({...content, id, service: name, createdAt: now}, channel.name, {subject: key, seen})
+        state.messages.add({...due, id, service: name, createdAt: now}, channel.name, {subject: key, seen})
       }
 
       if (wanted !== undefined || (last !== undefined && last.phase !== 'ends') || isDoubtful) isSettled = false
@@ -333,8 +332,8 @@ function lastReceived(notification: StoredNotification | undefined): LastReceive
  * Filters a notification by the events that a channel subscribes to (its `on` setting). A channel that subscribes to a
  * problem is also told when the problem is resolved.
  */
-function wantedBy({on}: Channel, due: DueMessage | undefined, last: LastReceived | undefined): DueMessage | undefined {
+function wantedBy({on}: Channel, due: DueMessage | undefined): DueMessage | undefined {
   if (due === undefined) return undefined
-  const isWanted = on.has(due.event) || (due.phase === 'ends' && (last !== undefined || on.has(due.begun)))
+  const isWanted = on.has(due.event) || due.phase === 'ends'
   return isWanted ? due : undefined
 }

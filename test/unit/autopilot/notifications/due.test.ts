@@ -73,9 +73,9 @@ describe('when a channel sends an alert', () => {
     })
   }
 
-  it('an outage that ended before the channel worked sends only one alert', () => {
+  it('an outage that ended before the channel worked sends its alert first', () => {
     const turns = [down, up].map(([event, text], at) => ({at: at * MINUTE_MS, event, text}))
-    expect(dueMessage(turns, undefined, 5 * MINUTE_MS, RULES)).to.include({phase: 'ends', begun: 'service_down'})
+    expect(dueMessage(turns, undefined, 5 * MINUTE_MS, RULES)).to.include({phase: 'begins', event: 'service_down'})
   })
 
   it('an alert is sent again if the opposite alert may have arrived', () => {

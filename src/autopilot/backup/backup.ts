@@ -257,7 +257,9 @@ function makeBackup(
     state.transaction(() => {
       recordStored(autopilot, target, listed)
       catalog.saveHistory(service.name, history)
-      applyFindings(autopilot, changes)
+      const names = (listed.receipt.components ?? []).map(({name}) => name)
+      // A component that was removed from the config file is not back.
+      applyFindings(autopilot, changes, ({code, subject}) => code !== 'component-missing' || names.includes(subject))
       reviewTarget(autopilot, target)
     })
     return {receipt: listed.receipt, cleanupFailure}

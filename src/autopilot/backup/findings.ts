@@ -26,11 +26,18 @@ import {makesBackups} from './catalog/audited.js'
 /** The kinds of findings that the stored backups at a destination can have: too old, deleted or damaged. */
 export const REPLICA_FINDINGS = ['backup-too-old', 'history-deleted', 'replica-damaged'] as const
 
+type FixTest = (finding: StoredFinding) => boolean
+
 /**
  * Saves the current backup problems, and queues alerts for those that are new or resolved. A consequence of an open
  * finding is neither kept nor reported. If it outlasts its cause, the next check finds it again.
+ * @param isFixed false for a finding that has ended without evidence against its cause. It gets no all-clear.
  */
-export function applyFindings(autopilot: Autopilot, {current, opened, resolved}: FindingChanges): void {
+export function applyFindings(
+  autopilot: Autopilot,
+  {current, opened, resolved}: FindingChanges,
+  isFixed: FixTest = () => true,
+): void {
   if (current.length + opened.length + resolved.length === 0) return
   const {catalog, state} = autopilot
   state.transaction(() => {
@@ -51,7 +58,8 @@ export function applyFindings(autopilot: Autopilot, {current, opened, resolved}:
     for (const finding of resolved) {
       const isAwaited = finding.severity === 'problem'
       const isJob = finding.audit?.job !== undefined
-      if ((isAwaited || isJob) && !isReplaced(finding, open))
+      const isGone = !isReplaced(finding, open) && !opened.some((other) => isSuccessor(other, finding))
+      if ((isAwaited || isJob) && isGone && !isIntended(autopilot, finding) && isFixed(finding))
         outbox.queue({
           event: 'service_recovered',
           name: nameOf(finding),
@@ -63,14 +71,32 @@ export function applyFindings(autopilot: Autopilot, {current, opened, resolved}:
   })
 }
 
+/** True if a new finding is an ended one under another code or subject. The audit compares its faults instead. */
+function isSuccessor(next: StoredFinding, ended: StoredFinding): boolean {
+  if (next.audit !== undefined || canAcknowledge(next)) return false
+  return next.code === ended.code || next.subject === ended.subject
+}
+
+function isIntended({settings}: Autopilot, {ignore, service}: StoredFinding): boolean {
+  if (ignore === undefined) return false
+  const {notBackedUp = [], volatile = []} = settings.services.find(({name}) => name === service) ?? {}
+  if (notBackedUp.includes(ignore.subject)) return true
+  return ignore.setting === 'volatile' && volatile.some((folder) => `${ignore.subject}/`.startsWith(`${folder}/`))
+}
+
 function isAboutSame(a: StoredFinding, b: StoredFinding): boolean {
   return a.code === b.code && a.subject === b.subject
 }
 
-export function reportFindings(autopilot: Autopilot, scope: FindingScope, drafts: readonly FindingDraft[]): void {
+export function reportFindings(
+  autopilot: Autopilot,
+  scope: FindingScope,
+  drafts: readonly FindingDraft[],
+  isFixed?: FixTest,
+): void {
   const {catalog, state, timing} = autopilot
   state.transaction(() =>
-    applyFindings(autopilot, reconcile(catalog.findings(scope.service), scope, drafts, timing.now())),
+    applyFindings(autopilot, reconcile(catalog.findings(scope.service), scope, drafts, timing.now()), isFixed),
   )
 }
 
@@ -97,8 +123,14 @@ function review(autopilot: Autopilot, target: BackupTarget, mayReportAge: () => 
     const due = drafts.filter(
       ({code}) => code !== 'backup-too-old' || isAgeReported(autopilot, target) || mayReportAge(),
     )
-    reportFindings(autopilot, scope, due)
+    reportFindings(autopilot, scope, due, () => isWatched && hasNewestBackup(autopilot, target))
   })
+}
+
+/** Deleting a damaged or overdue backup ends its finding, but repairs nothing. */
+function hasNewestBackup({catalog}: Autopilot, target: BackupTarget): boolean {
+  const [newest] = catalog.replicas(target)
+  return newest !== undefined && assess(newest).condition !== 'missing'
 }
 
 function isAgeReported({catalog}: Autopilot, target: BackupTarget): boolean {

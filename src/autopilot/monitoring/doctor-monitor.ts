@@ -4,10 +4,12 @@ import {Outbox} from '../notifications/outbox.js'
 import {defined} from '../../domain/defined.js'
 import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {groupBy} from '../../domain/group-by.js'
+import type {Guest} from '../../domain/guest.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {CheckName} from '../../services/doctor/checks.js'
 import {CHECK_NAMES, DoctorService} from '../../services/doctor/doctor.js'
 import {ALL_NODES, monitored} from '../core/settings/monitored.js'
+import {ClusterWatch} from './cluster-health.js'
 
 const TIMEOUT_MS = 8000
 const CONNECTION = 'connection'
@@ -32,6 +34,8 @@ const SKIPPED: ReadonlySet<CheckName> = new Set(['backups', 'jobs', 'updates'])
 const CHECKS = CHECK_NAMES.filter((check) => !SKIPPED.has(check))
 /** The checks whose errors are outages or put data at risk now. Other errors, such as a stale lock, can wait a day. */
 const CRITICAL: ReadonlySet<string> = new Set<CheckName>(['connection', 'ha', 'pools', 'smart'])
+/** The checks whose subject is a guest. */
+const ABOUT_GUEST: ReadonlySet<string> = new Set<CheckName>(['locks', 'snapshots'])
 
 /** Runs the checks of `homelab doctor` for the daemon, and sends one alert for each new problem. */
 export class DoctorMonitor {
@@ -87,14 +91,26 @@ export class DoctorMonitor {
     const isSmartFailed = failed.some(({check, part}) => check === 'smart' && part === undefined)
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
     const unchecked = new Set([...failed.map(({check}) => check), ...CHECKS.filter((name) => !selected.includes(name))])
-    state.transaction(() => this.report(found, unchecked))
+    const guests = await this.guestsFor(found)
+    state.transaction(() => this.report(found, unchecked, guests))
+  }
+
+  /** Lists the guests if a new or open problem is about one. Undefined otherwise, or if the request fails. */
+  private async guestsFor(found: readonly CheckedDiagnosis[]): Promise<readonly Guest[] | undefined> {
+    const open = this.autopilot.state.messages.open('finding').map(({key}) => key.split(' ')[1] ?? '')
+    if (![...open, ...found.map(({check}) => check)].some((check) => ABOUT_GUEST.has(check))) return undefined
+    return (await this.autopilot.part(ClusterWatch).read(Infinity)).unwrapOr(undefined)?.guests
   }
 
   /**
    * Queues alerts for the problems that `homelab doctor` has newly found or no longer finds.
    * @param unchecked the checks that did not run or failed, whose earlier problems must not be reported as resolved
    */
-  private report(found: readonly CheckedDiagnosis[], unchecked: ReadonlySet<string>): void {
+  private report(
+    found: readonly CheckedDiagnosis[],
+    unchecked: ReadonlySet<string>,
+    guests: readonly Guest[] | undefined,
+  ): void {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
     const current = groupBy(
@@ -112,8 +128,10 @@ export class DoctorMonitor {
       const isReplaced =
         !current.has(id) && added.some((other) => `${id}:`.startsWith(`${other.check} ${other.subject}:`))
       if (isReplaced || !CHECKS.some((known) => known === check)) outbox.dismiss({id, topic: 'finding'})
-      else if (!current.has(id) && !unchecked.has(check) && !isHidden(check, found))
-        outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
+      else if (current.has(id) || unchecked.has(check) || isHidden(check, found)) continue
+      else if (ABOUT_GUEST.has(check) && guests !== undefined && guestOf(id, guests) === undefined)
+        outbox.dismiss({id, topic: 'finding'})
+      else outbox.queue({event: 'service_recovered', name, body: 'the problem is resolved', id, topic: 'finding'})
     }
   }
 }
@@ -169,4 +187,10 @@ function isMonitored({check, code}: CheckedDiagnosis): boolean {
 
 function idOf({check, code, part = '', subject}: CheckedDiagnosis): string {
   return `${check} ${subject}: ${code} ${part}`.trimEnd()
+}
+
+/** Returns the guest that the ID of a problem names, or undefined if it was removed or renamed. */
+function guestOf(id: string, guests: readonly Guest[]): Guest | undefined {
+  const subject = id.slice(id.indexOf(' ') + 1, id.indexOf(':'))
+  return guests.find(({name, vmid}) => [name, String(vmid), `vmid=${vmid}`].includes(subject))
 }

@@ -220,6 +220,27 @@ describe('the backup audit in the autopilot', () => {
     expect(titles(await watch())).to.deep.equal(['backup audit: backup job is disabled'])
   })
 
+  for (const removed of ['job', 'guest']) {
+    it(`sends no all-clear when a failing ${removed} is deleted`, async () => {
+      await start([])
+      await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
+      expect(titles(await night())).to.deep.equal(['job nightly: backup failed'])
+      const {store} = cluster.simulator.world
+      if (removed === 'job') store.of('backupJobs').delete('nightly')
+      else store.of('guests').delete('101')
+      expect(titles(await watch(13 * HOUR)).join()).not.to.contain('resolved')
+      expect(codes()).not.to.include('backup-failed')
+    })
+  }
+
+  it('sends no all-clear for a problem that is ignored', async () => {
+    ignore = [{code: 'disk-excluded'}]
+    expect(await start()).to.have.length(1)
+    ignore.push({code: 'no-job'})
+    expect(await watch()).to.deep.equal([])
+    expect(codes()).to.deep.equal([])
+  })
+
   it('audits in the daemon', async () => {
     await start([])
     await cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump', times: 'always'})

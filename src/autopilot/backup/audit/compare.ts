@@ -1,6 +1,7 @@
 /** Pure rules that compare an audit with the recorded findings: which faults stay open, and which need an alert. */
 import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
-import {storageNamed, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
+import {workingJobs} from '../../../domain/audit/coverage.js'
+import {storageNamed, timeOf, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import {defined} from '../../../domain/defined.js'
 import type {AuditedFault, StoredFinding} from '../../core/state/catalog-records.js'
@@ -84,6 +85,40 @@ function isUnchecked(fault: Fault, {detected, facts, gaps}: Audit): boolean {
   if (fault.job !== undefined && gaps.runningJobs.has(fault.job)) return true
   // Only a successful run shows whether the guest agent froze the file systems.
   return fault.code === 'not-frozen' && detected.some((other) => other.job !== undefined && isSameGuest(other, fault))
+}
+
+/**
+ * True if the audit has evidence against the cause of a finding that has ended. A finding also ends when it is reworded
+ * or ignored, or when its guests or its job are removed.
+ * @param detected all faults that the rules found, also the ignored and unreported ones
+ */
+export function isDisproved(finding: StoredFinding, facts: AuditFacts, detected: readonly Fault[]): boolean {
+  const isFixed = (fault: Fault): boolean => {
+    const related = detected.filter((other) => isSameGuest(other, fault) && other.job === fault.job)
+    if (related.some(({code}) => fault.job !== undefined || code === fault.code)) return false
+    if (fault.guest === undefined) return true
+    const subject = facts.audited.find(({guest}) => guest.vmid === fault.guest?.vmid)
+    if (subject === undefined) return false
+    // An unusable storage is a fault of the settings, so its repair shows without a run.
+    if (fault.job !== undefined && fault.code !== 'job-storage-unusable')
+      return hasWorkedSince(fault.job, finding.openedAt, subject, facts)
+    return subject.service?.isScheduled === true || workingJobs(subject.guest, facts).length > 0
+  }
+
+  const faults = faultsOf(finding, facts)
+  return faults.length > 0 && faults.every((fault) => isFixed(fault))
+}
+
+/** True if a job still includes a guest, and the guest was backed up to its storage after `sinceMs`. */
+function hasWorkedSince(id: string, sinceMs: number, {backups, guest}: GuestFacts, facts: AuditFacts): boolean {
+  const job = workingJobs(guest, facts).find((candidate) => candidate.id === id)
+  if (job === undefined) return false
+  if (backups.some((backup) => backup.storage === job.storage && timeOf(backup) >= sinceMs)) return true
+  // A sleeping backup server lists nothing.
+  const runs = facts.nodes.get(guest.node)?.history?.runs.get(id) ?? []
+  return runs.some(
+    ({endedAt = '', log}) => Date.parse(endedAt) >= sinceMs && log?.guests.get(guest.vmid)?.state === 'done',
+  )
 }
 
 /** The findings that are new or have become worse. */

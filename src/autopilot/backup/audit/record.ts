@@ -5,10 +5,10 @@ import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
 import {auditFaults, lastSavedMs, withoutConsequences} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {FindingDraft, StoredFinding} from '../../core/state/catalog-records.js'
+import type {FindingDraft} from '../../core/state/catalog-records.js'
 import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
 import {applyFindings} from '../findings.js'
-import {carriedOverFaults, findGaps, findingsToAlert, isConclusive} from './compare.js'
+import {carriedOverFaults, findGaps, findingsToAlert, isConclusive, isDisproved} from './compare.js'
 import {draftFindings} from './drafts.js'
 import {applies, NO_JOB, serviceOfGuest} from './scope.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
@@ -39,7 +39,9 @@ export function recordAudit(
   const faults = [...confirmed, ...carriedOver.filter(counts)]
   const drafts = draftFindings(autopilot, faults, facts)
 
-  saveAndAlert(autopilot, recorded, drafts)
+  const changes = reconcile(recorded, {service: ALL_SERVICES, codes: ['audit']}, drafts, autopilot.timing.now())
+  const opened = findingsToAlert(changes, recorded)
+  applyFindings(autopilot, {...changes, opened}, (finding) => isDisproved(finding, facts, detected))
   saveGuests(autopilot, facts, {
     unknown: open.filter(({code}) => UNKNOWN_CODES.has(code)),
     unconfirmed: known.filter((fault) => fault.severity === 'problem' && !isConclusive(fault, gaps)),
@@ -91,12 +93,6 @@ function saveGuests(
     })
     AUDITED_GUESTS.set(state, service.name, audited)
   }
-}
-
-/** Replaces the recorded audit findings with the drafts. */
-function saveAndAlert(autopilot: Autopilot, recorded: readonly StoredFinding[], drafts: readonly FindingDraft[]): void {
-  const changes = reconcile(recorded, {service: ALL_SERVICES, codes: ['audit']}, drafts, autopilot.timing.now())
-  applyFindings(autopilot, {...changes, opened: findingsToAlert(changes, recorded)})
 }
 
 function isProblemOfService({audit}: FindingDraft): boolean {

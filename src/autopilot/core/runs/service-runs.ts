@@ -57,6 +57,9 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   /** If true, the job stops at the first service or node that fails. */
   protected readonly failFast: boolean = false
 
+  /** True if a successful step is no evidence against the earlier failure, and so must not send an all-clear. */
+  protected isStillFailing?(target: Target): boolean
+
   /**
    * Performs or resumes the run's step for one service or node.
    * @param before the recorded progress of an interrupted attempt
@@ -152,6 +155,9 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       // If a job that failed during an outage has now succeeded, notify the user that the outage is over. Do not leave
       // this to monitoring, which may be turned off.
       for (const name of new Set(recovered)) {
+        // The guest may have moved to another node.
+        const checked = this.autopilot.health.last().get(name)
+        if (checked?.kind === 'node' && checked.state === 'down') continue
         const count = recovered.filter((cause) => cause === name).length
         const body = `reachable again. Caught up on ${counted(count, `missed ${this.kind}`)}`
         this.autopilot.outbox.queue({event: 'service_recovered', name, body})
@@ -286,8 +292,10 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       }
 
       const {outbox} = this.autopilot
+      const endsProblem = result.isOk() && topic !== undefined && state.messages.isOpen(topic, name)
+      if (endsProblem && this.isStillFailing?.(target)) return
       if (notice !== undefined) this.queueAlert(run, name, notice)
-      else if (result.isOk() && topic !== undefined && state.messages.isOpen(topic, name))
+      else if (endsProblem)
         outbox.queue({event: 'service_recovered', name, body: `the last ${this.kind} succeeded`, topic})
     })
     return result.mapErr((failed) => ({
@@ -339,7 +347,6 @@ function missedIn(steps: readonly Step[]): Step[] {
 const TOPICS: Readonly<Partial<Record<RunKind, Topic>>> = {
   backup: 'backup',
   copy: 'backup',
-  restore: 'backup',
   drill: 'restore-test',
   'restore-test': 'restore-test',
   rollback: 'update',

@@ -60,7 +60,10 @@ export async function loadDueDumps(
     }
 
     const problems = databases.flatMap(({name}) => problemOf(service, name, historyOf(name)))
-    reportFindings(autopilot, {service: service.name, codes: ['dump-not-loadable']}, problems)
+    const loaded = databases.filter(({name}) => historyOf(name).loaded !== undefined).map(({name}) => name)
+    reportFindings(autopilot, {service: service.name, codes: ['dump-not-loadable']}, problems, ({subject}) =>
+      loaded.includes(subject),
+    )
     messages.push(...problems.map(({message}) => `${service.name}: ${message}`))
   }
 

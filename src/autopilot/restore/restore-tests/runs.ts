@@ -287,6 +287,11 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     })
   }
 
+  /** An older backup that passes says nothing about the one that failed. */
+  protected override isStillFailing(service: ServiceSettings): boolean {
+    return testHistory(this.autopilot, service).current?.result === 'failed'
+  }
+
   private recordedTests({name}: ServiceSettings): number {
     return this.autopilot.state.countSteps(name, this.kind)
   }

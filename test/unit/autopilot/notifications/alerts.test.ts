@@ -227,6 +227,18 @@ describe('alerts', () => {
       .and.not.contain('db-critical')
   })
 
+  it('a finding that changes its code or is declared intended gets no all-clear', async () => {
+    const draft = {...FINDING, subject: '/a', advice: '', ignore: {setting: 'not_backed_up', subject: '/a'}} as const
+    for (const code of ['component-empty', 'component-missing'] as const) {
+      reportFindings(lab.autopilot, {service: 'db'}, [{...draft, code}])
+      expect(await lab.messages()).to.have.length(1)
+    }
+
+    lab.configure({services: [{...serviceNamed('db'), notBackedUp: ['/a']}]})
+    reportFindings(lab.autopilot, {service: 'db'}, [])
+    expect(await lab.messages()).to.deep.equal([])
+  })
+
   it('a test that fails on a damaged backup has no alert of its own', async () => {
     await lab.night()
     const damage = {code: 'replica-damaged', subject: '', severity: 'problem', message: 'cut', advice: ''} as const

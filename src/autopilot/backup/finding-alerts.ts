@@ -4,7 +4,8 @@ import {restoreCommand} from './changes/wording.js'
 import {canAcknowledge} from './catalog/findings.js'
 import type {StoredFinding, FindingCode} from '../core/state/catalog-records.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
-import {outageBehind} from '../core/runs/outages.js'
+import {causeOfStep} from '../core/runs/outages.js'
+import {monitored} from '../core/settings/monitored.js'
 import {highestSeverity, type ProblemEvent, type Severity} from '../core/settings/notification.js'
 import {PRIMARY} from '../core/settings/target.js'
 
@@ -107,9 +108,10 @@ function possibleOutages(
   finding: StoredFinding,
 ): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
   const {audit, destination, code} = finding
+  if (code === 'export-failed') return {outage: monitored('api').name, needsNightlyRun: true}
   if (code !== 'backup-too-old') return {outage: audit?.outages, needsNightlyRun: true}
   const step = autopilot.state.lastStep(nameOf(finding), destination === undefined ? 'backup' : 'copy')
-  return {outage: outageBehind(autopilot, step)}
+  return causeOfStep(autopilot, step)
 }
 
 /** Returns the commands that are safe to suggest in an alert about a backup problem, because they overwrite no data. */

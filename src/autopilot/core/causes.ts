@@ -66,3 +66,12 @@ export function isReplaced(finding: StoredFinding, open: readonly StoredFinding[
 export function damageOf(service: string, open: readonly StoredFinding[]): StoredFinding[] {
   return causesOf({service}, ['damaged'], open)
 }
+
+/** Returns the ID of the alert about a guest's stale lock. Other alerts can name it as their `outage`. */
+export function lockId(vmid: number): string {
+  return `locks ${vmid}: guest-locked`
+}
+
+export function isLockId(id: string): boolean {
+  return id.endsWith(': guest-locked')
+}

@@ -1,5 +1,6 @@
 import type {Autopilot} from '../core/autopilot.js'
 import {nextStep, splitAdvice, type ProblemAlert} from '../core/alert.js'
+import {lockId} from '../core/causes.js'
 import {Outbox} from '../notifications/outbox.js'
 import {defined} from '../../domain/defined.js'
 import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
@@ -92,6 +93,7 @@ export class DoctorMonitor {
     if (withSmart && !isSmartFailed) this.smartAt = timing.now()
     const unchecked = new Set([...failed.map(({check}) => check), ...CHECKS.filter((name) => !selected.includes(name))])
     const guests = await this.guestsFor(found)
+    if (guests === undefined) unchecked.add('locks')
     state.transaction(() => this.report(found, unchecked, guests))
   }
 
@@ -114,13 +116,16 @@ export class DoctorMonitor {
     const {messages} = this.autopilot.state
     const outbox = this.autopilot.part(Outbox)
     const current = groupBy(
-      found.filter((finding) => !isMonitored(finding)),
-      idOf,
+      found.filter((finding) => !isMonitored(finding) && (finding.check !== 'locks' || guests !== undefined)),
+      (finding) => alertIdOf(finding, guests),
     )
     const open = new Map(messages.open('finding').map(({key, name}) => [key.slice(key.indexOf(' ') + 1), name]))
     const offline = found.find(({code}) => code === 'node-offline')?.subject
     const added = [...current].flatMap(([id, [worst]]) => (open.has(id) ? [] : worst!))
-    for (const finding of added) outbox.queue(doctorAlert(finding, offline))
+    for (const finding of added) {
+      const alert = {...doctorAlert(finding, offline), id: alertIdOf(finding, guests)}
+      if (!outbox.isKnownByConsequence(alert)) outbox.queue(alert)
+    }
 
     for (const [id, name] of open) {
       const [check = ''] = id.split(' ')
@@ -159,6 +164,7 @@ export function doctorAlert(finding: CheckedDiagnosis, offlineNode?: string): Pr
     name: `${subject}: ${message}`,
     body: evidence === undefined ? message : `${message} (${evidence})`,
     nextStep: step,
+    ...(code === 'guest-locked' && {impact: 'A locked guest cannot be backed up.'}),
     outage: isSideEffect ? monitored('node', offlineNode).name : undefined,
   }
 }
@@ -193,4 +199,10 @@ function idOf({check, code, part = '', subject}: CheckedDiagnosis): string {
 function guestOf(id: string, guests: readonly Guest[]): Guest | undefined {
   const subject = id.slice(id.indexOf(' ') + 1, id.indexOf(':'))
   return guests.find(({name, vmid}) => [name, String(vmid), `vmid=${vmid}`].includes(subject))
+}
+
+/** A lock is identified by the VMID, so that a failed backup can name it as its cause. */
+function alertIdOf(finding: CheckedDiagnosis, guests: readonly Guest[] = []): string {
+  const locked = finding.code === 'guest-locked' ? guestOf(idOf(finding), guests) : undefined
+  return locked === undefined ? idOf(finding) : lockId(locked.vmid)
 }

@@ -8,7 +8,7 @@ import {zonedTimeFormatter} from '../../domain/time/zone.js'
 import {isOver, type StoredNotification, type Subject, type SubjectChange} from '../core/state/messages.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {nextStep, type Alert, type ProblemAlert} from '../core/alert.js'
-import {damageOf} from '../core/causes.js'
+import {damageOf, isLockId} from '../core/causes.js'
 import {explainingEvents} from './consequences.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived} from './due.js'
@@ -88,6 +88,17 @@ export class Outbox {
   /** Closes the failures of a notification channel that is being removed. */
   dismissChannel(channel: Channel): void {
     this.dismissAll(({name}) => name === nameOf(channel) || name === recipientOf(channel))
+  }
+
+  /** True if the channels that want an alert have already heard of it, through an open problem that it explains. */
+  isKnownByConsequence({event, id}: ProblemAlert): boolean {
+    const {settings, state} = this.autopilot
+    const cause = `${kindOfEvent(event).topic} ${id}`
+    const consequences = state.messages.open('backup').filter(({turns}) => turns.at(-1)?.causes?.includes(cause))
+    const channels = settings.channels.filter(({on}) => on.has(event))
+    return consequences.some(({key}) =>
+      channels.every(({name}) => state.messages.about(key, name).sent?.phase === 'begins'),
+    )
   }
 
   private close(subject: Subject): void {
@@ -177,7 +188,11 @@ export class Outbox {
     const {catalog, health} = this.autopilot
     const outages = [alert.outage ?? []].flat()
     // The user gets an alert only about the root of an outage, such as a lost quorum.
-    const roots = outages.map((outage) => `health ${health.last().get(outage)?.cause?.name ?? outage}`)
+    const roots = outages.map((outage) =>
+      isLockId(outage) ? `finding ${outage}` : `health ${health.last().get(outage)?.cause?.name ?? outage}`,
+    )
+    // The failed backup may have reported the lock first.
+    if (alert.event === 'backup_stale' && outages.some((outage) => isLockId(outage))) roots.push(`backup ${alert.name}`)
     const damage = alert.event === 'restore_test_failed' ? damageOf(alert.name, catalog.openFindings()) : []
     const causes = [...roots, ...damage.map(({id}) => `backup #${id}`)]
     if (causes.length === 0) return {}

@@ -241,6 +241,18 @@ describe('the backup audit in the autopilot', () => {
     expect(codes()).to.deep.equal([])
   })
 
+  for (const first of ['doctor', 'the job']) {
+    it(`sends one alert and one all-clear for a lock that ${first} finds first`, async () => {
+      await start([])
+      const examine = async () => (await autopilot.part(DoctorMonitor).run(['locks']), watch())
+      const {id} = await cluster.simulator.faults.add({kind: 'lock', vmid: 101})
+      const early = first === 'doctor' ? await examine() : []
+      expect(titles([...early, ...(await night()), ...(await examine())])).to.have.length(1)
+      await cluster.simulator.faults.clear(id)
+      expect(titles([...(await examine()), ...(await night())])).to.have.length(1)
+    })
+  }
+
   it('audits in the daemon', async () => {
     await start([])
     await cluster.simulator.faults.add({kind: 'task-fail', type: 'vzdump', times: 'always'})

@@ -3,6 +3,7 @@ import {findingsOf, type AuditFinding, type Fault} from '../../../domain/audit/f
 import {defined} from '../../../domain/defined.js'
 import {groupBy} from '../../../domain/group-by.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {lockId} from '../../core/causes.js'
 import {monitored} from '../../core/settings/monitored.js'
 import type {AuditedFault, FindingDraft} from '../../core/state/catalog-records.js'
 import {causeOf} from './compare.js'
@@ -63,7 +64,16 @@ function auditedFault(autopilot: Autopilot, fault: Fault): AuditedFault {
 /** The outages that would explain all of these faults. The outbox knows whether there was one. */
 function commonOutages(faults: readonly Fault[], facts: AuditFacts): string[] {
   const [first = [], ...others] = faults.map((fault) => possibleOutages(fault, facts))
-  return first.filter((outage) => others.every((outages) => outages.includes(outage)))
+  const common = first.filter((outage) => others.every((outages) => outages.includes(outage)))
+  const locks = faults.flatMap((fault) => lockBehind(fault) ?? [])
+  return locks.length === faults.length ? [...common, ...locks] : common
+}
+
+/** A backup that crashes leaves a lock too, but did not fail because of it. */
+function lockBehind({code, guest, reason}: Fault): string | undefined {
+  return code === 'backup-failed' && guest !== undefined && reason.includes(' is locked (')
+    ? lockId(guest.vmid)
+    : undefined
 }
 
 /** The storage, node or cluster whose outage would explain a job's fault. */

@@ -1,9 +1,11 @@
 import {failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import {healthStep, type ProblemAlert} from '../alert.js'
+import {lockId} from '../causes.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../settings/monitored.js'
 import type {ProblemEvent} from '../settings/notification.js'
 import {isUnreachableFailure} from '../settings/run.js'
+import {isInCluster} from '../settings/target.js'
 import type {Step} from '../state/state.js'
 
 /**
@@ -24,11 +26,27 @@ function alert(event: ProblemEvent, subject: Monitored, body: string): ProblemAl
   return {event, name: subject.name, body, nextStep: healthStep(subject)}
 }
 
+/** Returns the problem that would explain a failed step, for the alerts that follow from the step. */
+export function causeOfStep(
+  autopilot: Autopilot,
+  step: Step | undefined,
+): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
+  // Unlike a missed step, a failed one is not retried when its cause ends.
+  if (step?.outcome === 'failed') {
+    const {kind, lockedVmid} = step.result ?? {}
+    if (lockedVmid !== undefined) return {outage: lockId(lockedVmid), needsNightlyRun: true}
+    const isGuest = autopilot.settings.services.some((service) => service.name === step.service && isInCluster(service))
+    if (isGuest && kind === 'authentication') return {outage: monitored('api').name, needsNightlyRun: true}
+  }
+
+  return {outage: outageBehind(autopilot, step)}
+}
+
 /**
  * Returns the name of the outage that made a job step fail, such as `node pve2`. The name comes from the step's error,
  * or else from the latest health checks.
  */
-export function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
+function outageBehind({health}: Autopilot, step: Step | undefined): string | undefined {
   if (step === undefined || step.outcome === 'ok') return undefined
   const {kind, reason, storage} = step.result ?? {}
   const isUnreachable = kind !== undefined && isUnreachableFailure(failure(kind, '', {details: {reason}}))

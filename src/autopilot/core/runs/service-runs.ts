@@ -10,7 +10,7 @@ import {counted} from '../../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../autopilot.js'
 import {nextStep, splitAdvice} from '../alert.js'
-import {outageBehind, reportedOutage} from './outages.js'
+import {causeOfStep, reportedOutage} from './outages.js'
 import type {ProgressOf, ResultOf, StepFailure} from './step-data.js'
 
 export interface RunOptions {
@@ -226,11 +226,10 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     if ('text' in notice) return outbox.queue({event: notice.event, name, body: notice.text})
     const {hint = '', message} = notice.failure
     const {explanations, step} = splitAdvice(hint, [`homelab autopilot resume ${run}`])
-    const outage = outageBehind(this.autopilot, this.autopilot.state.step(run, name))
     outbox.queue({
       event: notice.event,
       name,
-      outage,
+      ...causeOfStep(this.autopilot, this.autopilot.state.step(run, name)),
       body: [message, ...explanations].join('\n'),
       nextStep: step ?? nextStep('To see more', 'autopilot', 'runs', run),
     })
@@ -331,7 +330,8 @@ export function failureText({hint, message}: Failure): string {
 function withFailure(progress: StepFailure | undefined, {details = {}, hint, kind, message}: Failure): StepFailure {
   const text = (key: string): string | undefined => (typeof details[key] === 'string' ? details[key] : undefined)
   const cause = {reason: text('reason'), node: text('node'), storage: text('storage'), dependency: text('dependency')}
-  return defined({...progress, kind, message, hint, ...cause})
+  const lockedVmid = kind === 'locked' && typeof details['vmid'] === 'number' ? details['vmid'] : undefined
+  return defined({...progress, kind, message, hint, ...cause, lockedVmid})
 }
 
 /** True if a job step is unfinished, or has to be repeated. */

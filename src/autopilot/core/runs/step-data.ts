@@ -22,6 +22,8 @@ export interface StepFailure {
   readonly node?: string
   readonly storage?: string
   readonly dependency?: string
+  /** The guest whose lock caused the failure. */
+  readonly lockedVmid?: number
   /** Set once an alert about a missed step has been queued. */
   readonly isReported?: true
   /** Set if a later run has cancelled the retries of a missed step. */

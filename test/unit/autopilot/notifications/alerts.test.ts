@@ -9,6 +9,7 @@ import {json} from 'node:stream/consumers'
 import sinon from 'sinon'
 import {FINDING_CODES} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {healthStep, nextStep, splitAdvice, stateAlert} from '../../../../src/autopilot/core/alert.js'
+import {lockId} from '../../../../src/autopilot/core/causes.js'
 import {CHANNELS} from '../../../../src/autopilot/notifications/channels/list.js'
 import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
@@ -213,6 +214,21 @@ describe('alerts', () => {
     lab.clock.advance(DAY_MS / 24)
     expect((await lab.alerts()).join()).to.contain('no answer')
   })
+
+  for (const [kind, cause] of [
+    ['locked', {event: 'cluster_problem', name: 'db: locked', id: lockId(100)}],
+    ['authentication', {event: 'service_down', name: monitored('api').name}],
+  ] as const) {
+    it(`failed and overdue backups add no alert to their cause: ${kind}`, async () => {
+      lab.configure({services: [{...serviceNamed('db'), type: 'vm', vmid: 100}]})
+      await lab.night()
+      lab.outbox.queue({...cause, body: 'the cause', nextStep: nextStep('To see more', 'doctor')})
+      lab.source().failure = {kind, message: 'refused', details: {vmid: 100}}
+      await lab.nights(3)
+      await lab.scan()
+      expect(await lab.alerts()).to.have.length(1)
+    })
+  }
 
   it('only a full storage explains a failed backup, and one that is almost full does not', async () => {
     for (const severity of ['warning', 'critical'] as const) {

@@ -23,6 +23,7 @@ import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {reviewRestoreAccess} from './restore-access.js'
 import {reviewUncovered} from './uncovered.js'
+import {pathOfSubject} from './changes/wording.js'
 
 export interface BackupOptions extends StoreOptions {
   /** Overrides two refusals: an unfinished restore, and a VMID that seems to belong to another guest. */
@@ -259,7 +260,11 @@ function makeBackup(
       catalog.saveHistory(service.name, history)
       const names = (listed.receipt.components ?? []).map(({name}) => name)
       // A component that was removed from the config file is not back.
-      applyFindings(autopilot, changes, ({code, subject}) => code !== 'component-missing' || names.includes(subject))
+      applyFindings(
+        autopilot,
+        changes,
+        ({code, subject}) => code !== 'component-missing' || names.includes(pathOfSubject(subject)),
+      )
       reviewTarget(autopilot, target)
     })
     return {receipt: listed.receipt, cleanupFailure}

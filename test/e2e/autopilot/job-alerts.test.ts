@@ -191,6 +191,21 @@ describe('the backup audit in the autopilot', () => {
     expect(new Set(states())).to.deep.equal(new Set(['problem']))
   })
 
+  it('opens and ends the faults of a job whose server is off at every audit', async () => {
+    const {faults, world} = cluster.simulator
+    await start(IN_JOB, {})
+    const {id} = await faults.add({kind: 'storage-offline', storage: 'nas'})
+    await night()
+    expect(codes()).to.deep.equal(['backup-failed'])
+    await faults.clear(id)
+    await runJob()
+    await faults.add({kind: 'storage-offline', storage: 'nas'})
+    await watch()
+    expect(codes()).to.deep.equal([])
+    world.store.of('backupJobs').update('nightly', {enabled: 0})
+    expect(titles(await watch())).to.deep.equal(['backup audit: backup job is disabled'])
+  })
+
   it('does not call the guests of a job ok while it cannot audit', async () => {
     await start()
     const {id} = await cluster.simulator.faults.add({kind: 'fail', path: '/cluster/tasks', times: 'always'})

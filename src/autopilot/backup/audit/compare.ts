@@ -6,6 +6,7 @@ import type {Fault} from '../../../domain/audit/finding.js'
 import {defined} from '../../../domain/defined.js'
 import type {AuditedFault, StoredFinding} from '../../core/state/catalog-records.js'
 import type {FindingChanges} from '../catalog/findings.js'
+import {NO_JOB} from './scope.js'
 
 /** The guests and jobs for which an audit can neither open nor resolve a finding. */
 export interface AuditGaps {
@@ -13,6 +14,8 @@ export interface AuditGaps {
   readonly uncheckedVmids: ReadonlySet<number>
   /** IDs of the jobs that are still running on some node. Waiting for the end lets one alert name all guests. */
   readonly runningJobs: ReadonlySet<string>
+  /** True if the storages or the tasks of a node could not be read. */
+  readonly lacksRuns: boolean
 }
 
 interface Audit {
@@ -30,6 +33,7 @@ export function findGaps(facts: AuditFacts, detected: readonly Fault[]): AuditGa
   return {
     uncheckedVmids: new Set([...unknown, ...unlisted].flatMap(({guest}) => guest?.vmid ?? [])),
     runningJobs: runningJobs(facts, detected),
+    lacksRuns: facts.storages.length === 0 || [...facts.nodes.values()].some(({history}) => history === undefined),
   }
 }
 
@@ -56,7 +60,9 @@ function runningJobs({nodes}: AuditFacts, detected: readonly Fault[]): Set<strin
 }
 
 /** A fault of a job needs a finished run. Any other fault needs complete facts about its guest. */
-export function isConclusive({guest, job}: Fault, gaps: AuditGaps): boolean {
+export function isConclusive({code, guest, job}: Fault, gaps: AuditGaps): boolean {
+  // The list of jobs and the last runs decide these.
+  if (NO_JOB.has(code) && !gaps.lacksRuns) return true
   if (job !== undefined) return !gaps.runningJobs.has(job)
   return guest === undefined || !gaps.uncheckedVmids.has(guest.vmid)
 }
@@ -81,10 +87,19 @@ function faultsOf({audit}: StoredFinding, {guests}: AuditFacts): Fault[] {
 
 function isUnchecked(fault: Fault, {detected, facts, gaps}: Audit): boolean {
   if (facts.jobs === undefined) return true
-  if (fault.guest !== undefined && gaps.uncheckedVmids.has(fault.guest.vmid)) return true
+  const hasGap = fault.guest !== undefined && gaps.uncheckedVmids.has(fault.guest.vmid)
+  const isSettled = isSettledByRun(fault, facts) || (NO_JOB.has(fault.code) && !gaps.lacksRuns)
+  if (hasGap && !isSettled) return true
   if (fault.job !== undefined && gaps.runningJobs.has(fault.job)) return true
   // Only a successful run shows whether the guest agent froze the file systems.
   return fault.code === 'not-frozen' && detected.some((other) => other.job !== undefined && isSameGuest(other, fault))
+}
+
+/** The log of a good run ends a fault of the job, even if its storage sleeps at every audit. */
+function isSettledByRun({code, guest, job = ''}: Fault, {nodes}: AuditFacts): boolean {
+  if (guest === undefined || code === 'backup-missing') return false
+  const [run] = nodes.get(guest.node)?.history?.runs.get(job) ?? []
+  return run?.log?.guests.get(guest.vmid)?.state === 'done'
 }
 
 /**

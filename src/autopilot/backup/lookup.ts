@@ -1,17 +1,25 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {FileQuery} from '../core/drivers/destination.js'
+import {OTHER_GUEST, type FileQuery} from '../core/drivers/destination.js'
 import type {Payload} from '../core/drivers/payload.js'
 import type {Damage, FileEntry, StoredFinding, Receipt, Backup} from '../core/state/catalog-records.js'
 import {heldReplicas} from './catalog/retention.js'
 import {plannedOfflineMs} from './catalog/schedule.js'
-import {isNewer, isTrusted, recordedBackup, selectBackup, type BackupChoice} from './catalog/selection.js'
+import {
+  foreignBackup,
+  isNewer,
+  isTrusted,
+  recordedBackup,
+  selectBackup,
+  type BackupChoice,
+} from './catalog/selection.js'
 import {assess, isUsable, verdict} from './catalog/verdict.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {copyTargets, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {copyTargets, isInCluster, primaryTarget, targetsOf, type BackupTarget} from '../core/settings/target.js'
 import {reviewTarget} from './findings.js'
 import {scanTarget, type ScanOptions} from './scan.js'
 
@@ -63,6 +71,40 @@ export function listBackups(
   )
 }
 
+export interface Search {
+  readonly found: readonly Backup[]
+  /** One message for each storage or destination that could not be listed. */
+  readonly unsearched: readonly string[]
+}
+
+/**
+ * Lists the backups with a guest's VMID on the Proxmox storages that are none of its destinations, newest first. Those
+ * that are not proven to be its own have `from` set. Finds nothing for other services.
+ * @param batch see `ListOptions.batch`
+ */
+export async function searchOtherStorages(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  batch?: object,
+): Promise<Search> {
+  if (!isInCluster(service)) return {found: [], unsearched: []}
+  const {catalog, drivers, settings} = autopilot
+  const primary = primaryTarget(settings, service)
+  const known = catalog.replicas(primary).map(({receipt}) => receipt)
+  const destination = await drivers.destination(primary).unwrapOr(undefined)
+  const listed = await destination?.listOtherStorages?.({known, ...defined({batch})})
+  if (listed === undefined) return {found: [], unsearched: []}
+  if (listed.isErr()) return {found: [], unsearched: [listed.error.message]}
+  const {replicas, unsearched} = listed.value
+  return {found: replicas.map((replica) => foreignBackup(service.name, replica, replica.origin)), unsearched}
+}
+
+/** Adds the result of `searchOtherStorages`. It replaces entries for the same volumes, whose guest was not checked. */
+export function withOtherStorages(backups: readonly Backup[], {found}: Pick<Search, 'found'>): Backup[] {
+  const isReplaced = ({id, service}: Backup) => found.some((other) => other.id === id && other.service === service)
+  return [...backups.filter((backup) => !isReplaced(backup)), ...found]
+}
+
 /**
  * Returns the requested backup, by default the newest usable one, even if its contents have a problem. Returns the
  * failures of `searchBackups`.
@@ -73,15 +115,16 @@ export function chooseBackup(...search: Parameters<typeof searchBackups>): Resul
 
 /**
  * Returns the requested backup, by default the newest usable one, and all backups that the search found. Searches the
- * primary destination first, and the others only if they may have a newer or more trustworthy backup. Fails with
- * `not-found`, or with the failure of the first destination searched.
+ * primary destination and all Proxmox storages, and the others only if they may have a newer or more trustworthy
+ * backup. Finds another guest's backup only by its ID. Fails with `not-found`, or with the failure of the first
+ * destination searched.
  * @param choice set `from` to search only the destination with that name
  */
 export function searchBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
   {from, ...choice}: BackupChoice & {readonly from?: string} = {},
-): ResultAsync<{readonly newest: Backup; readonly found: readonly Backup[]}, Failure> {
+): ResultAsync<Search & {readonly newest: Backup}, Failure> {
   const {settings, timing} = autopilot
   const primary = primaryTarget(settings, service)
   return safeTry(async function* () {
@@ -91,26 +134,31 @@ export function searchBackups(
         : [yield* copyAt(settings, service, from)]
     const found: Backup[] = []
     const failures = new Map<BackupTarget, Failure>()
-    const best = () => selectBackup(found, choice, timing.now())
+    let elsewhere: Search = {found: [], unsearched: []}
+    const candidates = () =>
+      withOtherStorages(found, elsewhere).filter((backup) => choice.id !== undefined || backup.from !== OTHER_GUEST)
+    const best = () => selectBackup(candidates(), choice, timing.now())
     for (const target of targets) {
       if (!mayHaveBetterBackup(autopilot, target, best(), choice)) continue
       const listed = await listBackups(autopilot, target, {withOthers: target === primary && choice.id !== undefined})
       if (listed.isOk()) found.push(...listed.value)
       else failures.set(target, listed.error)
+      if (target === primary) elsewhere = await searchOtherStorages(autopilot, service)
     }
 
-    // If no backup was found, widen the search. Include storages that the service used in the past, and former guests
-    // with the same service name.
+    // If no backup was found, widen the search. Include former guests with the same service name.
     if (best() === undefined && from === undefined && choice.id === undefined)
       found.push(...(await listBackups(autopilot, primary, {withOthers: true}).unwrapOr([])))
     const newest = best()
-    if (newest !== undefined) return ok({newest, found})
+    const messages = [...failures.values()].map(({message}) => message)
+    const unsearched = elsewhere.unsearched.filter((message) => !messages.includes(message))
+    if (newest !== undefined) return ok({newest, found: candidates(), unsearched: [...messages, ...unsearched]})
 
     const [first = primary] = targets
     const main = failures.get(first) ?? notFound(autopilot, primary, choice, from)
     failures.delete(first)
     const others = [...failures].map(([{destination}, {message}]) => `${destination.name}: ${message}`)
-    return err({...main, message: [main.message, ...others].join('; ')})
+    return err({...main, message: [main.message, ...others, ...unsearched].join('; ')})
   })
 }
 
@@ -202,7 +250,9 @@ function mayHaveBetterBackup(
   const {before = Infinity, id} = choice
   if (best === undefined) return true
   if (id !== undefined) return best.state === 'damaged'
-  if (!isTrusted(best)) return true
+  // A Proxmox job may have added backups since the last scan.
+  const {server, storage} = target.destination.backup
+  if (!isTrusted(best) || (storage ?? server) !== undefined) return true
   const isBetter = (receipt: Receipt): boolean =>
     isNewer(receipt, best) && receipt.time <= before && !isInFuture(receipt.time, timing.now())
   const known = knownBackups(autopilot, target)

@@ -109,7 +109,8 @@ export async function backupToRestore(context: RestoreCommand, onNotice: 'ask' |
   if (held !== undefined)
     choice = await choose(flags.from === undefined ? {id: held.id} : {before: held.time, from: flags.from})
 
-  const {backup, isIncomplete, problem, skipped} = choice
+  const {backup, gaps, isIncomplete, problem, skipped} = choice
+  for (const gap of gaps) await command.warning(gap)
   if (skipped !== undefined) await command.warning(`${skipped}. Using ${datedId(backup)}`)
   if (problem !== undefined) await command.warning(isIncomplete ? `the restore is incomplete: ${problem}` : problem)
   if (isIncomplete && !flags['dry-run']) command.endWith(EXIT_CODES.partial)

@@ -11,12 +11,10 @@ import {lostPaths, selectedPaths, selectionFields} from '../server/dashboard/sel
 import {PageClock} from '../server/dashboard/data/page-clock.js'
 import type {ActionPlan, Alternative, Field} from '../server/dashboard/site.js'
 import {problemOf} from '../backup/catalog/verdict.js'
-import {knownBackups} from '../backup/lookup.js'
 import {findPart} from '../restore/browse/listing.js'
 import {chooseForRestore, heldForMajorLoss, lossText} from '../restore/choice.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {primaryTarget} from '../core/settings/target.js'
 import {heldBefore, heldWarning} from './held-backups.js'
 import type {Backup} from '../core/state/catalog-records.js'
 
@@ -57,7 +55,7 @@ export function planRestore(
     const [file] = (inPlace && selectedPaths(form)) || []
     const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
     const {commands, fields = [], target, ...texts} = choice
-    const {backup, problem, skipped} = yield* chooseForRestore(autopilot, service, defined({id}))
+    const {backup, found, gaps, problem, skipped} = yield* chooseForRestore(autopilot, service, defined({id}))
     const holds = heldBefore(autopilot, service, backup)
     const major = id === undefined && target.missing === undefined ? heldForMajorLoss(holds) : undefined
     if (major !== undefined) {
@@ -81,7 +79,7 @@ export function planRestore(
     }
 
     const held = holds.map((hold) => heldWarning(hold))
-    const reasons = [skipped, problem].filter((reason) => reason !== undefined)
+    const reasons = [...gaps, skipped, problem].filter((reason) => reason !== undefined)
     return ok({
       ...texts,
       text,
@@ -89,7 +87,7 @@ export function planRestore(
       ...(capabilities.startsService && {comparedText: text.split('\n')[0]!}),
       warnings: [...reasons, ...backupWarnings(backup, autopilot.timing.now()), ...held, ...warnings],
       command: commands.map((flags) => command('restore', service.name, '--backup', backup.id, ...flags)).join(' && '),
-      fields: [backupField(autopilot, service, backup), ...fields],
+      fields: [backupField(autopilot, found, backup), ...fields],
       alternatives: alternativesTo(order, capabilities, isEmpty),
       isEmpty,
       ...(confirmation !== undefined && {answer: confirmation.name ?? service.name}),
@@ -124,8 +122,8 @@ function alternativesTo(
  * Returns the form field that selects the backup. It always holds a specific ID, because a newer backup may appear
  * before the user confirms.
  */
-function backupField(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): Field {
-  const known = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
+function backupField(autopilot: Autopilot, found: readonly Backup[], chosen: Backup): Field {
+  const known = found.filter(({from, place}) => from === undefined && place === undefined)
   const clock = new PageClock(autopilot.timing.now(), autopilot.settings.timeZone)
   const options = [chosen, ...known.filter(({id}) => id !== chosen.id)]
     .sort((a, b) => b.time - a.time)

@@ -25,6 +25,13 @@ export interface Choice {
   readonly isIncomplete?: true
 }
 
+export interface SearchedChoice extends Choice {
+  /** The backups that the search found. */
+  readonly found: readonly Backup[]
+  /** Warnings about the places that could not be searched for a newer backup of a Proxmox guest. */
+  readonly gaps: readonly string[]
+}
+
 /** A backup that is kept because it predates a suspected data loss, together with the report of that loss. */
 export interface HeldBackup {
   readonly finding: StoredFinding
@@ -55,22 +62,23 @@ export function chooseForRestore(
   autopilot: Autopilot,
   service: ServiceSettings,
   {path, ...request}: BackupChoice & {readonly from?: string; readonly path?: string},
-): ResultAsync<Choice, Failure> {
+): ResultAsync<SearchedChoice, Failure> {
   // The backups of a container have no file list, so a search would read every archive in full.
   const find = path === undefined || isInCluster(service) ? undefined : pathFinder(autopilot, service, path)
   return safeTry(async function* () {
-    const {found, newest} = yield* searchBackups(autopilot, service, request)
+    const {found, newest, unsearched} = yield* searchBackups(autopilot, service, request)
     const tests = isInCluster(service) ? autopilot.testRecord?.list() : undefined
+    const gaps = isInCluster(service) ? unsearched.map((reason) => `a newer backup may exist: ${reason}`) : []
     if (request.id !== undefined) {
       const {problem} = await chooseAmong([newest], newest, find, tests)
-      return ok({backup: newest, ...defined({problem})})
+      return ok({backup: newest, found, gaps, ...defined({problem})})
     }
 
     const {before = Infinity} = request
     const backups = found.filter(({time}) => time <= before)
     const choice = await chooseAmong(backups, newest, find, tests)
     const hasPath = find === undefined || (await find(choice.backup)) !== undefined
-    if (request.from !== undefined || (hasPath && choice.isIncomplete !== true)) return ok(choice)
+    if (request.from !== undefined || (hasPath && choice.isIncomplete !== true)) return ok({...choice, found, gaps})
 
     // A destination for copies may keep its backups for longer.
     for (const target of copyTargets(autopilot.settings, [service])) {
@@ -78,7 +86,7 @@ export function chooseForRestore(
       backups.push(...copies.filter(({time}) => time <= before))
     }
 
-    return ok(await chooseAmong(backups, newest, find, tests))
+    return ok({...(await chooseAmong(backups, newest, find, tests)), found, gaps})
   })
 }
 

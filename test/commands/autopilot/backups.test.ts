@@ -344,7 +344,7 @@ describe('autopilot', () => {
       write('local')
       expect((await run('backup', 'verify')).exitCode).to.equal(0)
       expect(await found()).to.deep.equal([
-        [own, 'storage nas'],
+        [own, undefined],
         [old, 'former VM 103'],
       ])
     })

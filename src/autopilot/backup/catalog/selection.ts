@@ -32,10 +32,11 @@ export function recordedBackup(service: string, replica: Replica): Backup | unde
 /**
  * Builds a `Backup` for a backup that was found at a destination, but belongs to another machine, config file or guest.
  * The state database has no record of such backups.
+ * @param from undefined for a guest's own backup on a storage that is no destination
  */
-export function foreignBackup(service: string, listed: Listed, from: string): Backup {
+export function foreignBackup(service: string, listed: Listed, from: string | undefined): Backup {
   const {damage, isAuthentic, origin, receipt, serverVerification} = listed
-  const backup = {...receipt, service, from, ...(!isAuthentic && {isUnauthenticated: true as const})}
+  const backup = {...receipt, service, ...defined({from}), ...(!isAuthentic && {isUnauthenticated: true as const})}
   if (damage !== undefined)
     return {...backup, state: 'damaged', reason: damage.message, ...(damage.isUncertain && {mayBeIntact: true})}
   if (isAuthentic) return serverVerification === 'pending' ? {...backup, ...AWAITS_SERVER} : {...backup, state: 'ok'}

@@ -12,8 +12,8 @@ export interface Survivor {
    */
   readonly isThere?: boolean
   /**
-   * The destination of the newest surviving backup: a name from `backup.copies`, or `backup` for the primary
-   * destination.
+   * The destination of the newest surviving backup: a name from `backup.copies`, `backup` for the primary
+   * destination, or the name of another Proxmox storage.
    */
   readonly place?: string
   readonly time?: string

@@ -31,6 +31,8 @@ export interface Destination {
   describe(batch?: object): ResultAsync<string, Failure>
   /** Lists the complete backups at the destination. The list is empty if the destination was never used. */
   list(options: ListOptions): ResultAsync<Listing, Failure>
+  /** Lists the backups with a guest's VMID on the Proxmox storages that are none of its destinations. */
+  listOtherStorages?(options: Pick<ListOptions, 'batch' | 'known'>): ResultAsync<OtherStorages, Failure>
   /**
    * Asks for the current `Listing.job` without listing the backups. Absent if only the autopilot writes here.
    * @param batch see `ListOptions.batch`
@@ -132,6 +134,16 @@ export interface FileQuery {
    * was unreadable.
    */
   readonly onStart?: () => void
+}
+
+/** The `origin` of a backup whose saved configuration is not that of the service's guest. */
+export const OTHER_GUEST = 'another guest with the same VMID'
+
+/** These backups are never recorded in the catalog, so that nothing can prune them. */
+export interface OtherStorages {
+  readonly replicas: readonly Listed[]
+  /** One message for each storage that could not be listed. */
+  readonly unsearched: readonly string[]
 }
 
 export interface Listing {

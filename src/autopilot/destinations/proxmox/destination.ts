@@ -6,7 +6,7 @@ import type {Destination, OwningJob} from '../../core/drivers/destination.js'
 import {reachableGuest} from '../../platforms/proxmox/capture.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {DestinationKind} from '../kind.js'
-import {listBackups} from './listing.js'
+import {listBackups, listOtherStorages} from './listing.js'
 import {owningJob} from '../../platforms/proxmox/owning-job.js'
 import {checkCopyable, listFiles, openBackup, verifyBackup} from './reading.js'
 import {vzdumpUpload} from './upload.js'
@@ -28,6 +28,7 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
     distance: 1,
     describe: (batch) => describe(context(batch)),
     list: (options) => listBackups(context(options.batch), options),
+    listOtherStorages: ({batch, known}) => listOtherStorages(context(batch), known),
     owningJob: (batch) => currentJob(context(batch)),
     begin: (label, options) => okAsync(vzdumpUpload(context(), label, options)),
     get: (receipt, onDamage) => openBackup(context(), receipt, onDamage),

@@ -5,12 +5,19 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {BackupInventory} from '../../../services/backup/find.js'
-import type {Listed, Listing, ListOptions, OwningJob} from '../../core/drivers/destination.js'
+import {
+  OTHER_GUEST,
+  type Listed,
+  type Listing,
+  type ListOptions,
+  type OtherStorages,
+  type OwningJob,
+} from '../../core/drivers/destination.js'
 import {isPlaceholder, type Receipt} from '../../core/state/catalog-records.js'
 import {DEPLOY_AGAIN, isDeployed} from '../../platforms/proxmox/deployed.js'
 import {guestSelector} from '../../core/settings/settings.js'
-import {lacksStorage, sharedDestination, targetsBefore} from '../../core/settings/target.js'
-import {ownershipOf} from './ownership.js'
+import {copyTargets, lacksStorage, sharedDestination, targetsBefore} from '../../core/settings/target.js'
+import {ownershipOf, ownershipOnOtherStorages} from './ownership.js'
 import {owningJob} from '../../platforms/proxmox/owning-job.js'
 import {
   cannotList,
@@ -70,6 +77,41 @@ export function listBackups(
       ...defined({job, isUnscheduled}),
       replicas: [...expected, ...others].sort((a, b) => b.receipt.time - a.receipt.time),
     })
+  })
+}
+
+/**
+ * Implements `Destination.listOtherStorages` for the primary destination. Needs neither its storage nor the guest's
+ * node. Fails if the cluster does not answer.
+ */
+export function listOtherStorages(
+  context: StorageContext,
+  known: readonly Receipt[],
+): ResultAsync<OtherStorages, Failure> {
+  const {autopilot, reads, service} = context
+  const [type] = guestSelector(service)
+  const recorded = parseBackupVolume(known[0]?.id ?? '')
+  const lastKnown: Location = {guest: undefined, storage: recorded?.storage, vmid: service.vmid ?? recorded?.vmid}
+  return safeTry(async function* () {
+    const {guest, storage, vmid} = await locate(context, known, true).unwrapOr(lastKnown)
+    if (vmid === undefined) return ok({replicas: [], unsearched: []})
+    const destinations = new Set([storage])
+    for (const copy of copyTargets(autopilot.settings, [service]).filter(isProxmoxStorage))
+      destinations.add(await storageOf({...context, ...copy}, guest).unwrapOr(undefined))
+    const isOther = (place: {readonly storage: string}): boolean => !destinations.has(place.storage)
+
+    const {backups, unseen} = yield* reads.guestBackups(undefined, {vmid, type})
+    const volumes = guestVolumes(context, backups, known)
+    const others = volumes.filter(isOther)
+    const {foreign, own} = await ownershipOnOtherStorages(context, guest, {volumes, others}, known)
+    const replicas: Listed[] = []
+    for (const volume of others) {
+      const isAuthentic = own.has(volume.volume)
+      const origin = foreign.has(volume.volume) ? OTHER_GUEST : `storage ${volume.storage}`
+      replicas.push({...(await listedOf(context, volume)), isAuthentic, ...(!isAuthentic && {origin})})
+    }
+
+    return ok({replicas, unsearched: unseen.filter(isOther).map((place) => cannotList(place).message)})
   })
 }
 
@@ -151,7 +193,7 @@ function listExpected(
       const listed = await listedOf(context, {...volume, ...defined({sizeBytes})})
       const isAuthentic = own.has(volume.volume)
       let origin: string | undefined
-      if (foreign.has(volume.volume)) origin = 'another guest with the same VMID'
+      if (foreign.has(volume.volume)) origin = OTHER_GUEST
       else if (guest === undefined && !isAuthentic) origin = formerGuest(volume)
       replicas.push({...listed, isAuthentic, ...defined({origin})})
     }

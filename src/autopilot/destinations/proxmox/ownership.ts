@@ -4,7 +4,7 @@ import type {Guest} from '../../../domain/guest.js'
 import {configuredName, identifyingSettings, isSameGuest} from '../../../domain/guest/identity.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
-import type {Receipt} from '../../core/state/catalog-records.js'
+import {isPlaceholder, type Receipt} from '../../core/state/catalog-records.js'
 import {guestSelector} from '../../core/settings/settings.js'
 import type {GuestVolume, StorageContext} from './volumes.js'
 import {StoredValue} from '../../core/state/stored-value.js'
@@ -67,6 +67,50 @@ export async function ownershipOf(
     const isOwn =
       isSameGuest(type, reference, saved) || (mayBeRebuilt && isSameGuest(type, (await currentConfig()) ?? {}, saved))
     if (isOwn) own.add(volume.volume)
+    else foreign.add(volume.volume)
+  }
+
+  configs.save()
+  return {own, foreign}
+}
+
+/**
+ * Like `ownershipOf`, for storages that are no destination. Also works while the primary storage and the guest's node
+ * are offline. Without a configuration to compare with, no backup is `own`, and those with another name are `foreign`.
+ * @param listed the backups with the guest's VMID on all storages, and the `others` among them to decide on
+ */
+export async function ownershipOnOtherStorages(
+  context: StorageContext,
+  guest: Guest | undefined,
+  {others, volumes}: Readonly<Record<'others' | 'volumes', readonly GuestVolume[]>>,
+  known: readonly Receipt[],
+): Promise<Ownership> {
+  const {autopilot, name, pve, service} = context
+  const own = new Set<string>()
+  const foreign = new Set<string>()
+  if (others.length === 0) return {own, foreign}
+
+  // A scan of the primary storage drops all other volumes from its cache, so these need their own.
+  const configs = new SavedConfigs({...context, name: `${name} on other storages`}, volumes)
+  const knownIds = known.filter((receipt) => !isPlaceholder(receipt)).map(({id}) => id)
+  const cached = SAVED_CONFIGS.get(autopilot.state, name) ?? {}
+  const current = guest && (await pve.repository(GuestRepository).config(guest).unwrapOr(undefined))
+  const reference =
+    (await configs.firstOf(volumes.filter(({volume}) => knownIds.includes(volume)))) ??
+    knownIds.map((id) => cached[id]).find((config) => config !== undefined) ??
+    current
+  const [type] = guestSelector(service)
+  const guestName = guest?.name ?? service.guestName ?? service.name
+  for (const volume of others) {
+    const saved = await configs.read(volume)
+    if (saved === undefined) continue
+    if (reference === undefined) {
+      if (configuredName(saved)?.toLowerCase() !== guestName.toLowerCase()) foreign.add(volume.volume)
+      continue
+    }
+
+    const isRebuilt = configuredName(saved) === configuredName(reference) && isSameGuest(type, current ?? {}, saved)
+    if (isRebuilt || isSameGuest(type, reference, saved)) own.add(volume.volume)
     else foreign.add(volume.volume)
   }
 

@@ -166,8 +166,8 @@ export class AutopilotInventory extends Service {
 }
 
 /**
- * Proposes a service for each guest, and a storage for its backups. A guest in a Proxmox job gets that job's storage,
- * so that it is not backed up twice.
+ * Proposes a service for each guest, and a storage for its backups. A guest gets its job's storage only if none of
+ * its jobs uses the default one, because the autopilot would otherwise back it up a second time.
  * @param wanted the preferred storage, by default the one that the jobs use most, or else the best one. If a guest's
  * node lacks it, that node's best storage is used.
  */
@@ -192,13 +192,14 @@ export function draftOf(
       names.add(unique)
       const here = ranked.filter((candidate) => candidate.node === node)
       const jobs = coverage?.jobs.get(vmid) ?? []
-      const job = jobs.find(({storage}) => storage === wanted) ?? jobs[0]
+      const job = jobs.find(({storage}) => storage === best) ?? jobs[0]
       const isExcluded = coverage?.excluded.has(vmid) === true
       const usable = here.find(({storage}) => storage === best) ?? here[0]
       const chosen = isExcluded ? undefined : (job ?? usable)?.storage
-      const used = here.find(({storage}) => storage === chosen)
+      const used = [chosen, ...jobs.map(({storage}) => storage)]
+      const local = here.filter((candidate) => rank(candidate) === 0)
       const other = chosen === best ? undefined : chosen
-      const isSameNode = used !== undefined && rank(used) === 0
+      const isSameNode = used.every((name) => local.some(({storage}) => storage === name))
       const service = {name: unique, type: type === 'qemu' ? ('vm' as const) : ('lxc' as const), vmid}
       return {
         ...service,

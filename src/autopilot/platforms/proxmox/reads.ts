@@ -151,12 +151,14 @@ export class ClusterReads {
    * Lists a guest's backups on a storage.
    * The first call queries just one guest, to test quickly that the storage responds. Calls for other guests share one
    * listing of the whole storage if possible.
+   * @param storage undefined for all storages
    */
-  guestBackups(storage: string, owner: Owner): ResultAsync<BackupInventory, Failure> {
-    const listAlone = () => this.pve.service(BackupInventoryService).list({storages: [storage]}, [owner])
+  guestBackups(storage: string | undefined, owner: Owner): ResultAsync<BackupInventory, Failure> {
+    const places = storage === undefined ? {} : {storages: [storage]}
+    const listAlone = () => this.pve.service(BackupInventoryService).list(places, [owner])
     const listAll = () => this.backups(storage)
-    const first = this.#once(`backups ${storage}`, listAlone)
-    if (this.#isFirst(`owner on ${storage}`, `${owner.type ?? ''} ${owner.vmid}`)) return first
+    const first = this.#once(`backups ${storage ?? ''}`, listAlone)
+    if (this.#isFirst(`owner on ${storage ?? ''}`, `${owner.type ?? ''} ${owner.vmid}`)) return first
     return safeTry(async function* () {
       const {unseen} = yield* first
       const all = await listAll()

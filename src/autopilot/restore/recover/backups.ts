@@ -9,10 +9,10 @@ import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {fromRecord, type Backup} from '../../core/state/catalog-records.js'
-import {isNewer, selectBackup, shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
+import {isNewer, isTrusted, selectBackup, shortBackupId, UNSIGNED} from '../../backup/catalog/selection.js'
 import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
-import {listBackups} from '../../backup/lookup.js'
+import {listBackups, searchOtherStorages, withOtherStorages} from '../../backup/lookup.js'
 import type {BundledGuest} from '../bundle/bundle.js'
 import {chooseAmong, type Choice, type HeldBackup} from '../choice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
@@ -63,6 +63,12 @@ export function findBackups(
       for (const backup of listed.unwrapOr([])) if (backup.isUnauthenticated) unsigned.add(backup)
     }
 
+    // Without proof of their guest, these would rank below older backups on the primary storage.
+    if (!isDiscovered && !skipsPrimary) {
+      const elsewhere = await searchOtherStorages(autopilot, service)
+      found = withOtherStorages(found, {found: elsewhere.found.filter(isTrusted)})
+    }
+
     // The search of all Proxmox storages covers more than the configured destinations.
     const [first] = unreadable
     const onStorages = first === undefined ? [stored ?? []].flat() : (guest?.alternatives ?? [])
@@ -76,7 +82,7 @@ export function findBackups(
 
     const choose = async (): Promise<Choice | undefined> => {
       const newest = selectBackup(found, {}, timing.now())
-      return newest && chooseAmong(found, newest)
+      return newest && chooseAmong(found, newest, undefined, autopilot.testRecord?.list())
     }
     let choice = await choose()
     while (choice !== undefined && guest !== undefined && (await isUnfit(autopilot, choice.backup, guest))) {

@@ -7,7 +7,7 @@ import {copyTargets, primaryTarget, type BackupTarget} from '../../core/settings
 import type {Backup} from '../../core/state/catalog-records.js'
 import {isNewer} from '../../backup/catalog/selection.js'
 import {testHistory} from '../../backup/catalog/test-outcome.js'
-import {chooseBackup, knownBackups} from '../../backup/lookup.js'
+import {chooseBackup, knownBackups, searchBackups} from '../../backup/lookup.js'
 
 /** Every fourth restore test of a service uses a copy destination instead of the primary one. */
 const COPY_INTERVAL = 4
@@ -22,8 +22,11 @@ export function backupToTest(
   number: number,
 ): ResultAsync<Backup, Failure> {
   return safeTry(async function* () {
-    const usable = await chooseBackup(autopilot, service, {})
-    const newest = knownBackups(autopilot, primaryTarget(autopilot.settings, service))
+    const search = await searchBackups(autopilot, service)
+    const usable = search.map(({newest}) => newest)
+    const listed = search.isOk() ? search.value.found : []
+    const newest = [...knownBackups(autopilot, primaryTarget(autopilot.settings, service)), ...listed]
+      .filter(({from, place}) => from === undefined && place === undefined)
       .filter(({time}) => !isInFuture(time, autopilot.timing.now()))
       .sort((a, b) => b.time - a.time)[0]
     if (newest?.state === 'damaged' && !(usable.isOk() && isNewer(usable.value, newest))) return ok(newest)

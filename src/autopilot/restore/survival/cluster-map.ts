@@ -1,13 +1,10 @@
-import {ok, ResultAsync, safeTry} from 'neverthrow'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
 import type {Failure} from '../../../domain/failure.js'
 import {disksOf} from '../../../domain/device/disks.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
-import {GuestRepository} from '../../../repositories/guest/guests.js'
-import type {Pve} from '../../../repositories/pve.js'
-import {StorageRepository} from '../../../repositories/storage/storages.js'
-import {BackupInventoryService} from '../../../services/backup/find.js'
-import {Inventory} from '../../../services/lookup/inventory.js'
+import {BackupAuditService} from '../../../services/audit/audit.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {isInCluster} from '../../core/settings/target.js'
 
@@ -20,6 +17,8 @@ export interface ClusterMap {
   readonly backups: ReadonlyMap<string, string>
   /** The configuration of each guest, except for guests whose node does not answer. */
   readonly configs: ReadonlyMap<Guest, GuestConfig>
+  /** The input of the audit's rules. Absent without a cluster. */
+  readonly facts?: AuditFacts
 }
 
 interface GuestConfig {
@@ -39,26 +38,22 @@ export function readClusterMap(autopilot: Autopilot): ResultAsync<ClusterMap, Fa
     const {monitoring, services} = autopilot.settings
     if (!monitoring.cluster && !services.some((service) => isInCluster(service))) return ok(NO_CLUSTER)
     const pve = yield* await autopilot.cluster()
-    const [{guests, nodes}, storages] = yield* ResultAsync.combine([
-      pve.repository(Inventory).resources(),
-      pve.repository(StorageRepository).list(),
-    ])
-    const {backups} = (await pve.service(BackupInventoryService).list()).unwrapOr({backups: []})
-    const configs = await Promise.all(guests.map((guest) => configEntry(pve, guest)))
+    const facts = yield* pve.service(BackupAuditService).collect({signal: autopilot.signal, templates: true})
+    const {audited, backups, guests, nodes, storages} = facts
     return ok({
-      nodes: nodes.map(({node}) => node),
+      facts,
+      nodes: [...nodes.keys()],
       guests,
       storages,
       backups: new Map(backups.map(({node, volume}) => [volume, node])),
-      configs: new Map(configs.flat()),
+      configs: new Map(audited.flatMap(configEntry)),
     })
   })
 }
 
-async function configEntry(pve: Pve, guest: Guest): Promise<(readonly [Guest, GuestConfig])[]> {
-  const config = await pve.repository(GuestRepository).config(guest)
-  if (config.isErr()) return []
-  const now = Object.fromEntries(Object.entries(config.value).map(([key, value]) => [key, String(value)]))
+function configEntry({config, guest}: GuestFacts): (readonly [Guest, GuestConfig])[] {
+  if (config === undefined) return []
+  const now = Object.fromEntries(Object.entries(config).map(([key, value]) => [key, String(value)]))
   const storages = disksOf(guest.type, {now, next: now}).flatMap(({storage}) => storage ?? [])
   const addresses = Object.values(now).flatMap((value) =>
     [...value.matchAll(/\bip6?=([\d.]+|[\da-f:]+)/gi)].flatMap(([, ip = '']) => ip),

@@ -1,6 +1,8 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {dependsOnNode} from '../../../domain/audit/remedies.js'
+import {storagesInUse} from '../../../domain/audit/survival.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {lostWithAny} from '../../backup/catalog/survival.js'
@@ -85,14 +87,23 @@ export class Locations {
   }
 
   ofStorage(name: string, node: string | undefined): Location {
-    const storage = this.cluster.storages.find((candidate) => candidate.storage === name)
+    const {facts, nodes, storages} = this.cluster
+    const storage = storages.find((candidate) => candidate.storage === name)
+    // Every node has its own instance of a storage that is not shared.
+    let needed = node === undefined ? [] : [node]
+    if (facts !== undefined && storage?.shared) needed = nodes.filter((other) => dependsOnNode(name, other, facts))
     const server = storage?.options['server']
-    if (server !== undefined) {
-      const host = this.ofHost(String(server))
-      return {...host, with: [name, ...host.with]}
-    }
+    const host = server === undefined ? {with: [], isElsewhere: false} : this.ofHost(String(server))
+    return {with: [...new Set([name, ...host.with, ...needed])], isElsewhere: host.isElsewhere && needed.length === 0}
+  }
 
-    return {with: storage?.shared === true || node === undefined ? [name] : [name, node], isElsewhere: false}
+  /** Returns the locations of the storages by which the audit judges a guest: those of its jobs and its newest backup. */
+  ofStoragesInUse(service: ServiceSettings): Location[] {
+    const {facts} = this.cluster
+    const vmid = this.guestOf(service)?.vmid
+    const subject = facts?.audited.find(({guest}) => guest.vmid === vmid)
+    if (facts === undefined || subject === undefined) return []
+    return storagesInUse(subject, facts).map((storage) => this.ofStorage(storage, subject.guest.node))
   }
 
   /**

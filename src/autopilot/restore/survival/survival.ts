@@ -11,8 +11,9 @@ import {
   type Placement,
   type Survivor,
 } from '../../backup/catalog/survival.js'
+import {isTrusted} from '../../backup/catalog/selection.js'
 import {namedStorage} from '../../destinations/proxmox/storage-choice.js'
-import {isRecentlyVerified, newestIntact} from '../../backup/lookup.js'
+import {isRecentlyVerified, newestIntact, searchOtherStorages} from '../../backup/lookup.js'
 import {THIS_MACHINE, HOME, hostLocation, type Location} from '../../core/settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf, type BackupTarget} from '../../core/settings/target.js'
@@ -45,7 +46,20 @@ export class Survival {
    * storage or destination
    */
   async after(services: readonly ServiceSettings[], lost: string): Promise<Result<readonly Survivor[], Failure>> {
-    return this.#after(services, lost, await readClusterMap(this.autopilot))
+    const cluster = await readClusterMap(this.autopilot)
+    // Even a service outside the cluster may store its backups on a guest, such as a NAS VM. So use the cluster's
+    // layout whenever it is available.
+    if (cluster.isErr() && services.some(isInCluster)) return err(cluster.error)
+    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
+    const placements = await this.#placements(services, locations)
+    const known = knownNames(placements)
+    if (!known.includes(lost)) {
+      return fail('not-found', `no service or backup is at a host or location named "${lost}"`, {
+        hint: didYouMean(lost, known) || `Use one of: ${known.join(', ')}`,
+      })
+    }
+
+    return ok(this.#survivors(placements, lost, locations))
   }
 
   /**
@@ -54,54 +68,22 @@ export class Survival {
    */
   async scenarios(services: readonly ServiceSettings[]): Promise<Scenario[]> {
     const cluster = await readClusterMap(this.autopilot)
-    const unknown = ({message}: Failure): Survivor[] =>
-      services.map(({name}) => ({service: name, state: 'unknown', problem: message}))
-    const general = await Promise.all(
-      [THIS_MACHINE, HOME].map(async (lost) => {
-        const result = await this.#after(services, lost, cluster)
-        return {lost, survivors: result.isOk() ? result.value : unknown(result.error)}
-      }),
-    )
-    if (cluster.isErr() && services.some((service) => isInCluster(service))) return general
-
-    // Look up the locations of services and backups once for all remaining disaster scenarios, because every lookup
-    // reads the state database.
-    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    const unprinted = await unprintedPasswords(this.autopilot)
-    const placements = services.map((service) => this.#placement(service, locations, unprinted))
-    const remaining = knownNames(placements).filter((name) => !general.some(({lost}) => lost === name))
-    const specific = remaining.map((lost) => {
-      const allLost = lostTogether(lost, locations)
-      return {
-        lost,
-        survivors: placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now())),
-      }
-    })
-    return [...general, ...specific]
-  }
-
-  async #after(
-    services: readonly ServiceSettings[],
-    lost: string,
-    cluster: Result<ClusterMap, Failure>,
-  ): Promise<Result<readonly Survivor[], Failure>> {
-    // Even a service outside the cluster may store its backups on a guest, such as a NAS VM. So use the cluster's
-    // layout whenever it is available.
-    const needsCluster = services.some((service) => isInCluster(service))
-    if (cluster.isErr() && needsCluster) return err(cluster.error)
-    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
-    const unprinted = await unprintedPasswords(this.autopilot)
-    const placements = services.map((service) => this.#placement(service, locations, unprinted))
-
-    const known = knownNames(placements)
-    if (!known.includes(lost)) {
-      return fail('not-found', `no service or backup is at a host or location named "${lost}"`, {
-        hint: didYouMean(lost, known) || `Use one of: ${known.join(', ')}`,
-      })
+    const general = [THIS_MACHINE, HOME]
+    if (cluster.isErr() && services.some(isInCluster)) {
+      const problem = cluster.error.message
+      const survivors = services.map(({name}): Survivor => ({service: name, state: 'unknown', problem}))
+      return general.map((lost) => ({lost, survivors}))
     }
 
+    const locations = new Locations(this.autopilot, cluster.unwrapOr(NO_CLUSTER))
+    const placements = await this.#placements(services, locations)
+    const names = new Set([...general, ...knownNames(placements)])
+    return [...names].map((lost) => ({lost, survivors: this.#survivors(placements, lost, locations)}))
+  }
+
+  #survivors(placements: readonly Placement[], lost: string, locations: Locations): Survivor[] {
     const allLost = lostTogether(lost, locations)
-    return ok(placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now())))
+    return placements.map((placement) => survivorOf(placement, allLost, this.autopilot.timing.now()))
   }
 
   /**
@@ -112,9 +94,11 @@ export class Survival {
     const locations = await this.#locations()
     return services.flatMap((service) => {
       const {location, replicas} = this.#placement(service, locations, [])
+      // The first run will also make the configured copies.
+      if (replicas.length === 0 && this.autopilot.settings.copies.length > 0) return []
       const backups =
         replicas.length > 0 ? replicas.map((replica) => replica.location) : this.#planned(service, locations)
-      const lost = singlePointOfLoss(location, backups)
+      const lost = singlePointOfLoss(location, [...backups, ...locations.ofStoragesInUse(service)])
       return lost === undefined ? [] : [{service: service.name, lost}]
     })
   }
@@ -142,16 +126,44 @@ export class Survival {
     return new Locations(this.autopilot, await this.#cluster)
   }
 
-  /**
-   * Returns the future backup location of a service that has no backups yet. Returns an empty list if copies are
-   * configured, because that location will then not be a single point of failure.
-   */
+  /** Returns the future backup location of a service that has no backups yet. */
   #planned(service: ServiceSettings, locations: Locations): Location[] {
-    const {backup, copies} = this.autopilot.settings
-    if (copies.length > 0) return []
+    const {backup} = this.autopilot.settings
     if (!isInCluster(service)) return [locations.ofFolder(backup)]
     const storage = service.storage ?? namedStorage(backup)
     return storage === undefined ? [] : [locations.ofStorage(storage, locations.guestOf(service)?.node)]
+  }
+
+  /** Like `#placement`, but adds the newest intact backup of a guest on each storage that is no destination. */
+  async #placements(services: readonly ServiceSettings[], locations: Locations): Promise<Placement[]> {
+    const unprinted = await unprintedPasswords(this.autopilot)
+    const batch = {}
+    const placements: Placement[] = []
+    for (const service of services) {
+      const placement = this.#placement(service, locations, unprinted)
+      const {found} = await searchOtherStorages(this.autopilot, service, batch)
+      const byStorage = new Map<string, LocatedReplica>()
+      for (const {id, time} of found.filter(isTrusted)) {
+        const storage = parseBackupVolume(id)?.storage
+        if (storage === undefined || byStorage.has(storage)) continue
+        const location = locations.ofStorage(
+          storage,
+          locations.cluster.backups.get(id) ?? locations.guestOf(service)?.node,
+        )
+        const keyLocation = this.#keyLocation(storage, locations.cluster)
+        byStorage.set(storage, {destination: storage, time, location, ...defined({keyLocation})})
+      }
+
+      placements.push({...placement, replicas: [...placement.replicas, ...byStorage.values()]})
+    }
+
+    return placements
+  }
+
+  /** A storage's encryption key that was not printed exists only on the nodes, so a one-node cluster can lose it. */
+  #keyLocation(storage: string, {nodes, storages}: ClusterMap): Location | undefined {
+    if (!unprintedKeys(this.autopilot, storages).includes(storage)) return undefined
+    return {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
   }
 
   /**
@@ -174,7 +186,7 @@ export class Survival {
     const newest = newestIntact(autopilot, target)
     if (newest === undefined) return undefined
 
-    const {backups, nodes, storages} = locations.cluster
+    const {backups} = locations.cluster
     const storage = isInCluster(service) ? parseBackupVolume(newest.id)?.storage : undefined
     let implied: Location
     let keyLocation: Location | undefined
@@ -183,10 +195,7 @@ export class Survival {
       if (unprinted.includes(destination.name)) keyLocation = locations.here
     } else {
       implied = locations.ofStorage(storage, backups.get(newest.id) ?? locations.guestOf(service)?.node)
-      // If the user has not printed the storage's encryption key, the only copies are on the nodes. In a one-node
-      // cluster, losing that node also loses the key.
-      if (unprintedKeys(autopilot, storages).includes(storage))
-        keyLocation = {with: nodes.length === 1 ? nodes : [], isElsewhere: false}
+      keyLocation = this.#keyLocation(storage, locations.cluster)
     }
 
     const scanProblem =

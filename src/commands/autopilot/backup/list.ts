@@ -4,7 +4,13 @@ import {asBytes, asTime} from '../../../cli/output/human.js'
 import {defined} from '../../../domain/defined.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import {shortBackupId} from '../../../autopilot/backup/catalog/selection.js'
-import {formerAddressHint, knownBackups, listBackups} from '../../../autopilot/backup/lookup.js'
+import {
+  formerAddressHint,
+  knownBackups,
+  listBackups,
+  searchOtherStorages,
+  withOtherStorages,
+} from '../../../autopilot/backup/lookup.js'
 import {removedServices} from '../../../autopilot/backup/removed.js'
 import {ScanBatch} from '../../../autopilot/backup/scan.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../../../autopilot/core/settings/target.js'
@@ -34,6 +40,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
     const copies = copyTargets(settings, services)
     const batch = new ScanBatch(autopilot, [...primaries, ...copies])
     const backups: Backup[] = []
+    const unsearched = new Set<string>()
     // Scan the primary destination first, because the copy destinations are compared with it.
     for (const targets of [primaries, copies]) {
       const list = (target: BackupTarget) => listBackups(autopilot, target, {batch, withOthers: targets === primaries})
@@ -42,9 +49,19 @@ export default class AutopilotBackupList extends AutopilotCommand {
           await this.warning(
             `${listed.target}: ${listed.error.message}; showing the backups from the last successful scan`,
           )
-        backups.push(...(listed.ok ? listed.value : knownBackups(autopilot, targets[index]!)))
+        const target = targets[index]!
+        let found = listed.ok ? listed.value : knownBackups(autopilot, target)
+        if (targets === primaries) {
+          const elsewhere = await searchOtherStorages(autopilot, target.service, batch)
+          for (const message of elsewhere.unsearched) unsearched.add(message)
+          found = withOtherStorages(found, elsewhere).sort((a, b) => b.time - a.time)
+        }
+
+        backups.push(...found)
       }
     }
+
+    for (const message of unsearched) await this.warning(message)
 
     // Avoid duplicates: a copy on another Proxmox storage also appears among the guest's own backups.
     const isListedAsCopy = ({from, id}: Backup): boolean =>

@@ -22,10 +22,7 @@ import {rememberKit, sectionDigest} from '../../../../src/autopilot/restore/kit/
 import {Survival} from '../../../../src/autopilot/restore/survival/survival.js'
 import {targetsOf} from '../../../../src/autopilot/core/settings/target.js'
 import {Secret} from '../../../../src/domain/text/secret.js'
-import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
-import {StorageRepository} from '../../../../src/repositories/storage/storages.js'
-import {BackupInventoryService} from '../../../../src/services/backup/find.js'
-import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {BackupAuditService} from '../../../../src/services/audit/audit.js'
 import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
 import {memoryDatabase} from '../../../helpers/memory-database.js'
 import {dice, type Dice} from '../../../helpers/random-clusters.js'
@@ -137,6 +134,17 @@ function store(
   })
 }
 
+/** Its destinations have no other storages. */
+class EmptyDrivers {
+  destination = () => okAsync({})
+}
+
+function clusterOf<G>(guests: readonly G[], configOf: (guest: G) => object, more: object): StubPve {
+  const audited = guests.map((guest) => ({guest, config: configOf(guest), backups: []}))
+  const facts = {guests, audited, storages: STORAGES, backups: [], nodes: new Map(), servers: new Map(), ...more}
+  return new StubPve().with(BackupAuditService, {collect: () => okAsync(facts)})
+}
+
 describe('surviving backups after a loss', () => {
   it('the survival analysis is correct for random services, storages, nodes and copies', async () => {
     const database = await memoryDatabase()
@@ -168,22 +176,13 @@ describe('surviving backups after a loss', () => {
           node,
           status: 'running',
         }))
-      const pve = new StubPve()
-        .with(Inventory, {resources: () => okAsync({guests, nodes: [], storages: []})})
-        .with(StorageRepository, {list: () => okAsync(STORAGES)})
-        .with(GuestRepository, {
-          config: ({name}: {readonly name: string}) =>
-            okAsync({scsi0: `${all.find(({service}) => service.name === name)!.disk}:vm-100-disk-0,size=8G`}),
-        })
-        .with(BackupInventoryService, {
-          list: () =>
-            okAsync({
-              backups: all.flatMap(({backupNode, stored}) => stored.map(({id}) => ({volume: id, node: backupNode}))),
-              unseen: [],
-            }),
-        })
+      const pve = clusterOf(
+        guests,
+        ({name}) => ({scsi0: `${all.find(({service}) => service.name === name)!.disk}:vm-100-disk-0,size=8G`}),
+        {backups: all.flatMap(({backupNode, stored}) => stored.map(({id}) => ({volume: id, node: backupNode})))},
+      )
       const settings = {...DEFAULTS, copies, services: all.map(({service}) => service)}
-      const autopilot = new StubAutopilot({settings, database, connect: async () => ok(pve)})
+      const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
       for (const {stored} of all) for (const {id, key, time} of stored) store(autopilot, key, {id, time: time ?? 0})
       const names = new Set(
         all.flatMap(({itself, stored}) => [...itself.lost, ...stored.flatMap(({lost}) => [...lost])]),
@@ -220,24 +219,18 @@ describe('surviving backups after a loss', () => {
       {type: 'lxc', vmid: 100, name: own, node: 'pve1', status: 'running'},
       {type: 'qemu', vmid: 101, name: 'db', node: 'pve2', status: 'running'},
     ]
-    const pve = new StubPve()
-      .with(Inventory, {resources: () => okAsync({guests, nodes: [], storages: []})})
-      .with(StorageRepository, {
-        list: () =>
-          okAsync([
-            {storage: 'ceph', type: 'rbd', shared: true, options: {}},
-            {storage: 'tank', type: 'nfs', shared: true, options: {server: '10.0.0.5'}},
-          ]),
-      })
-      .with(GuestRepository, {
-        config: ({name}: {readonly name: string}) =>
-          okAsync(
-            name === 'db'
-              ? {scsi0: 'tank:vm-101-disk-0,size=8G'}
-              : {rootfs: 'ceph:vm-100-disk-0,size=8G', net0: 'name=eth0,bridge=vmbr0,ip=10.0.0.6/24'},
-          ),
-      })
-      .with(BackupInventoryService, {list: () => okAsync({backups: [], unseen: []})})
+    const storages = [
+      {storage: 'ceph', type: 'rbd', shared: true, options: {}},
+      {storage: 'tank', type: 'nfs', shared: true, options: {server: '10.0.0.5'}},
+    ]
+    const pve = clusterOf(
+      guests,
+      ({name}) =>
+        name === 'db'
+          ? {scsi0: 'tank:vm-101-disk-0,size=8G'}
+          : {rootfs: 'ceph:vm-100-disk-0,size=8G', net0: 'name=eth0,bridge=vmbr0,ip=10.0.0.6/24'},
+      {storages},
+    )
     const services = ['photos', 'db'].map((serviceName) => ({
       name: serviceName,
       type: serviceName === 'db' ? 'vm' : 'generic',
@@ -249,7 +242,7 @@ describe('surviving backups after a loss', () => {
     const left = async (lost: string, host = '10.0.0.5') => {
       const copies = [{name: 'nas', prune: true, backup: {...DEFAULTS.backup, repository: `sftp:me@${host}:/lab`}}]
       const settings = {...DEFAULTS, backup: {...DEFAULTS.backup, root: '/srv/backups'}, copies, services}
-      const autopilot = new StubAutopilot({settings, database, connect: async () => ok(pve)})
+      const autopilot = new StubAutopilot({settings, database, drivers: EmptyDrivers, connect: async () => ok(pve)})
       store(autopilot, 'photos', {time: 1})
       store(autopilot, 'photos@nas', {time: 2})
       const [photos] = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
@@ -262,14 +255,25 @@ describe('surviving backups after a loss', () => {
     expect(await left('pve1', '10.0.0.6')).to.deep.equal([false, undefined])
   })
 
+  it("a share at the address of a guest's node is lost with that node", async () => {
+    const guests = [{type: 'qemu', vmid: 101, name: 'db', node: 'pve1'}]
+    const storages = [{storage: 'tank', type: 'nfs', shared: true, options: {server: '10.0.0.5'}}]
+    const pve = clusterOf(guests, () => ({}), {storages, nodes: new Map([['pve1', {address: '10.0.0.5'}]])})
+    const services = [{name: 'db', type: 'vm', storage: 'tank', backup: true, paths: [], exclude: []}]
+    const database = await memoryDatabase()
+    const autopilot = new StubAutopilot({
+      settings: {...DEFAULTS, services},
+      database,
+      drivers: EmptyDrivers,
+      connect: async () => ok(pve),
+    })
+    expect(await new Survival(autopilot).unprotected(services)).to.deep.equal([{service: 'db', lost: 'pve1'}])
+  })
+
   it('losing this machine is the same as losing the node that it runs on', async () => {
     const [node = ''] = os.hostname().split('.')
     const guests = [{type: 'qemu', vmid: 101, name: 'db', node, status: 'running'}]
-    const pve = new StubPve()
-      .with(Inventory, {resources: () => okAsync({guests, nodes: [{node}], storages: []})})
-      .with(StorageRepository, {list: () => okAsync(STORAGES)})
-      .with(GuestRepository, {config: () => okAsync({})})
-      .with(BackupInventoryService, {list: () => okAsync({backups: [], unseen: []})})
+    const pve = clusterOf(guests, () => ({}), {nodes: new Map([[node, {}]])})
     const services = ['generic', 'vm'].map((type) => ({
       name: type === 'vm' ? 'db' : 'photos',
       type,
@@ -278,7 +282,12 @@ describe('surviving backups after a loss', () => {
       exclude: [],
     }))
     const database = await memoryDatabase()
-    const autopilot = new StubAutopilot({settings: {...DEFAULTS, services}, database, connect: async () => ok(pve)})
+    const autopilot = new StubAutopilot({
+      settings: {...DEFAULTS, services},
+      database,
+      drivers: EmptyDrivers,
+      connect: async () => ok(pve),
+    })
     for (const lost of [node, THIS_MACHINE]) {
       const found = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
       expect(found.map(({isThere}) => isThere)).to.deep.equal([false, false])

@@ -2,6 +2,7 @@ import {SEVERITIES} from '../../domain/finding.js'
 import {collectDefaultMetrics, Gauge, Registry} from 'prom-client'
 
 import {groupBy} from '../../domain/group-by.js'
+import {copyVerdict} from '../backup/catalog/status.js'
 import {runHistory} from '../core/runs/history.js'
 import type {ClusterCache} from './dashboard/data/cluster-cache.js'
 import type {Facts} from './dashboard/data/facts.js'
@@ -34,7 +35,7 @@ export const GAUGES = [
   {
     name: 'backup_ok',
     labelNames: ['service'],
-    help: '1 if the destination currently holds a recent, verified backup of the service and there are no unresolved backup problems, otherwise 0.',
+    help: '1 if the state of the service is ok, 0 if it is problem or unknown. Absent if its backups are disabled.',
   },
   {
     name: 'copy_ok',
@@ -136,11 +137,7 @@ export class Metrics {
   }
 
   private async samples(): Promise<Readonly<Record<GaugeName, readonly Sample[]>>> {
-    const services = this.facts.services().map((row) => ({
-      ...row,
-      labels: {service: row.name},
-      problems: row.findings?.filter(({severity}) => severity === 'problem') ?? [],
-    }))
+    const services = this.facts.services().map((row) => ({...row, labels: {service: row.name}}))
     const {facts: cluster} = await this.cluster.latest(MAX_WAIT_MS)
     const nodes = cluster?.nodes ?? []
     const audited = this.autopilot.catalog
@@ -160,14 +157,14 @@ export class Metrics {
       ]),
       service_uptime_ratio: services.map(({labels, uptime}) => [labels, uptime]),
       service_response_seconds: services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),
-      backup_ok: services.map(({backup, labels, problems}) => [
+      backup_ok: services.map(({backup, labels, state}) => [
         labels,
-        backup === 'off' ? undefined : Number((backup === 'ok' || backup === 'gone') && problems.length === 0),
+        backup === 'off' ? undefined : Number(state === 'ok'),
       ]),
-      copy_ok: services.flatMap(({copies = [], labels, problems}) =>
-        copies.map(({place, state}): Sample => [
-          {...labels, place},
-          Number(state === 'ok' && !problems.some(({destination}) => destination === place)),
+      copy_ok: services.flatMap((service) =>
+        (service.copies ?? []).map((copy): Sample => [
+          {...service.labels, place: copy.place},
+          Number(copyVerdict(service, copy) === 'ok'),
         ]),
       ),
       findings_open: services.flatMap(({backup, findings = [], labels}) =>

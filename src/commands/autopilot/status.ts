@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 
 import type {Survivor} from '../../autopilot/backup/catalog/survival.js'
-import {backupText, copiesText, problemText, statusNotes, statusReminders} from '../../autopilot/cli/output/findings.js'
+import {statusNotes, statusReminders} from '../../autopilot/cli/output/findings.js'
 import {auditIfDue} from '../../autopilot/backup/audit/run.js'
 import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/backup/verify.js'
@@ -10,13 +10,12 @@ import {currentHealth} from '../../autopilot/monitoring/current-health.js'
 import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
+import {statusColumns} from '../../autopilot/cli/output/status-columns.js'
 import {survivorColumns} from '../../autopilot/cli/output/survivors.js'
 import {reportDaemon} from '../../autopilot/setup/install/daemon-report.js'
 import {listFlags, textFlag} from '../../cli/flags.js'
-import {asBytes, asTime, asUptime} from '../../cli/output/human.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {clusterFindings, needsAttention, serviceStatus} from '../../autopilot/backup/catalog/status.js'
-import type {Component} from '../../autopilot/core/settings/component.js'
 
 export default class AutopilotStatus extends AutopilotCommand {
   static override summary = 'Show the health and latest backup of each service.'
@@ -75,41 +74,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     const typeLabels = new Map(asked.map((service) => [service.name, typeLabel(service)]))
     const isOne = args.service !== undefined
     const shown = this.present(isOne ? rows[0]! : rows, {
-      columns: [
-        {key: 'name'},
-        {key: 'guest', default: rows.some(({guest}) => guest !== undefined)},
-        {key: 'type', format: (_type, {name, type}) => typeLabels.get(name) ?? type},
-        {key: 'state', default: false},
-        {key: 'daemon', default: false},
-        // Hide the health column until the daemon or `autopilot check` has recorded a result.
-        {key: 'health', default: rows.some(({health}) => health !== undefined)},
-        {key: 'checkedAt', format: asTime, default: false},
-        {key: 'backup', format: (_backup, row) => backupText(row)},
-        {key: 'backupAgeSeconds', header: 'AGE', format: asUptime, align: 'right'},
-        {key: 'sizeBytes', header: 'SIZE', format: asBytes, align: 'right'},
-        {key: 'backupTime', format: asTime, default: false},
-        {key: 'updates', align: 'right', default: rows.some(({updates}) => updates !== undefined)},
-        {
-          key: 'testResult',
-          header: 'RESTORE TEST',
-          default: isOne || rows.some(({restoreTest = 'ok'}) => restoreTest !== 'ok'),
-        },
-        {key: 'restoreTestPartial', header: 'PARTLY TESTED', default: isOne && rows[0]?.restoreTestPartial === true},
-        {key: 'restoreTestedAt', header: 'RESTORE TESTED', format: asTime, default: isOne},
-        {key: 'restoreSeconds', header: 'RESTORE', format: asUptime, align: 'right', default: false},
-        {
-          key: 'leftOut',
-          header: 'NOT BACKED UP',
-          default: rows.some(({leftOut}) => leftOut !== undefined),
-          format: (components) => (components as readonly Component[]).map(({name}) => name).join(', '),
-        },
-        {
-          key: 'copies',
-          default: rows.some(({copies}) => copies !== undefined),
-          format: (_copies, row) => copiesText(row),
-        },
-        {key: 'problem', isText: true, isFootnote: true, format: (_problem, row) => problemText(row)},
-      ],
+      columns: statusColumns(rows, typeLabels, isOne),
       empty: 'no services in the config file. To add one: homelab autopilot add folder',
     })
     // Print the findings when the command closes, so that they appear below the table.

@@ -72,6 +72,27 @@ describe('autopilot findings', () => {
     expect((await run('backup', 'list')).stdout).to.match(new RegExp(`HELD BY[^]*${id} +${held.backup}`))
   })
 
+  it('a critical notice is a problem until ack, survives the state database, and blocks nothing', async () => {
+    const files = Array.from({length: 20}, (_, index) => at(`photos/${index}.png`))
+    for (const file of files) fs.writeFileSync(file, file)
+    await backUp()
+    for (const file of files) fs.rmSync(file)
+    day = 1
+    const afterLoss = await backUp()
+    day = 2
+    expect((await backUp()).deleted).to.deep.equal([afterLoss.backup])
+
+    fs.rmSync(at('state'), {recursive: true})
+    const table = await run('status')
+    expect(table.exitCode).to.equal(EXIT_CODES['check-failed'])
+    expect(table.stdout).to.match(/problem \(1 notice\) +problem /)
+    expect((await run('restore', 'photos', '--to', at('held'))).exitCode).to.equal(0)
+    expect(restored('held')).to.have.length(PHOTOS.length + files.length)
+
+    await run('ack', (await json('status', 'photos')).findings[0].id)
+    expect((await run('status')).exitCode).to.equal(0)
+  })
+
   it('ack closes a finding and releases its hold, but not with --dry-run or an unknown ID', async () => {
     const {held, id} = await losePhotos()
     const unknown = await run('ack', id, 'nonsense')

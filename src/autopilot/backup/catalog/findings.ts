@@ -1,4 +1,5 @@
 import {createHash} from 'node:crypto'
+import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {StoredFinding, FindingDraft, FindingCode} from '../../core/state/catalog-records.js'
 
@@ -60,6 +61,19 @@ function isSameFinding(a: FindingDraft, b: FindingDraft): boolean {
 /** Returns when a notice ends by itself, in ms since 1970. Undefined for a problem or a warning. */
 export function noticeExpiry({holds = [], openedAt, severity}: StoredFinding): number | undefined {
   return severity === 'notice' ? Math.max(openedAt, ...holds.map(({time}) => time)) + NOTICE_MS : undefined
+}
+
+/** True if an open finding makes the state of its service `problem`: it is a problem, or a critical notice. */
+export function countsAsProblem({isCritical, severity}: Pick<StoredFinding, 'isCritical' | 'severity'>): boolean {
+  return severity === 'problem' || isCritical === true
+}
+
+/** Returns the labels to show beside the state of a service, such as `2 warnings`. */
+export function findingCounts(findings: readonly Pick<StoredFinding, 'severity'>[] = []): string[] {
+  return ['warning', 'notice'].flatMap((severity) => {
+    const count = findings.filter((finding) => finding.severity === severity).length
+    return count === 0 ? [] : counted(count, severity)
+  })
 }
 
 /** Only a notice can be acknowledged. A problem or a warning is a condition, which lasts until its cause is gone. */

@@ -5,10 +5,11 @@ import {defined} from '../../../domain/defined.js'
 import {utcText} from '../../../domain/time/zone.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
+import {monitored} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
-import {adviceFor, ALL_SERVICES, noticeExpiry} from './findings.js'
+import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
 import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {untestedDumps} from './load-history.js'
 import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
@@ -84,7 +85,10 @@ export interface CopyStatus {
 }
 
 /** An unacknowledged problem or notice, as `--json` and the dashboard show it. */
-export interface FindingStatus extends Pick<StoredFinding, 'destination' | 'id' | 'message' | 'severity'> {
+export interface FindingStatus extends Pick<
+  StoredFinding,
+  'destination' | 'id' | 'isCritical' | 'message' | 'severity'
+> {
   readonly kind: StoredFinding['code']
   /** The code of a finding of the backup audit. */
   readonly code?: AuditCode
@@ -123,6 +127,7 @@ export function serviceStatus(
     const unsaved = service.backup ? addedPaths(service, stored.newest) : []
     const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
     // Health checks from before a guest was deleted no longer matter.
+    const outside = service.isGone ? undefined : checked.get(monitored('external', name).name)
     const health = service.isGone ? undefined : checked.get(name)
     const {current, latest} = testHistory(view, service, recorded)
     const isTestFailed = current?.result === 'failed' && !service.isGone && !isIgnoredTest(current, audited)
@@ -135,13 +140,14 @@ export function serviceStatus(
       stepProblem(failedStep(state, service, isOwn ? 0 : savedAt)),
       isTestFailed ? testProblem(current) : undefined,
       backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
-      findings.find(({severity}) => severity === 'problem')?.message,
+      findings.find(countsAsProblem)?.message,
       // The findings are only a cache. They may be newer than the newest backup that still exists.
       service.backup && stored.newest ? problemOf(stored.newest) : undefined,
       audited.problem,
       unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
       backup === 'missing' ? lostPrimary(copies) : undefined,
       copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
+      outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined,
     ].filter((problem) => problem !== undefined)
     const isUnscanned = isOwn && backup === 'unverified' && !isDatedAhead
     const unchecked = isUnscanned ? (stored.reason ?? 'they were not scanned yet') : audited.doubt
@@ -195,7 +201,7 @@ export function backupVerdict({
   findings = [],
   restoreTest,
 }: ServiceStatus): ServiceStatus['backup'] | 'problem' {
-  const hasProblem = findings.some(({destination, severity}) => severity === 'problem' && destination === undefined)
+  const hasProblem = findings.some((finding) => countsAsProblem(finding) && finding.destination === undefined)
   return backup === 'ok' && (hasProblem || restoreTest === 'failed') ? 'problem' : backup
 }
 
@@ -244,6 +250,7 @@ export function findingStatus(finding: StoredFinding): FindingStatus {
     ...defined({
       code: finding.audit?.code,
       destination,
+      isCritical: finding.isCritical,
       heldRuns: nonEmpty(holds.map(({run}) => run)),
       holdExpiresAt: expiry === undefined ? undefined : iso(expiry),
     }),

@@ -1,7 +1,7 @@
 import type {AppEnvironment} from '../../../config/locations.js'
 import {failure} from '../../../domain/failure.js'
 import type {UncoveredData} from '../../core/drivers/source.js'
-import {isDataLoss} from '../../backup/catalog/findings.js'
+import {findingCounts, isDataLoss} from '../../backup/catalog/findings.js'
 import {backupVerdict, copyVerdict, type FindingStatus, type ServiceStatus} from '../../backup/catalog/status.js'
 import type {ServiceResult} from '../../backup/backup.js'
 import {spaceWarning, type DestinationForecast} from '../../backup/forecast.js'
@@ -177,6 +177,12 @@ export async function reportUnprotected(
 /** Returns the text that describes a service's problem. If the backup is `unverified`, the text also says why. */
 export function problemText({backupDoubt, problem = ''}: ServiceStatus): string {
   return backupDoubt === undefined ? problem : `${problem}; ${backupDoubt}`
+}
+
+/** Returns the STATE column of `autopilot status`, such as `ok (1 warning)`. */
+export function stateText({findings, state}: ServiceStatus): string {
+  const counts = findingCounts(findings)
+  return counts.length === 0 ? state : `${state} (${counts.join(', ')})`
 }
 
 /** Returns the BACKUP column of `autopilot status`. An intact backup does not hide that the service has lost data. */

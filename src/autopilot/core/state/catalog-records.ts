@@ -189,7 +189,7 @@ export type FindingCode = (typeof FINDING_CODES)[number]
  * A finding that has not been saved or given an ID yet. Only one finding with a given code can be open per subject.
  */
 export interface FindingDraft extends Finding<FindingCode> {
-  /** Set on a notice if half of the service is affected. Its alert is then critical. */
+  /** Set on a notice if half of the service is affected. Its alert is then critical, and the service is not ok. */
   readonly isCritical?: true
   /**
    * What the user should do about the problem. Do not include the command to acknowledge it, which is appended later.

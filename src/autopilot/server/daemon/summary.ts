@@ -1,7 +1,15 @@
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {backupVerdict, copyVerdict, hasBackups, serviceStatus, type ServiceStatus} from '../../backup/catalog/status.js'
+import {countsAsProblem} from '../../backup/catalog/findings.js'
+import {
+  backupVerdict,
+  copyVerdict,
+  hasBackups,
+  needsAttention,
+  serviceStatus,
+  type ServiceStatus,
+} from '../../backup/catalog/status.js'
 import type {FileHistory} from '../../backup/changes/files.js'
 import {nextStep, type GoodNews} from '../../core/alert.js'
 import {allCopyTargets} from '../../backup/copy.js'
@@ -12,7 +20,7 @@ import {isInCluster, primaryTargets} from '../../core/settings/target.js'
 
 const WEEK_MS = 7 * DAY_MS
 const MONTH_DAYS = 31
-const MAX_LISTED_PROBLEMS = 10
+const MAX_LISTED = 10
 const REPORT_LINE = 'The report with screenshots is on the dashboard, under Backups > Test report.'
 
 /** Returns the weekly summary. It is built from the same records as `autopilot status`, so the two always agree. */
@@ -23,7 +31,8 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
   const backedUp = services.filter((status) => hasBackups(status))
   const isThisWeek = (time: string | undefined): boolean => time !== undefined && now - Date.parse(time) <= WEEK_MS
   const problems = openProblems(autopilot, services)
-  const omitted = problems.length - MAX_LISTED_PROBLEMS
+  const others = findingLines(autopilot, services, (finding) => !countsAsProblem(finding))
+  const title = problems.length === 0 ? 'no open problems' : counted(problems.length, 'open problem')
 
   const lines = [
     tally('Backed up', backedUp, (status) => backupVerdict(status) === 'ok' && isThisWeek(status.backupTime)),
@@ -41,14 +50,13 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
     ...bootedGuests(autopilot, backedUp),
     ...(autopilot.testRecord?.list().length ? [REPORT_LINE] : []),
     ...quietChanges(autopilot, backedUp),
-    ...(problems.length > 0 ? ['Open problems:'] : []),
-    ...problems.slice(0, MAX_LISTED_PROBLEMS).map((problem) => `- ${problem}`),
-    ...(omitted > 0 ? [`- and ${omitted} more`] : []),
+    ...section('Open problems:', problems),
+    ...section('Warnings and notices:', others),
   ]
   return {
     event: 'summary',
     name: 'Weekly summary',
-    title: problems.length === 0 ? 'no open problems' : counted(problems.length, 'open problem'),
+    title: others.length === 0 ? title : `${title}, ${counted(others.length, 'finding')} to review`,
     body: lines.join('\n'),
     nextStep: nextStep('To see more', 'autopilot', 'status'),
   }
@@ -65,6 +73,13 @@ export async function freshSummary(autopilot: Autopilot): Promise<ReturnType<typ
     INTERACTIVE_BYTES,
   )
   return weeklySummary(autopilot)
+}
+
+function section(heading: string, items: readonly string[]): string[] {
+  if (items.length === 0) return []
+  const listed = items.slice(0, MAX_LISTED)
+  if (items.length > MAX_LISTED) listed.push(`and ${items.length - MAX_LISTED} more`)
+  return [heading, ...listed.map((item) => `- ${item}`)]
 }
 
 /** Returns a line such as `Backed up: 2 of 3 services. Missing: db.` */
@@ -114,20 +129,43 @@ function quietChanges({catalog, timing}: Autopilot, services: readonly ServiceSt
  * Returns one line for each unresolved problem. Outages and the problems that `homelab doctor` found come first,
  * because they often cause the others.
  */
-function openProblems({catalog, state}: Autopilot, services: readonly ServiceStatus[]): string[] {
-  const firstLine = (text = ''): string => text.split('\n')[0] ?? ''
+function openProblems(autopilot: Autopilot, services: readonly ServiceStatus[]): string[] {
+  const {state} = autopilot
   // Skip the outages of services here, because each service's status already reports them.
   const outages = state.messages.open('health').filter(({name}) => !services.some((status) => status.name === name))
   const infrastructure = [...outages, ...state.messages.open('channel')].map(
     ({name, turns}) => `${name}: ${firstLine(turns.at(-1)?.text)}`,
   )
   const doctor = state.messages.open('finding').filter(({turns}) => turns.at(-1)?.severity !== 'info')
-  // A finding of the audit names its guests, so it is listed once.
-  const audited = catalog.openFindings().flatMap(({code, message}) => (code === 'audit' ? message : []))
-  const ofServices = services.flatMap(({backup, findings = [], name, problem, state: condition}) => {
-    const messages = findings.map(({message}) => message)
-    const own = condition === 'ok' ? [] : [problem ?? (backup === 'stale' ? 'no recent backup' : 'no backup')]
-    return [...own, ...messages].filter((text) => !audited.includes(text)).map((text) => `${name}: ${firstLine(text)}`)
-  })
-  return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...audited.map(firstLine), ...ofServices])]
+  const withoutFinding = services
+    .filter(needsAttention)
+    .filter(
+      ({findings = [], problem}) =>
+        !findings.some((finding) => countsAsProblem(finding) && finding.message === problem),
+    )
+    .map(({backup, name, problem}) => {
+      const fallback = backup === 'stale' ? 'no recent backup' : 'no backup'
+      return `${name}: ${firstLine(problem ?? fallback)}`
+    })
+  const findings = findingLines(autopilot, services, countsAsProblem)
+  return [...new Set([...infrastructure, ...doctor.map(({name}) => name), ...findings, ...withoutFinding])]
+}
+
+/** Returns one line for each selected finding. A finding of the audit names its guests, so it is listed once. */
+function findingLines(
+  {catalog}: Autopilot,
+  services: readonly ServiceStatus[],
+  isSelected: typeof countsAsProblem,
+): string[] {
+  const audited = catalog.openFindings().filter((finding) => finding.code === 'audit' && isSelected(finding))
+  const ofServices = services.flatMap(({findings = [], name}) =>
+    findings
+      .filter((finding) => finding.kind !== 'audit' && isSelected(finding))
+      .map(({message}) => `${name}: ${message}`),
+  )
+  return [...audited.map(({message}) => message), ...ofServices].map(firstLine)
+}
+
+function firstLine(text = ''): string {
+  return text.split('\n')[0] ?? ''
 }

@@ -9,6 +9,8 @@ import {nextStep} from '../../../../src/autopilot/core/alert.js'
 import {EVENT_NAMES} from '../../../../src/autopilot/core/settings/notification.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {actionsOf} from '../../../../src/autopilot/cli/actions.js'
+import {stateText} from '../../../../src/autopilot/cli/output/findings.js'
+import {weeklySummary} from '../../../../src/autopilot/server/daemon/summary.js'
 import {dashboard} from '../../../../src/autopilot/server/dashboard/app.js'
 import {BackupScans} from '../../../../src/autopilot/server/dashboard/data/backup-scans.js'
 import {ClusterWatch} from '../../../../src/autopilot/monitoring/cluster-health.js'
@@ -321,6 +323,34 @@ describe('findings in the dashboard', () => {
       .and.contain('homelab_backup_ok{service="git"} 1')
       .and.contain('homelab_copy_ok{service="db",place="usb"} 1')
       .and.contain('homelab_findings_open{service="db",severity="problem"} 1')
+  })
+
+  it('a critical notice is a problem in every output until it is acknowledged', async () => {
+    autopilot.catalog.saveFinding({...NOTICE, isCritical: true})
+    expect(JSON.parse(await get('/api/v1/services'))[0]).to.include({name: 'db', state: 'problem'})
+    expect(await get('/metrics')).to.contain('homelab_backup_ok{service="db"} 0')
+    expect(await get('/?show=attention'))
+      .to.contain('#bad"></use></svg>1 of 2 services needs attention')
+      .and.contain('#bad"></use></svg><a href="/services/db"')
+    expect(weeklySummary(autopilot).title).to.equal('1 open problem')
+    const confirm = await planFor(NOTICE.id)
+    await confirm()
+    expect(await get('/')).to.contain('All 2 services are backed up')
+  })
+
+  it('a warning is shown beside the state ok in every output', async () => {
+    autopilot.catalog.saveFinding({...PROBLEM, severity: 'warning'})
+    expect(stateText(JSON.parse(await get('/api/v1/services/db')))).to.equal('ok (1 warning)')
+    expect(await get('/metrics'))
+      .to.contain('homelab_backup_ok{service="db"} 1')
+      .and.contain('homelab_findings_open{service="db",severity="warning"} 1')
+    expect(await get('/'))
+      .to.contain('1 finding to review')
+      .and.contain('>1 warning<')
+    expect(await get('/?show=attention')).to.contain('No service matches')
+    const {body, title} = weeklySummary(autopilot)
+    expect(title).to.equal('no open problems, 1 finding to review')
+    expect(body).to.contain('Warnings and notices:\n- db: scsi1 was excluded')
   })
 
   it('homelab_copy_ok is 0 while a problem about its destination is open', async () => {

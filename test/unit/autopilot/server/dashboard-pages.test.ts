@@ -166,11 +166,19 @@ describe('pages of the dashboard', () => {
     expect(iconOf(page, 'lab')).to.equal('warn')
   })
 
+  it('a service that is not reachable from outside has a problem, in the API as on the overview', async () => {
+    store(NOW - 9 * HOUR_MS)
+    observe(monitored('external', 'db'), {state: 'down', problem: 'timeout'})
+    const problem = 'not reachable from outside: timeout'
+    expect(JSON.parse(await get('/api/v1/services/db'))).to.include({state: 'problem', problem})
+    expect(iconOf(await get('/?show=attention'), 'db')).to.equal('bad')
+  })
+
   it('the overview groups services by node, and finds them by node', async () => {
     const [, table = ''] = (await get('/?group=node')).split('<table')
     expect(table).to.match(/<b>pve1<.*services\/db".*<b>pve2<.*services\/lab"/)
     const page = await get('/?q=pve2')
-    expect([iconOf(page, 'db'), iconOf(page, 'lab')]).to.deep.equal([undefined, 'warn'])
+    expect([iconOf(page, 'db'), iconOf(page, 'lab')]).to.deep.equal([undefined, 'bad'])
   })
 
   it('a service page names a database whose dump has not been load-tested', async () => {

@@ -1,4 +1,4 @@
-import {backupVerdict, copyVerdict, needsAttention, type CopyStatus} from '../../../backup/catalog/status.js'
+import {backupVerdict, copyVerdict, type CopyStatus} from '../../../backup/catalog/status.js'
 import type {ServiceRow} from '../data/facts.js'
 import type {PageClock} from '../data/page-clock.js'
 import type {ServiceView} from '../data/service-views.js'
@@ -24,17 +24,13 @@ export const BACKUP_TONES: Readonly<Record<VerdictProps['verdict'], Tone>> = {
  * Returns the visual style for a service's overall status. It is `good` only if `autopilot status` reports the service
  * as ok.
  */
-export function overallTone(service: ServiceView): Tone {
-  const {backup, findings = [], health, isNodeOffline, power, problem, restoreTest, run} = service
-  const healthTone = toneOfHealth(health)
-  const isDown = health === 'down' && power !== 'stopped'
-  if (isDown || backup === 'damaged' || restoreTest === 'failed') return 'bad'
-  const isDoubtful = problem !== undefined || healthTone === 'warn' || isNodeOffline
-  if (needsAttention(service) || isDoubtful || findings.length > 0) return 'warn'
+export function overallTone({backup, findings = [], health, power, run, state}: ServiceView): Tone {
+  if (state === 'problem') return 'bad'
+  if (state === 'unknown' || findings.length > 0) return 'warn'
   if (run !== undefined) return 'busy'
   if (power === 'stopped') return 'stopped'
   const isUnwatched = health === undefined && (backup === 'off' || backup === 'gone')
-  return isUnwatched || health === 'maintenance' ? 'idle' : 'good'
+  return isUnwatched || health === 'maintenance' || health === 'unknown' ? 'idle' : 'good'
 }
 
 export function healthLabel({health, isNodeOffline, power}: ServiceView): string {

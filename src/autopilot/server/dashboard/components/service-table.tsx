@@ -1,5 +1,6 @@
 import {counted} from '../../../../domain/text/lines.js'
 import type {ClusterNode} from '../../../../domain/node/node.js'
+import {findingCounts} from '../../../backup/catalog/findings.js'
 import type {CheckedHour} from '../../../core/state/health-records.js'
 import type {PageClock} from '../data/page-clock.js'
 import {hasInstallableUpdate} from '../data/service-actions.js'
@@ -147,6 +148,7 @@ function ServiceRows({clock, columns, destinations, explained, hoursOf, offline,
 function Badges({service}: {readonly service: ServiceView}) {
   const {held, leftOut = [], mutedUntil, name, type, updates = 0} = service
   const badges = [
+    ...findingCounts(service.findings),
     mutedUntil !== undefined && 'muted',
     held.size > 0 && 'held backup',
     updates > 0 && counted(updates, 'update'),

@@ -141,17 +141,10 @@ export class Facts {
       .map((status): ServiceRow => {
         const {cause, responseMs, since, uptime} = rows.get(status.name) ?? {}
         const run = busy.get(status.name)
-        const outside = rows.get(monitored('external', status.name).name)
-        // While a job is working on a service, show only problems from health checks. The job may be about to fix other
-        // problems, such as an overdue backup.
-        const own = run === undefined ? status.problem : checked.get(status.name)?.problem
-        const problem =
-          own ?? (outside?.state === 'down' ? `not reachable from outside: ${outside.problem}` : undefined)
-        const {problem: _, ...rest} = status
         const service = services.find((candidate) => candidate.name === status.name)
         const failed = status.problem !== undefined && run === undefined && service && this.failedStep(service)
         const failure = failed ? failureOf(failed) : undefined
-        return {...rest, ...defined({problem, failure, since, responseMs, uptime, cause, run})}
+        return {...status, ...defined({failure, since, responseMs, uptime, cause, run})}
       })
       .sort((a, b) => urgency(b) - urgency(a))
   }

@@ -85,15 +85,14 @@ export function OverviewPage(props: OverviewProps) {
  */
 function headline(services: readonly ServiceView[], causes: readonly RootCause[], findings: number): [Tone, string] {
   const count = services.length
-  const troubled = services.filter((service) => needsAttention(service) || service.problem !== undefined).length
+  const troubled = services.filter(needsAttention).length
   const unchecked = services.filter(({health}) => health === 'unknown').length
   const backedUp = services.filter((service) => hasBackups(service)).length
-  const isDown =
-    causes.some((cause) => cause.isDown) || services.some(({health, power}) => health === 'down' && power !== 'stopped')
+  const isDown = causes.some((cause) => cause.isDown)
   if (count === 0) return ['idle', 'The config file has no services']
   if (troubled > 0)
     return [
-      isDown ? 'bad' : 'warn',
+      services.some(({state}) => state === 'problem') ? 'bad' : 'warn',
       `${troubled} of ${counted(count, 'service')} ${troubled === 1 ? 'needs' : 'need'} attention`,
     ]
   if (causes.length > 0) return [isDown ? 'bad' : 'warn', 'Your infrastructure needs attention']

@@ -76,7 +76,7 @@ export function leftOutDisks(type: GuestType, config: GuestConfig): DiskLine[] {
     .sort((a, b) => naturalOrder(a.key, b.key))
 }
 
-/** True if a backup with the configuration `saved` contains a disk that `config` leaves out. */
+/** True if a backup with the configuration `saved` contains this disk of `config`. */
 export function wasSaved(type: GuestType, config: GuestConfig, disk: DiskLine, saved: GuestConfig): boolean {
   const attached = disksIn(type, config).filter(({kind}) => kind !== 'unused')
   return savedDisks(type, saved).some((earlier) => {
@@ -103,19 +103,27 @@ function unsavedFaults(subject: GuestFacts, config: GuestConfig): Fault[] {
   const {type} = subject.guest
   const newest = newestGood(subject)
   if (newest?.saved === undefined) return []
-  const saved = savedDisks(type, newest.saved)
-  // A disk keeps its key when it moves to another storage, and its volume when it moves to another bus.
-  const missing = savedDisks(type, config).filter(
-    (disk) => !saved.some(({key, volume}) => key === disk.key || volume === disk.volume),
-  )
+  const missing = unsavedDisks(type, config, newest.saved)
   if (missing.length === 0) return []
   const fix = backUpNow(newest.storage)
-  if (saved.length === 0) return [problem('no-disks', 'the newest backup contains no disk', {fix})]
+  if (savedDisks(type, newest.saved).length === 0)
+    return [problem('no-disks', 'the newest backup contains no disk', {fix})]
+  const hasDroppedOut = (disk: DiskLine) => subject.backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))
+  const report = missing.some(hasDroppedOut) ? problem : warning
   return [
-    warning('disk-not-in-backup', `the newest backup does not contain ${missing.map(({key}) => key).join(', ')}`, {
+    report('disk-not-in-backup', `the newest backup does not contain ${missing.map(({key}) => key).join(', ')}`, {
       fix,
     }),
   ]
+}
+
+/** The disks that the next backup will contain, and a backup with the configuration `saved` does not. */
+export function unsavedDisks(type: GuestType, config: GuestConfig, saved: GuestConfig): DiskLine[] {
+  const earlier = savedDisks(type, saved)
+  // A disk keeps its key when it moves to another storage, and its volume when it moves to another bus.
+  return savedDisks(type, config).filter(
+    (disk) => !earlier.some(({key, volume}) => key === disk.key || volume === disk.volume),
+  )
 }
 
 /** A second job without `exclude-path` saves everything. */

@@ -1,5 +1,5 @@
 import {ok} from 'neverthrow'
-import {leftOutDisks, wasSaved} from '../../domain/audit/contents.js'
+import {leftOutDisks, unsavedDisks, wasSaved} from '../../domain/audit/contents.js'
 import {enabledJobs} from '../../domain/audit/coverage.js'
 import {
   timeOf,
@@ -131,14 +131,15 @@ export class GuestFactsReader {
   }
 }
 
-/** Inspects backups until each disk that is left out was found in one. */
+/** Inspects backups until each disk that is left out, or that the newest lacks, was found in one. */
 async function searchLeftOutDisks(
   {type}: Guest,
   config: GuestConfig,
   backups: readonly Backup[],
   inspect: (backup: Backup) => Promise<InspectedBackup>,
 ): Promise<void> {
-  let wanted = leftOutDisks(type, config)
+  const newest = backups[0] && (await inspect(backups[0])).saved
+  let wanted = [...leftOutDisks(type, config), ...unsavedDisks(type, config, newest ?? config)]
   for (const backup of sampleOf(backups)) {
     if (wanted.length === 0) return
     const {saved, unreadable} = await inspect(backup)

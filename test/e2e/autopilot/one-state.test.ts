@@ -143,12 +143,12 @@ async function play(owner: StateLab['owner'], history: readonly HistoryEvent[]):
   }
 }
 
-/** Findings about a Proxmox job itself, which the autopilot's schedule cannot have. */
-const ABOUT_JOB = /^(?:job-|run-|no-notification)/
+/** Findings about a Proxmox job itself, which the autopilot's schedule cannot have. A job also prunes a damaged backup sooner. */
+const ABOUT_JOB = /^(?:job-|run-|no-notification|replica-damaged)/
 
 /** Returns what decides the outputs: the state, and for `ok` whether the headline asks for a review. */
 function answerOf({findings = [], state}: ServiceStatus): string {
-  return state === 'ok' && findings.some(({code = ''}) => !ABOUT_JOB.test(code)) ? 'ok with findings' : state
+  return state === 'ok' && findings.some(({code, kind}) => !ABOUT_JOB.test(code ?? kind)) ? 'ok with findings' : state
 }
 
 function explained({findings = [], problem = '', state}: ServiceStatus): string {
@@ -164,6 +164,8 @@ function disagreements({audit, services, when}: Observation, withAutopilot: Obse
     // Guests on an offline node have no name in the audit, and neither has the remnant of a failed restore.
     const vmid = vmids[service.name] ?? Number(service.name.replace('vm-', ''))
     const {codes, state} = audit!.guests.find((guest) => guest.name === service.name || guest.vmid === vmid)!
+    // The audit cannot judge the guests of an offline node, whereas the autopilot remembers their problems.
+    if (codes.includes('node-offline') && service.state !== 'ok' && twin.state !== 'ok') return []
     const others = []
     if (answerOf(twin) !== answerOf(service)) others.push(`autopilot: ${explained(twin)}`)
     if ((state === 'warning' ? 'ok' : state) !== service.state) others.push(`audit: ${state} [${codes.join(' ')}]`)

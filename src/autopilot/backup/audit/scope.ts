@@ -34,6 +34,7 @@ const IN_CATALOG: Partial<Record<AuditCode, FindingCode>> = {
   'backup-had-errors': 'source-warning',
   'backup-shrank': 'size-dropped',
   'disk-excluded': 'component-excluded',
+  'disk-not-in-backup': 'component-excluded',
   'no-disks': 'component-excluded',
   'not-frozen': 'source-warning',
   'older-backup-damaged': 'replica-damaged',

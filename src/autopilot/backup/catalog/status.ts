@@ -7,7 +7,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import {monitored} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
-import {copyTargets, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
+import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
 import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
 import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
@@ -144,6 +144,7 @@ export function serviceStatus(
       // The findings are only a cache. They may be newer than the newest backup that still exists.
       service.backup && stored.newest ? problemOf(stored.newest) : undefined,
       audited.problem,
+      isOwn && audited.doubt === undefined ? missedBackup(state, service, savedAt) : undefined,
       unsaved[0] && `${unsaved[0].name} has not been backed up yet`,
       backup === 'missing' ? lostPrimary(copies) : undefined,
       copies.find((copy) => copy.state !== 'ok' && copy.state !== 'unverified')?.problem,
@@ -275,6 +276,13 @@ export function failedStep(
     (step) =>
       step !== undefined && step.outcome !== 'ok' && (step.state === 'done' || !state.activeRuns().has(step.run)),
   )
+}
+
+/** Describes the last backup of a Proxmox guest if it could not run. As for a job, that is a problem until it is made. */
+function missedBackup(state: AutopilotState, service: ServiceSettings, savedAt = 0): string | undefined {
+  const step = service.backup && isInCluster(service) ? state.lastStep(service.name, 'backup') : undefined
+  if (step?.outcome !== 'missed' || (step.startedAt ?? 0) < savedAt) return undefined
+  return `the last backup was missed: ${stepProblem(step)}`
 }
 
 function testProblem({backup, reason}: ServiceTest): string {

@@ -743,7 +743,8 @@ describe('dashboard', () => {
       expect(await answer.text()).not.to.match(/no such table|\.ts|node_modules/)
     }
 
-    expect(errors.map(({message}) => message)).to.deep.equal(Array(3).fill('no such table: runs'))
+    // One for each request, and one for the audit behind them.
+    expect(errors.map(({message}) => message)).to.deep.equal(Array(4).fill('no such table: runs'))
     expect((await ask('/services/none', bearer)).status).to.equal(404)
   })
 })

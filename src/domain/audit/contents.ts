@@ -28,7 +28,7 @@ export function contentFaults(subject: GuestFacts, facts: AuditFacts): Fault[] {
   ]
 }
 
-function excludedFaults({backups, guest}: GuestFacts, config: GuestConfig): Fault[] {
+function excludedFaults({backups, guest, service}: GuestFacts, config: GuestConfig): Fault[] {
   const {type} = guest
   const disks = leftOutDisks(type, config)
   const keys = disks.filter(({kind}) => kind !== 'unused').map(({key}) => key)
@@ -41,7 +41,9 @@ function excludedFaults({backups, guest}: GuestFacts, config: GuestConfig): Faul
   const unchecked = hasGap ? [warning('not-checked', 'the disks in earlier backups cannot be read')] : []
   return disks.flatMap((disk) => {
     const fault = leftOutFault(type, config, disk)
-    if (backups.some(({saved = {}}) => wasSaved(type, config, disk, saved))) return asDroppedOut(fault, guest.vmid)
+    const isRemembered = fault.paths?.some((path) => service?.droppedDisks.includes(path))
+    if (isRemembered || backups.some(({saved = {}}) => wasSaved(type, config, disk, saved)))
+      return asDroppedOut(fault, guest.vmid, service !== undefined)
     return disk.kind === 'unused' ? unchecked : [fault, ...unchecked]
   })
 }
@@ -58,12 +60,13 @@ function leftOutFault(type: GuestType, config: GuestConfig, {key, kind, volume}:
 }
 
 /** Keeps the reason, so that the disk's ignore rule still applies when the earlier backups have expired. */
-function asDroppedOut(fault: Fault, vmid: number): Fault {
+function asDroppedOut(fault: Fault, vmid: number, isService: boolean): Fault {
   const rule = ignoreRuleText(ruleFor(fault, String(vmid)))
   const advice = [
-    'Earlier backups contain this disk.',
+    'This disk was in earlier backups.',
     fault.advice ?? [],
-    `If this is intended, ignore ${shellWord(rule)}.`,
+    // The autopilot has a command for that.
+    isService ? [] : `If this is intended, ignore ${shellWord(rule)}.`,
   ]
   return {...fault, severity: 'problem', cause: rule, advice: advice.flat().join(' ')}
 }

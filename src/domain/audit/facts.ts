@@ -96,6 +96,8 @@ export interface AuditedService {
   readonly isScheduled: boolean
   /** The storage of those backups, if it is known. */
   readonly storage?: string
+  /** Keys or volumes of the disks that dropped out. They stay a problem after their last backup has expired. */
+  readonly droppedDisks: readonly string[]
   /** A limit for the age of the newest backup. */
   readonly maxAgeMs?: number
 }

@@ -206,6 +206,21 @@ describe('the backup audit in the autopilot', () => {
     expect(titles(await watch())).to.deep.equal(['backup audit: backup job is disabled'])
   })
 
+  it('keeps a dropped disk a problem after its last backup has expired', async () => {
+    const {store} = cluster.simulator.world
+    const {config} = store.of('guests').get(100)!
+    store.of('backupJobs').update('nightly', {'prune-backups': 'keep-last=2'})
+    store
+      .of('guests')
+      .update(100, {config: {...config, scsi1: String(config['scsi1']).replace('backup=0', 'backup=1')}})
+    await start()
+    store.of('guests').update(100, {config})
+    const alerts = [...(await night()), ...(await night()), ...(await night())]
+    expect(alerts.filter(({text}) => text.includes('scsi1'))).to.have.length(1)
+    expect(autopilot.catalog.replicas(primaryTargets(autopilot.settings)[0]!)).to.have.length(2)
+    expect(states()).to.deep.equal(['problem', 'ok', 'ok'])
+  })
+
   it('does not call the guests of a job ok while it cannot audit', async () => {
     await start()
     const {id} = await cluster.simulator.faults.add({kind: 'fail', path: '/cluster/tasks', times: 'always'})

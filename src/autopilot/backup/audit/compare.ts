@@ -111,6 +111,7 @@ export function isDisproved(finding: StoredFinding, facts: AuditFacts, detected:
   const isFixed = (fault: Fault): boolean => {
     const related = detected.filter((other) => isSameGuest(other, fault) && other.job === fault.job)
     if (related.some(({code}) => fault.job !== undefined || code === fault.code)) return false
+    if (fault.code === 'disk-excluded' && related.some(({code}) => code === 'disk-not-in-backup')) return false
     if (fault.guest === undefined) return true
     const subject = facts.audited.find(({guest}) => guest.vmid === fault.guest?.vmid)
     if (subject === undefined) return false

@@ -5,7 +5,7 @@ import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
 import {auditFaults, lastSavedMs, withoutConsequences} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {FindingDraft} from '../../core/state/catalog-records.js'
+import type {FindingDraft, StoredFinding} from '../../core/state/catalog-records.js'
 import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
 import {applyFindings} from '../findings.js'
 import {carriedOverFaults, findGaps, findingsToAlert, isConclusive, isDisproved} from './compare.js'
@@ -25,7 +25,8 @@ export function recordAudit(
   collected: AuditFacts,
   ignore: readonly IgnoreRule[],
 ): {readonly needsRecheck: boolean} {
-  const facts = {...collected, audited: collected.audited.map((subject) => withService(autopilot, subject))}
+  const recorded = autopilot.catalog.findings(ALL_SERVICES)
+  const facts = {...collected, audited: collected.audited.map((subject) => withService(autopilot, subject, recorded))}
   const detected = auditFaults(facts, {tests: autopilot.testRecord?.list() ?? []})
   const gaps = findGaps(facts, detected)
   const counts = (fault: Fault) => !isIgnored(ignore, fault) || leavesServiceUnsaved(autopilot, fault)
@@ -34,7 +35,6 @@ export function recordAudit(
   const known = open.filter(({code}) => !UNKNOWN_CODES.has(code) && code !== 'test-failed')
   const confirmed = known.filter((fault) => isConclusive(fault, gaps))
 
-  const recorded = autopilot.catalog.findings(ALL_SERVICES)
   const carriedOver = carriedOverFaults(recorded, {facts, detected, confirmed, gaps})
   const faults = [...confirmed, ...carriedOver.filter(counts)]
   const drafts = draftFindings(autopilot, faults, facts)
@@ -52,15 +52,22 @@ export function recordAudit(
 }
 
 /** Tells the rules what the config file asks for a guest. */
-function withService(autopilot: Autopilot, subject: GuestFacts): GuestFacts {
+function withService(autopilot: Autopilot, subject: GuestFacts, recorded: readonly StoredFinding[]): GuestFacts {
   const {catalog, settings} = autopilot
   const service = serviceOfGuest(autopilot, subject.guest)
   if (service === undefined) return subject
-  if (!makesBackups(autopilot, service))
-    return {...subject, service: defined({isScheduled: false, maxAgeMs: service.maxAgeMs ?? settings.backup.maxAgeMs})}
+  const droppedDisks = recorded
+    .flatMap(({audit}) => audit?.faults ?? [])
+    .filter((fault) => fault.service === service.name && fault.code === 'disk-excluded' && fault.severity === 'problem')
+    .flatMap(({paths = []}) => paths)
+  if (!makesBackups(autopilot, service)) {
+    const maxAgeMs = service.maxAgeMs ?? settings.backup.maxAgeMs
+    return {...subject, service: defined({isScheduled: false, droppedDisks, maxAgeMs})}
+  }
+
   const [newest] = catalog.eachReplica(primaryTarget(settings, service))
   const storage = parseBackupVolume(newest?.receipt.id ?? '')?.storage ?? service.storage ?? settings.backup.storage
-  return {...subject, service: defined({isScheduled: true, storage})}
+  return {...subject, service: defined({isScheduled: true, droppedDisks, storage})}
 }
 
 /** The config file asks for the backups of a service, so `audit.ignore` cannot declare it intended that it has none. */

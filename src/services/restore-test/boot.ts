@@ -15,6 +15,7 @@ import {Service} from '../service.js'
 import {AgentService} from '../shell/agent.js'
 import {ConsoleTail, lastConsoleLines} from '../shell/console-tail.js'
 import {PROBE_MS} from './scripts.js'
+import {TaskRepository} from '../../repositories/node/tasks.js'
 
 /** A known init system shows itself within seconds, so waiting longer than this for one is pointless. */
 const UNKNOWN_INIT_MS = 60_000
@@ -180,9 +181,19 @@ export class BootService extends Service {
     const timeoutSeconds = Math.min(most, Math.max(least, Math.round(limitMs / 3000)))
     const waitOptions = {deadline: this.clock.now() + timeoutSeconds * 1000 + PROBE_MS, ...defined({signal})}
     const ended = await this.pve.service(PowerService).power('shutdown', vm, {timeoutSeconds}, waitOptions)
-    if (ended.isOk()) return ended.value.changed ? ok('obeyed') : err({message: 'the VM stopped by itself'})
+    if (ended.isOk()) return ended.value.changed ? this.confirmShutdown(vm) : err({message: 'the VM stopped by itself'})
     const wasIgnored = String(ended.error.details?.['exitStatus']).includes('powerdown failed')
     return wasIgnored ? ok('ignored') : err({message: `cannot press the power button: ${ended.error.message}`})
+  }
+
+  /** A shutdown task also ends with OK if somebody's stop came first. */
+  private async confirmShutdown({node, vmid}: Guest): Promise<Result<'obeyed', Obstacle>> {
+    const tasks = await this.pve.repository(TaskRepository).list(node, {vmid})
+    if (tasks.isErr()) return err(tasks.error)
+    // Earlier test guests had this VMID too.
+    const started = tasks.value.find(({type}) => type === 'qmstart' || type === 'qmrestore')?.startedAt ?? ''
+    const wasStopped = tasks.value.some(({startedAt, type}) => type === 'qmstop' && startedAt > started)
+    return wasStopped ? err({message: 'somebody stopped the VM'}) : ok('obeyed')
   }
 
   private async hasStopped(guest: Guest): Promise<boolean> {

@@ -95,11 +95,14 @@ export function auditReport(facts: AuditFacts, options: AuditOptions = {}): Audi
   }
 }
 
-/** Keeps one fault for each bad backup. */
+/** Keeps one fault for each bad backup. A disk that dropped out explains a smaller one. */
 export function withoutConsequences(faults: readonly Fault[]): Fault[] {
   const signs = faults.filter(({code}) => SIGNS_OF_DAMAGE.includes(code))
   const rank = ({code}: Fault) => SIGNS_OF_DAMAGE.indexOf(code)
-  return faults.filter((fault) => !signs.some((other) => other.volume === fault.volume && rank(other) < rank(fault)))
+  const withoutDisk = faults.filter(({code, severity}) => code === 'disk-excluded' && severity === 'problem')
+  return faults
+    .filter(({code, guest}) => code !== 'backup-shrank' || !withoutDisk.some((other) => other.guest === guest))
+    .filter((fault) => !signs.some((other) => other.volume === fault.volume && rank(other) < rank(fault)))
 }
 
 function faultsOf(subject: GuestFacts, facts: AuditFacts, maxAgeMs: number | undefined): Fault[] {

@@ -216,7 +216,7 @@ describe('the backup audit in the autopilot', () => {
     await start()
     store.of('guests').update(100, {config})
     const alerts = [...(await night()), ...(await night()), ...(await night())]
-    expect(alerts.filter(({text}) => text.includes('scsi1'))).to.have.length(1)
+    expect(alerts).to.have.length(1)
     expect(autopilot.catalog.replicas(primaryTargets(autopilot.settings)[0]!)).to.have.length(2)
     expect(states()).to.deep.equal(['problem', 'ok', 'ok'])
   })

@@ -70,6 +70,7 @@ export class Drills extends Runs<Target, 'drill', DrillOptions> {
             seconds: result.seconds ?? elapsedSeconds,
             phases: result.phases,
             finding: result.finding ?? result.message,
+            hint: outcome === 'failed' ? result.hint : undefined,
           }),
         }
       }),

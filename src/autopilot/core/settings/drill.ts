@@ -87,6 +87,8 @@ export interface DrillRow {
   readonly phases?: Readonly<Record<string, number>>
   /** The note that the user entered for the step, or the error if the step failed. */
   readonly finding?: string
+  /** How to fix the failure of this step. */
+  readonly hint?: string
 }
 
 export interface DrillReport {
@@ -138,7 +140,18 @@ export function drillText(report: DrillReport, time: string): string {
     }),
     ...(found.length === 0 ? [] : ['', '## Findings', '']),
     ...found.map(({finding = '', step}) => `- ${escaped(step)}: ${escaped(finding)}`),
+    ...nextSteps(steps),
   ].join('\n')
+}
+
+/** Lists the hints as code blocks, because Markdown escapes would break the commands in them. */
+function nextSteps(steps: readonly DrillRow[]): string[] {
+  const lines = steps.flatMap(({hint, step}) => {
+    if (!hint) return []
+    const block = hint.split(/[\n\r]+/).map((line) => `    ${line}`)
+    return ['', `### ${escaped(step)}`, '', ...block]
+  })
+  return lines.length === 0 ? [] : ['', '## Next steps', ...lines]
 }
 
 /** Escapes text from users and guests, so that it cannot change the structure of the Markdown report. */

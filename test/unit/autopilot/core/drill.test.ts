@@ -41,6 +41,12 @@ Wednesday: **not finished**, **1 of 4 steps failed**. It took 11m 50s, **more th
 - db: check: a\\|b \\<script\\>`)
   })
 
+  it('a drill report ends with the hints, which cannot leave their code block', () => {
+    const report = drillReport({name: 'fire'}, '', [{step: 'db', outcome: 'failed', hint: 'Run: a | b\n# c\r<p>'}])
+    const [, section] = drillText(report, 'Wednesday').split('\n\n## Next steps\n\n')
+    expect(section).to.equal('### db\n\n    Run: a | b\n    # c\n    <p>')
+  })
+
   it('a successful drill has a short report', () => {
     const step = {step: 'db', outcome: 'ok', seconds: 600} as const
     const text = (finding?: string) =>

@@ -14,7 +14,7 @@ import {dice} from '../../../helpers/random-clusters.js'
 
 describe('drills', () => {
   const clock = Object.assign(new FakeClock(), {random: dice(1).next})
-  const damaged = failure('check-failed', 'check: port 5432: no process is listening on this port')
+  const damaged = failure('check-failed', 'check: port 5432: no process is listening on this port', {hint: 'Start it'})
   let drills: Drills
   let done: string[]
   let told: string[]
@@ -58,7 +58,7 @@ describe('drills', () => {
     expect(report).to.deep.include({drill: 'fire', seconds: 50 + 60 + 120, targetSeconds: 600})
     expect(steps).to.deep.equal([
       {step: 'db', outcome: 'ok', seconds: 50, phases: {restore: 50}},
-      {step: 'shop', outcome: 'failed', seconds: 60, finding: damaged.message},
+      {step: 'shop', outcome: 'failed', seconds: 60, finding: damaged.message, hint: 'Start it'},
       {step: '1. Call Ann', outcome: 'ok', seconds: 120, finding: 'she sleeps'},
     ])
     expect(told).to.deep.equal(['restore_test_failed shop'])

@@ -105,7 +105,11 @@ const restoreTestAlerts = z.strictObject({
     false,
   ),
   on_failure: optional(z.boolean(), 'Send the event `restore_test_failed` when a restore test fails.', true),
-  include_rto_metrics: ignored(z.boolean()),
+  include_rto_metrics: optional(
+    z.boolean(),
+    'Include the restore duration in `restore_test_success`. An alert about exceeding `rto_target_minutes` always includes it.',
+    true,
+  ),
 })
 
 const restoreTesting = z.strictObject({

@@ -188,10 +188,6 @@ export const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
   ['backup.direct_storage.format', 'Proxmox VE chooses the archive format'],
   ['backup.direct_storage.shared', 'the autopilot reads this setting from the Proxmox storage'],
   ['backup.restore_testing.test_environment', 'restored guests are always tested without a network'],
-  [
-    'backup.restore_testing.notifications.include_rto_metrics',
-    'the restore duration is always included in notifications about restore tests',
-  ],
 ]
 
 function ignoredKeyWarnings(raw: LongForm): string[] {
@@ -401,6 +397,7 @@ function restoreTestsOf({
     ...(target !== undefined && {targetMs: target * MINUTE_MS}),
     onSuccess: notifications?.on_success ?? false,
     onFailure: notifications?.on_failure ?? true,
+    includesDuration: notifications?.include_rto_metrics ?? true,
   }
 }
 

@@ -161,6 +161,8 @@ export interface RestoreTestSettings {
   readonly keep: boolean
   readonly onSuccess: boolean
   readonly onFailure: boolean
+  /** True if the notification about a passed test says how long it took. */
+  readonly includesDuration: boolean
 }
 
 export interface MonitoringSettings {

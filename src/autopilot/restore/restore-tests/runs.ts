@@ -51,8 +51,12 @@ export interface TestRunOptions extends RunOptions {
 type TestOptions = Pick<TestRunOptions, 'onNote' | 'onPhase' | 'overrides' | 'signal'>
 
 /** Describes the result of a passed restore test, such as `booted in 33s`. */
-export function testOutcome(test: Pick<RestoreTestResult, 'partial' | 'result' | 'seconds'>): string {
-  return [`${test.result} in ${formatDuration(test.seconds)}`, testLimitation(test)].filter(Boolean).join(': ')
+export function testOutcome(
+  test: Pick<RestoreTestResult, 'partial' | 'result' | 'seconds'>,
+  {includesDuration = true} = {},
+): string {
+  const outcome = includesDuration ? `${test.result} in ${formatDuration(test.seconds)}` : test.result
+  return [outcome, testLimitation(test)].filter(Boolean).join(': ')
 }
 
 /**
@@ -249,11 +253,11 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
   }
 
   protected notice(result: Result<RestoreTestResult, Failure>): Notice | undefined {
-    const {onFailure, onSuccess} = this.autopilot.settings.restoreTests
+    const {includesDuration, onFailure, onSuccess} = this.autopilot.settings.restoreTests
     if (result.isErr() && isNotTestable(result.error)) return undefined
     if (result.isErr()) return onFailure ? {event: 'restore_test_failed', failure: result.error} : undefined
     const {backup, warnings = []} = result.value
-    const text = [`${backup} ${testOutcome(result.value)}`, ...warnings].join('\n')
+    const text = [`${backup} ${testOutcome(result.value, {includesDuration})}`, ...warnings].join('\n')
     return onSuccess ? {event: 'restore_test_success', text} : undefined
   }
 

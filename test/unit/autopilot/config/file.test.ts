@@ -53,8 +53,12 @@ describe('the autopilot config file', () => {
     const {warnings} = (await load(fs.readFileSync(path.join(SAMPLES, 'restore-testing.yaml'), 'utf8')))._unsafeUnwrap()
     expect(warnings.flatMap((warning) => /^(\S+) has no effect/.exec(warning)?.[1] ?? [])).to.deep.equal([
       'backup.restore_testing.test_environment',
-      'backup.restore_testing.notifications.include_rto_metrics',
     ])
+  })
+
+  it('include_rto_metrics can be turned off', async () => {
+    const loaded = await load('backup: {restore_testing: {notifications: {include_rto_metrics: false}}}')
+    expect(loaded._unsafeUnwrap().restoreTests.includesDuration).to.equal(false)
   })
 
   it('a removed key is refused with its replacement, also under global', async () => {

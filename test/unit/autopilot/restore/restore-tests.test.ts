@@ -149,6 +149,12 @@ describe('restore tests', () => {
     expect(reported).to.deep.equal(['restore_test_success: db-1 booted in 33s'])
   })
 
+  it('a notification has no duration if include_rto_metrics is false', async () => {
+    restoreTests = {onSuccess: true, includesDuration: false}
+    await test()
+    expect(reported).to.deep.equal(['restore_test_success: db-1 booted'])
+  })
+
   it('a guest test stops at the first phase that fails', async () => {
     replaced = {start: () => broken('no memory')}
     expect(await test()).to.include({message: 'start: no memory'})

@@ -172,8 +172,20 @@ function copyOf(copy: DestinationSettings): object {
 }
 
 function restoreTestsOf(tests: RestoreTestSettings): object {
-  const {acceptedKeys, delayMs, keep, onFailure, onSuccess, perRound, schedule, storage, targetMs, vmids, ...rest} =
-    tests
+  const {
+    acceptedKeys,
+    delayMs,
+    includesDuration,
+    keep,
+    onFailure,
+    onSuccess,
+    perRound,
+    schedule,
+    storage,
+    targetMs,
+    vmids,
+    ...rest
+  } = tests
   assertComplete(rest)
   return {
     schedule,
@@ -184,7 +196,7 @@ function restoreTestsOf(tests: RestoreTestSettings): object {
     rto_target_minutes: targetMs && targetMs / MINUTE_MS,
     cleanup_after_test: !keep,
     cleanup_delay_minutes: delayMs / MINUTE_MS,
-    notifications: {on_success: onSuccess, on_failure: onFailure},
+    notifications: {on_success: onSuccess, on_failure: onFailure, include_rto_metrics: includesDuration},
   }
 }
 

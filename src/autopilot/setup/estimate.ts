@@ -1,5 +1,6 @@
 import {ASSUMED_CHANGE, GUESTS_IN_RESTIC, type StorageUse} from '../backup/catalog/forecast.js'
 import {downloadLines} from '../backup/forecast.js'
+import {deduplicationText} from '../destinations/estimate/deduplication.js'
 import {useText, type Methods} from '../destinations/estimate/recommendation.js'
 import type {ServiceEstimate, StorageEstimate} from '../destinations/estimate/storage.js'
 import type {Column} from '../../cli/output/columns.js'
@@ -32,7 +33,12 @@ const CHANGES: Readonly<Record<ServiceEstimate['changes'], string>> = {
 /** Formats the estimate of the space that backups need as a table, with notes on its accuracy and a recommendation. */
 export function estimateText(
   services: readonly ServiceEstimate[],
-  {advice, destinations = [], total}: Pick<StorageEstimate, 'advice' | 'destinations' | 'total'>,
+  {
+    advice,
+    deduplication = [],
+    destinations = [],
+    total,
+  }: Pick<StorageEstimate, 'advice' | 'deduplication' | 'destinations' | 'total'>,
 ): string {
   if (services.length === 0) return 'there are no backups whose size can be estimated'
   const notes = Object.entries(CHANGES).flatMap(([basis, text]) => {
@@ -49,6 +55,7 @@ export function estimateText(
     '',
     ...notes,
     ...guestNotes(services),
+    ...deduplication.map(deduplicationText),
     ...downloadLines(destinations),
     ...advice,
   ].join('\n')

@@ -17,6 +17,7 @@ import {
 import {scanTarget} from '../../backup/scan.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTarget} from '../../core/settings/target.js'
+import {measureDeduplication, type Deduplication} from './deduplication.js'
 import {GuestSizes} from './guests.js'
 import {METHODS, recommend, type Methods} from './recommendation.js'
 import {shortageText, storageCapacities, type GuestBackupStorage, type StorageCapacity} from './capacity.js'
@@ -43,6 +44,8 @@ export interface StorageEstimate {
   readonly rooms: readonly StorageCapacity[]
   /** Space forecasts for the backup folders and restic repositories. Absent if there are none. */
   readonly destinations?: readonly DestinationForecast[]
+  /** The ratios of the local restic repositories. Absent if none was measured. */
+  readonly deduplication?: readonly Deduplication[]
   /** Sentences that say where the backups will not fit, and which storage methods suit them. */
   readonly advice: readonly string[]
 }
@@ -80,6 +83,9 @@ export class StorageEstimates {
     const estimates = results.flatMap((result) => (result.ok ? result.value : []))
     const total = totalOf(estimates)
     const destinations = await forecastDestinations(this.autopilot, this.#needs)
+    const deduplication = isQuick
+      ? []
+      : destinations.flatMap((forecast) => measureDeduplication(this.autopilot, forecast) ?? [])
     const rooms = await this.#rooms(estimates)
     const warnings = destinations.flatMap((forecast) => spaceWarning(forecast) ?? [])
     const advice = [
@@ -87,7 +93,14 @@ export class StorageEstimates {
       ...warnings.map(({message}) => `Keep fewer backups or use a larger disk, because ${message}.`),
       ...recommend(total),
     ]
-    return {results, total, rooms, ...(destinations.length > 0 && {destinations}), advice}
+    return {
+      results,
+      total,
+      rooms,
+      ...(destinations.length > 0 && {destinations}),
+      ...(deduplication.length > 0 && {deduplication}),
+      advice,
+    }
   }
 
   async #rooms(estimates: readonly ServiceEstimate[]): Promise<readonly StorageCapacity[]> {

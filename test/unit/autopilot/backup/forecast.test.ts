@@ -1,8 +1,11 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
+import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {downloadLines, forecastDestinations} from '../../../../src/autopilot/backup/forecast.js'
+import {StorageEstimates} from '../../../../src/autopilot/destinations/estimate/storage.js'
+import {RepositoryFolder} from '../../../../src/autopilot/destinations/restic/folder.js'
 import {JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 
 describe('the forecast for destinations', () => {
@@ -41,6 +44,23 @@ describe('the forecast for destinations', () => {
     lab.primary.traits = {folder: os.tmpdir(), isPooled: true}
     await lab.night()
     expect(findings()).to.deep.equal([])
+  })
+
+  it('the deduplication ratio is only reported for a measured restic repository', async () => {
+    const scan = sinon.stub(RepositoryFolder.prototype, 'scan')
+    scan.returns(ok([{id: 'pack', kind: 'data', changedAt: 0, sizeBytes: 80 * MIB}]))
+    const ratios = async (isQuick = false) => {
+      const estimate = await new StorageEstimates(lab.autopilot).all([], {isQuick, signal: lab.autopilot.signal})
+      return estimate.deduplication?.map(({ratio}) => ratio)
+    }
+    lab.configureBackup({backend: 'restic'})
+    expect(await ratios(), 'no backups').to.equal(undefined)
+    await lab.night()
+    await lab.night()
+    expect(await ratios()).to.deep.equal([2.5])
+    expect(await ratios(true), 'quick').to.equal(undefined)
+    scan.returns(ok([]))
+    expect(await ratios(), 'empty').to.equal(undefined)
   })
 
   it('shows the monthly download of a remote repository, which follows read_back', async () => {

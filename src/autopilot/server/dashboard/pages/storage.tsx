@@ -1,3 +1,4 @@
+import {deduplicationText} from '../../../destinations/estimate/deduplication.js'
 import {useText} from '../../../destinations/estimate/recommendation.js'
 import {formatSize} from '../../../../domain/text/size.js'
 import type {GrowingStorage} from '../../../monitoring/cluster-health.js'
@@ -65,10 +66,10 @@ export function StoragePage({clock, cluster, estimate}: StorageProps) {
  * Shows how much space each service's backups need. The table has the current size, and the expected size once the
  * retention limit is reached.
  */
-function EstimateTable({advice, results}: StorageEstimate) {
+function EstimateTable({advice, deduplication = [], results}: StorageEstimate) {
   return (
     <>
-      {advice.map((text) => (
+      {[...deduplication.map(deduplicationText), ...advice].map((text) => (
         <p>{text}</p>
       ))}
       <table class="cards">

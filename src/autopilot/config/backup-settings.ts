@@ -9,7 +9,7 @@ import {secretOf, variablesOf, type ConfigContext} from '../core/config-context.
 import type {RawBackup} from './schema.js'
 
 const DEFAULT_SCHEDULE = '03:30'
-const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
+export const DEFAULT_RETENTION: Retention = {last: 3, daily: 14, weekly: 8, monthly: 6}
 /**
  * Minimum number of backups that the `retention_days` setting always keeps. Otherwise all backups could expire while
  * new ones keep failing.

@@ -33,6 +33,8 @@ const ALWAYS_LOCAL = dictionary<(flags: TypedCommand['flags']) => boolean>({
   'autopilot:add:updates': () => true,
   'autopilot:deploy': () => true,
   'autopilot:edit': () => true,
+  // With --size, the estimate uses neither the config file nor the state.
+  'autopilot:estimate': (flags) => flags['size'] !== undefined,
   'autopilot:schedule': () => true,
   'autopilot:init': () => true,
   'autopilot:recover': () => true,

@@ -12,7 +12,7 @@ import {Service} from '../../../services/service.js'
  * Assumed ratio of backup size to disk size for a guest without backups, whose disk usage and compressibility are
  * unknown.
  */
-const ASSUMED_RATIO = 0.5
+export const ASSUMED_RATIO = 0.5
 
 export interface GuestNeed {
   readonly node: string

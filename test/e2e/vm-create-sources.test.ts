@@ -394,7 +394,10 @@ for (const pveVersion of RELEASES) {
       expect(unknown.exitCode).to.equal(5)
       expect(unknown.json().error.hint).to.contain('Did you mean "small"?')
       const elsewhere = await run('db', '--class', 'small', '--node', 'pve1')
+      await cluster.simulator.faults.add({kind: 'node-offline', node: 'pve3'})
+      const offline = await run('worker', '--class', 'small')
       fs.rmSync(configDir, {recursive: true, maxRetries: 10})
+      expect(offline.json().error.hint).to.contain('The machine class "small" is bound to this node')
       expect(elsewhere.exitCode).to.equal(2)
     })
 

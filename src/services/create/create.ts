@@ -10,6 +10,7 @@ import {withPlanned} from '../../domain/placement/planned-guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {usesLocalStorage} from '../../repositories/failure.js'
 import type {Pve} from '../../repositories/pve.js'
+import {withClassHint} from '../lookup/node.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
 import {isTaskStillRunning} from '../operation/wait-options.js'
 import {
@@ -70,6 +71,7 @@ export function planGuests<R extends GuestCreateRequest>(
         .andThen(() => findSource(pve, kind, batch.request, resources))
         .andThen((source) => chooseNodes(source, batch, placed, withFinalNodes(resources, siblings)))
         .andThen((chosen) => checkParameters(pve, chosen, resources))
+        .mapErr((failed) => withClassHint(failed, batch.request.boundBy))
         .mapErr((failed) => withGuestName(failed, batch, batches))
       placed.push(...guests)
     }

@@ -57,9 +57,23 @@ export function checkNode(
   return err(nodeNotFound(named, nodes))
 }
 
+const OMIT_NODE = 'Omit --node to use the best node, or see: homelab proxmox node list'
+
+/**
+ * Replaces the advice to omit `--node` if a machine class chose the node.
+ * @param boundBy the name of that class
+ */
+export function withClassHint(failed: Failure, boundBy: string | undefined): Failure {
+  if (boundBy === undefined || failed.hint !== OMIT_NODE) return failed
+  return {
+    ...failed,
+    hint: `The machine class "${boundBy}" is bound to this node. Use another class, or see: homelab proxmox node list`,
+  }
+}
+
 function cannotTake(kind: FailureKind, node: string, guest: string, reason: string): Failure {
   return failure(kind, `node ${node} cannot take "${guest}": ${reason}`, {
-    hint: 'Omit --node to use the best node, or see: homelab proxmox node list',
+    hint: OMIT_NODE,
     details: {node, reason},
   })
 }

@@ -364,6 +364,8 @@ const REMOVED_KEYS = dictionary<string>({
   'backup.proxmox_backup_server.fingerprint': 'remove it; the Proxmox storage has the fingerprint',
 })
 
+const OTHER_HYPERVISORS = 'add an ESXi host under "esxi_hosts", and VMs on other hypervisors under "services"'
+
 const REMEDIES = dictionary<string>({
   address: 'use a host name or IP address without https://, e.g. esx1.lan',
   alert_cooldown: 'use a duration, e.g. 1h',
@@ -372,7 +374,7 @@ const REMEDIES = dictionary<string>({
   external_url: 'use e.g. https://cloud.example.org',
   format: 'use json, slack, discord, telegram or gotify',
   host: 'use e.g. root@pve1',
-  hypervisor: 'use "proxmox" or e.g. {host: pve1}; add VMs on other hypervisors under "services"',
+  hypervisor: `use "proxmox" or e.g. {host: pve1}; ${OTHER_HYPERVISORS}`,
   interval: 'use a duration, e.g. 60s',
   log_file: 'use an absolute path, e.g. /var/log/homelab-autopilot.log',
   name: 'use letters, digits, dots, dashes and underscores',
@@ -398,6 +400,7 @@ function listed(names: readonly string[]): string {
 function remedyFor(path: readonly PropertyKey[]): string | undefined {
   const names = path.filter((part) => typeof part === 'string')
   const last = String(names.at(-1))
+  if (last === 'type' && names.at(-2) === 'hypervisor') return `use "proxmox"; ${OTHER_HYPERVISORS}`
   if (last === 'type') {
     if (names.includes('health_checks'))
       return `use ${listed(CHECKS.flatMap(({settings, type}) => (settings === undefined ? [] : type)))}`

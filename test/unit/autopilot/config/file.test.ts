@@ -184,6 +184,8 @@ describe('the autopilot config file', () => {
       '1:25 hypervisor.hots: is not a known key (did you mean host?)',
     ])
     expect((await problems('hypervisor: esxi'))[0]).to.contain('other hypervisors under "services"')
+    for (const text of ['hypervisor: {type: esxi}', 'global: {hypervisor: {type: esxi}}'])
+      expect((await problems(text))[0]).to.contain('use "proxmox"; add an ESXi host under "esxi_hosts"')
   })
 
   it('reports all config errors at once, each with its position and fix', async () => {

@@ -48,6 +48,8 @@ export interface TopState {
   readonly selected?: number | string | undefined
   /** Why the last request failed. */
   readonly problem?: string
+  /** When each finished task was first seen as finished, by UPID, in ms since 1970. Absent until a task is listed. */
+  readonly finishedAt?: ReadonlyMap<string, number>
 }
 
 /** Another homelab command that takes over the terminal until it ends. */
@@ -78,7 +80,24 @@ export function withSample({problem: _, ...state}: TopState, sample: Sample): To
     }
   }
 
-  return {...state, sample, marks}
+  // The list is also empty if it could not be read. Its old tasks must not count as new afterwards.
+  if (sample.tasks.length === 0) return {...state, sample, marks}
+  const finishedAt = new Map(state.finishedAt)
+  const seenAt = state.finishedAt === undefined ? Number.NEGATIVE_INFINITY : sample.atMs
+  for (const task of sample.tasks)
+    if (task.state !== 'running' && !finishedAt.has(task.upid)) finishedAt.set(task.upid, seenAt)
+  return {...state, sample, marks, finishedAt}
+}
+
+const ANNOUNCE_MS = 30_000
+
+/** The tasks that have just finished: failed ones first, then the newest. */
+export function justFinished({finishedAt, sample}: TopState): readonly TaskSummary[] {
+  const seenAt = ({upid}: TaskSummary) => finishedAt?.get(upid) ?? Number.NEGATIVE_INFINITY
+  const isFailed = ({state}: TaskSummary) => Number(state === 'failed')
+  return sample.tasks
+    .filter((task) => sample.atMs - seenAt(task) < ANNOUNCE_MS)
+    .toSorted((a, b) => isFailed(b) - isFailed(a) || seenAt(b) - seenAt(a))
 }
 
 /** The guests that match the filter, sorted by usage. */

@@ -7,7 +7,15 @@ import type {Column} from '../output/columns.js'
 import {asBytes, asPercent, asRate, asTime, asUptime} from '../output/human.js'
 import {renderTable} from '../output/table.js'
 import {printable, textWidth, truncate} from '../output/text-width.js'
-import {guestsIn, isFilteredByTag, selectedIndex, tasksIn, type BusyGuest, type TopState} from './state.js'
+import {
+  guestsIn,
+  isFilteredByTag,
+  justFinished,
+  selectedIndex,
+  tasksIn,
+  type BusyGuest,
+  type TopState,
+} from './state.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
 interface Screen {
@@ -123,7 +131,7 @@ export function topLines(state: TopState, {columns, rows}: Screen, paint?: Paint
     ...(shelf.length === 0 ? [] : ['', ...shelf]),
     '',
     ...windowOf(tasks, lower, isOnTasks ? at : undefined),
-    '',
+    printable(announcement(state)),
     printable(foot),
   ]
     .slice(0, rows)
@@ -139,6 +147,15 @@ function windowOf([heading, ...lines]: readonly string[], height: number, select
     indented(heading),
     ...lines.slice(start, start + visible).map((line, i) => (start + i === selected ? MARK + line : indented(line))),
   ]
+}
+
+function announcement(state: TopState): string {
+  const [task, ...others] = justFinished(state)
+  if (task === undefined) return ''
+  const name = task.id === undefined ? task.type : `${task.type} ${task.id}`
+  const verb = task.state === 'failed' ? 'failed' : 'finished'
+  const more = others.length === 0 ? '' : ` (${others.length} more ended)`
+  return `Task ${name} on ${task.node} ${verb}${more}: ${task.exitStatus ?? task.state}`
 }
 
 function summary({sample}: TopState): string {

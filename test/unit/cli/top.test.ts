@@ -325,3 +325,29 @@ Shut down old? y: yes, any other key: no`,
       expect(shown.join('\n').replaceAll(/(\d{4}-\d\d-\d\d )?\d\d:\d\d:\d\d/g, 'TIME')).to.equal(lines.trimStart())
     })
 })
+
+describe('finished tasks in top', () => {
+  const done = {...TASKS[1]!, state: 'ok', id: '100', exitStatus: 'OK'} as const
+  /** The status line after these task lists, which are 20 seconds apart. */
+  function lineAfter(...lists: (readonly TaskSummary[])[]) {
+    const [first, ...later] = lists.map((tasks, index) => ({...sample(index * 20_000), tasks}))
+    return topLines(later.reduce(withSample, firstState(first!)), {columns: 80, rows: 24}).at(-2)
+  }
+
+  it('top announces a finished task for 30 seconds', () => {
+    expect(lineAfter(TASKS, [done], [done])).to.equal('Task vzdump 100 on pve1 finished: OK')
+    expect(lineAfter(TASKS, [done], [done], [done])).to.equal('')
+  })
+
+  it('top does not announce old tasks, even after their list was unreadable', () => {
+    expect(lineAfter(TASKS, [], TASKS)).to.equal('')
+    expect(lineAfter([], TASKS)).to.equal('')
+  })
+
+  it('top announces a failure before a later success, without control characters', () => {
+    const failed = {...done, upid: 'UPID:d', state: 'failed', exitStatus: 'no space\u001B[2J'} as const
+    expect(lineAfter(TASKS, [failed], [done, failed]))
+      .to.contain('failed (1 more ended): no space')
+      .and.not.to.contain('\u001B')
+  })
+})

@@ -153,3 +153,25 @@ describe('doctor', () => {
     expect(exitCode).to.equal(10)
   })
 })
+
+describe('doctor and HA fencing', () => {
+  let cluster: TestCluster
+  before(async () => (cluster = await startCluster({pveVersion: '9.3'})))
+  after(() => cluster.stop())
+
+  async function codesAfter(request: string): Promise<string[]> {
+    const {exitCode, stderr} = await cluster.run(`proxmox api post /cluster/ha/${request}`.split(' '), {
+      env: {HOMELAB_YES: '1'},
+    })
+    expect(exitCode, stderr).to.equal(0)
+    await cluster.simulator.advance(30)
+    const {json} = await cluster.run(['doctor', '--check', 'ha', '--json'])
+    return json<{findings: CheckedDiagnosis[]}>().findings.map(({code}) => code)
+  }
+
+  it('doctor warns while fencing is disarmed and HA has resources', async () => {
+    expect(await codesAfter('status/disarm-ha -d resource-mode=freeze')).to.deep.equal([])
+    expect(await codesAfter('resources -d sid=ct:200')).to.deep.equal(['ha-disarmed'])
+    expect(await codesAfter('status/arm-ha')).to.deep.equal([])
+  })
+})

@@ -20,6 +20,8 @@ export interface HaStatus {
   readonly quorate: boolean
   /** The node whose HA manager is active; absent if HA manages nothing. */
   readonly master?: string
+  /** `armed`, `standby`, `disarming` or `disarmed`; absent before Proxmox VE 9.2. */
+  readonly fencing?: string
   /** The resources that HA manages. */
   readonly services: readonly {readonly id: string; readonly node: string; readonly state: string}[]
 }

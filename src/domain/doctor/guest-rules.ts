@@ -91,9 +91,9 @@ export function snapshotFindings(
   })
 }
 
-/** Guests that HA has given up or still has to recover, and nodes in maintenance mode. */
+/** Guests that HA has given up or still has to recover, disarmed fencing, and nodes in maintenance mode. */
 export function haFindings(
-  {services}: HaStatus,
+  {fencing, services}: HaStatus,
   {guests, nodes}: Pick<ClusterResources, 'guests' | 'nodes'>,
 ): Diagnosis[] {
   const empty = nodes
@@ -122,7 +122,18 @@ export function haFindings(
         fix: state === 'error' ? proxmox('ha', 'set', String(vmid), '--state', 'disabled') : proxmox('ha', 'status'),
       }
     })
-  return [...failed, ...empty]
+  const isDisarmed = services.length > 0 && (fencing === 'disarmed' || fencing === 'disarming')
+  const disarmed: Diagnosis = {
+    code: 'ha-disarmed',
+    severity: 'warning',
+    subject: 'cluster',
+    message: 'HA fencing is disarmed',
+    evidence:
+      'HA recovers no guests if a node fails; after the maintenance, run ha-manager crm-command arm-ha on a node',
+    // Not the command that arms HA: during network maintenance, that could reboot nodes.
+    fix: proxmox('api', 'get', '/cluster/ha/status/current'),
+  }
+  return [...failed, ...(isDisarmed ? [disarmed] : []), ...empty]
 }
 
 /** A disk whose guest does not exist, or is hidden from the login. */

@@ -169,9 +169,11 @@ export class ClusterInfoRepository extends Repository {
     return requestRows('read the state of high availability', () => this.api.cluster.ha.status.current.$get()).map(
       (rows) => {
         const master = asText(rows.find((row) => row.type === 'master')?.node)
+        const fencing = asText(rows.find((row) => row.type === 'fencing')?.['armed-state'])
         return {
           quorate: asFlag(rows.find((row) => row.type === 'quorum')?.quorate),
           ...(master !== undefined && {master}),
+          ...(fencing !== undefined && {fencing}),
           services: rows
             .filter((row) => row.type === 'service')
             .map((row) => ({

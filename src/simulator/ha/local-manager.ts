@@ -54,7 +54,7 @@ export class LocalManagers {
         timestamp: world.clock.now(),
         results: Object.fromEntries(Object.entries(before.results).filter(([uid]) => known.has(uid))),
       })
-      if (state === 'wait_for_agent_lock') continue
+      if (state === 'wait_for_agent_lock' || manager.disarm) continue
       for (const [sid, service] of mine) {
         const resource = configured.get(sid)
         if (resource) this.carryOut(node.node, resource, service)

@@ -41,6 +41,7 @@ class Round {
   /** Nodes that answer, including those in maintenance. */
   private readonly present: readonly string[]
   private maintenance: readonly string[]
+  private disarm: ManagerRecord['disarm']
   /** Time limit of a guest's stop, by sid. */
   private readonly stopTimeouts = new Map<string, number>()
   private readonly now: number
@@ -54,6 +55,7 @@ class Round {
     this.services = {...manager.services}
     this.now = world.clock.now()
     this.maintenance = manager.maintenance ?? []
+    this.disarm = manager.disarm && {...manager.disarm, state: 'disarmed'}
     this.present = world
       .members()
       .filter((node) => world.sees(manager.masterNode, node))
@@ -77,7 +79,7 @@ class Round {
       }
 
       const service = this.services[sid] ?? {state: 'request_start', node: resource.node, uid: newUid()}
-      this.services[sid] = this.settle(resource, service, commands.get(sid))
+      this.services[sid] = this.disarm ? service : this.settle(resource, service, commands.get(sid))
     }
 
     const {masterNode} = this.manager
@@ -87,6 +89,7 @@ class Round {
       nodes: this.nodes,
       seen: this.seen,
       services: this.services,
+      ...(this.disarm && {disarm: this.disarm}),
       ...(this.maintenance.length > 0 && {maintenance: this.maintenance}),
     })
   }
@@ -121,6 +124,12 @@ class Round {
         const others = this.maintenance.filter((node) => node !== sid)
         if (verb === 'disable-node-maintenance') this.maintenance = others
         else if (this.nodes[sid] === 'online') this.maintenance = [...others, sid]
+        continue
+      }
+
+      if (verb === 'arm-ha' || verb === 'disarm-ha') {
+        if (verb === 'arm-ha') this.disarm = undefined
+        else this.disarm ??= {state: 'disarming', mode: sid}
         continue
       }
 

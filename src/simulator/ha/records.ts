@@ -52,6 +52,8 @@ export interface ManagerRecord {
   readonly services: {readonly [sid: string]: ServiceRecord}
   /** Nodes with a request for maintenance. */
   readonly maintenance?: readonly string[]
+  /** Absent while HA is armed. `mode` is `freeze` or `ignore`. */
+  readonly disarm?: {readonly state: 'disarmed' | 'disarming'; readonly mode: string}
 }
 
 export interface LrmResult {

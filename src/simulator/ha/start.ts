@@ -21,6 +21,7 @@ export function startHighAvailability(world: World, routes: Routes): void {
     const hasWork =
       world.store.of('haResources').size > 0 ||
       Object.keys(manager?.services ?? {}).length > 0 ||
+      manager?.disarm !== undefined ||
       // Requests for maintenance are carried out without resources, too.
       world.store.of('haQueue').size > 0 ||
       Object.values(manager?.nodes ?? {}).includes('maintenance')

@@ -134,6 +134,16 @@ export const clusterHaRoutes: Routes = {
 
   'GET /cluster/ha/status/current': currentStatus,
 
+  'POST /cluster/ha/status/arm-ha'({world}) {
+    queueCommand(world, 'arm-ha')
+    return null
+  },
+
+  'POST /cluster/ha/status/disarm-ha'(call) {
+    queueCommand(call.world, `disarm-ha ${call.required('resource-mode')}`)
+    return null
+  },
+
   'GET /cluster/ha/status/manager_status'(call) {
     const {world, node} = call
     const manager = world.store.of('haManager').get('manager')
@@ -248,6 +258,11 @@ function currentStatus(call: Call): Json {
     node: manager?.masterNode ?? node,
     status: isActive ? 'armed (CRM watchdog active)' : 'standby (CRM watchdog standby)',
     'armed-state': isActive ? 'armed' : 'standby',
+    ...(manager?.disarm && {
+      status: `${manager.disarm.state}, resource mode: ${manager.disarm.mode}`,
+      'armed-state': manager.disarm.state,
+      resource_mode: manager.disarm.mode,
+    }),
   }
   if (manager) {
     const {masterNode, timestamp} = manager

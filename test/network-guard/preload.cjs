@@ -5,6 +5,8 @@ const dns = require('node:dns')
 const {syncBuiltinESMExports} = require('node:module')
 const net = require('node:net')
 const {isAllowed, log, refuse} = require('./policy.cjs')
+// Loaded here because this file reaches every process of a test.
+require('./spare-capacity.cjs')
 
 const {NETWORK_GUARD_NAMESPACE} = process.env
 const PRELOAD_OPTION = `--require ${JSON.stringify(__filename)}`

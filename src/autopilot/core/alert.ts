@@ -64,7 +64,11 @@ export function healthStep(subject: Monitored): NextStep {
   if (service !== undefined) return nextStep('To see more', 'autopilot', 'check', service)
   if (CLUSTER.has(subject.kind)) return nextStep('To see more', 'doctor')
   if (subject.kind === 'folder') return nextStep('To see more', 'autopilot', 'estimate')
-  return nextStep('To see more', 'autopilot', subject.kind === 'internet' ? 'check' : 'validate')
+  return nextStep(
+    'To see more',
+    'autopilot',
+    subject.kind === 'internet' || subject.kind === 'memory' ? 'check' : 'validate',
+  )
 }
 
 /** Returns the alert for a state database that cannot be read or written. */

@@ -99,24 +99,22 @@ export function freeBytes(root: string): number | undefined {
  * factor.
  */
 const GROWTH = 1.1
-/** Minimum fraction of free disk space for a restic repository, since the size of its next backup is unknown. */
+/** Minimum fraction of free disk space for a backup folder. */
 const MIN_FREE_SHARE = 0.05
 
 /**
- * Returns a warning if the next backups will not fit into a folder.
- * @param newest paths of the latest archives without file extensions, used to estimate the space needed; undefined for
+ * Returns a warning if a folder's disk is almost full, or the next backups will not fit.
+ * @param newest paths of the latest archives without file extensions, used to estimate the space needed; empty for
  * a restic repository
  */
-export function lowSpaceProblem(root: string, newest: readonly string[] | undefined): string | undefined {
+export function lowSpaceProblem(root: string, newest: readonly string[]): string | undefined {
   try {
     const {bavail, blocks, bsize} = fs.statfsSync(root)
     const free = bavail * bsize
-    if (newest === undefined)
-      return free >= blocks * bsize * MIN_FREE_SHARE ? undefined : `almost full: only ${formatSize(free)} are free`
     const needed = newest.reduce((sum, file) => sum + sizeOf(file), 0)
-    return free >= needed * GROWTH
-      ? undefined
-      : `almost full: ${formatSize(free)} are free, and the last backups needed ${formatSize(needed)}`
+    if (free < needed * GROWTH)
+      return `almost full: ${formatSize(free)} are free, and the last backups needed ${formatSize(needed)}`
+    return free < blocks * bsize * MIN_FREE_SHARE ? `almost full: only ${formatSize(free)} are free` : undefined
   } catch {
     // If the backup folder is missing, skip the free space check. The next backup will report the missing folder.
     return undefined

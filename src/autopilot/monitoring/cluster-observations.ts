@@ -119,7 +119,7 @@ const storageKey = ({node, shared, storage}: NodeStorage): string => (shared ? s
 /**
  * A node triggers an alert above this fraction of used memory, because its kernel kills guests when memory runs out.
  */
-const MAX_MEMORY = 0.97
+export const MAX_MEMORY = 0.97
 const MAX_DISK = 0.9
 
 function shortage(node: ClusterNode): string | undefined {

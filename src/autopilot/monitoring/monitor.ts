@@ -11,7 +11,6 @@ import {
 } from './up-or-down.js'
 import {CLUSTER, monitored, serviceOf, type Monitored, type MonitoredKind} from '../core/settings/monitored.js'
 import type {ProblemEvent} from '../core/settings/notification.js'
-import {isInCluster, primaryTarget} from '../core/settings/target.js'
 import {isNameUnknown} from '../core/settings/known-guest.js'
 import {guestSelector, type ServiceChecks} from '../core/settings/settings.js'
 import {defined} from '../../domain/defined.js'
@@ -26,14 +25,13 @@ import {LateResults} from './late-results.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {Checker} from './checks/checker.js'
 import {isExternal} from './checks/probe.js'
-import {isFolderResponsive, lowSpaceProblem} from '../core/backup-folder.js'
+import {NO_RESPONSE, observeThisMachine} from './this-machine.js'
 import {healthStep, type Alert} from '../core/alert.js'
 import {Outbox} from '../notifications/outbox.js'
 import type {Health} from '../core/settings/health.js'
 
 const UPLINK = monitored('internet')
 
-const NO_RESPONSE = 'does not answer'
 const RETRY_MS = 2000
 const MUTE_GRACE_MS = 10 * 60_000
 
@@ -250,7 +248,7 @@ export class Monitor {
       // count it twice.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
       ...(clusterFound?.isNew === true ? this.clusterResults(clusterFound.value, clusterFound.at) : []),
-      ...(await this.folder()),
+      ...(await observeThisMachine(this.autopilot)),
       ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem),
       // Send an alert if the heartbeat URL cannot be reached. If the URL is mistyped, the external monitor never
       // receives a first heartbeat, and so would never raise an alarm itself.
@@ -269,27 +267,6 @@ export class Monitor {
     const {health} = this.autopilot
     if (cluster.isOk()) health.forget([...health.last().values()].filter((result) => isGone(result, cluster.value)))
     return clusterObservations(cluster, health.last(), at).map((result) => ({...result, at}))
-  }
-
-  /**
-   * Checks that the backup folder responds and has enough free space. Returns nothing for a folder that has never had a
-   * problem.
-   */
-  private async folder(): Promise<Observation[]> {
-    const {catalog, health, settings, timing} = this.autopilot
-    const {backend, root} = settings.backup
-    const services = settings.services.filter((service) => service.backup && !isInCluster(service))
-    if (root === undefined || services.length === 0) return []
-    const archives = services.flatMap((service) => {
-      const [newest] = catalog.replicas(primaryTarget(settings, service))
-      return newest === undefined ? [] : `${root}/${service.name}/${newest.receipt.id}`
-    })
-    const isThere = await isFolderResponsive(root)
-    const problem = isThere ? lowSpaceProblem(root, backend === 'files' ? archives : undefined) : NO_RESPONSE
-    const folder = monitored('folder', root)
-    return problem === undefined && !health.last().has(folder.name)
-      ? []
-      : [{...folder, event: 'disk_space_warning', dependsOn: [], at: timing.now(), ...defined({problem})}]
   }
 
   /**

@@ -11,6 +11,7 @@ const NAMES = {
   quorum: () => 'cluster quorum',
   node: (node: string) => `node ${node}`,
   capacity: (node: string) => `capacity of ${node}`,
+  memory: () => 'memory of this machine',
   folder: (path: string) => `backup folder ${path}`,
   file: (path: string) => `config file ${path}`,
   heartbeat: () => 'heartbeat URL',
@@ -43,7 +44,7 @@ export const ALL_NODES = 'the nodes'
 export const CLUSTER: ReadonlySet<MonitoredKind> = new Set(['api', 'capacity', 'node', 'quorum', 'storage'])
 
 /** The kinds of monitored items that can run out of space. */
-export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 'storage'])
+export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 'memory', 'storage'])
 
 /**
  * Returns the alert text for an unreachable cluster. Removes the name of the failed API request, which means nothing to

@@ -31,12 +31,13 @@ describe('free space in a backup folder', () => {
     expect(lowSpaceProblem(folder.path, newest)).to.contain('almost full')
   })
 
-  it('a repository needs 5% of its disk to be free', () => {
+  it('a backup folder needs 5% of its disk to be free', () => {
     withFree(500)
-    expect(lowSpaceProblem(folder.path, undefined)).to.equal(undefined)
+    expect(lowSpaceProblem(folder.path, [])).to.equal(undefined)
     sinon.restore()
     withFree(499)
-    expect(lowSpaceProblem(folder.path, undefined)).to.contain('almost full')
+    expect(lowSpaceProblem(folder.path, [])).to.contain('almost full')
+    sinon.restore()
     expect(lowSpaceProblem('/no/such/folder', [])).to.equal(undefined)
   })
 })

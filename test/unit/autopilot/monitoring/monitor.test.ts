@@ -1,7 +1,11 @@
 import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import sinon from 'sinon'
 import {err, ok, type Result} from 'neverthrow'
 import type {HealthCheck} from '../../../../src/autopilot/core/settings/health-check.js'
 import type {
+  AutopilotSettings,
   MonitoringSettings,
   ServiceChecks,
   ServiceSettings,
@@ -70,6 +74,8 @@ class Lab {
   }
 
   backedUp: readonly ServiceSettings[] = []
+  destinations: Partial<Pick<AutopilotSettings, 'backup' | 'copies'>> = {}
+  scan: {failure?: Failure} = {}
 
   private constructor(
     readonly state: AutopilotState,
@@ -101,11 +107,13 @@ class Lab {
         health,
         state,
         timing,
-        settings: {...DEFAULTS, services: this.backedUp, monitoring: this.settings},
+        catalog: {replicas: () => [], scan: () => this.scan},
+        settings: {...DEFAULTS, ...this.destinations, services: this.backedUp, monitoring: this.settings},
       })
         .with(Checker, {probe})
         .with(ClusterWatch, {read})
         .with(Outbox, {
+          dismiss: ({id}: {id: string}) => void this.reported.push(`${id} dismissed`),
           queue: ({body: text, event, name}: Alert) => void this.reported.push(`${name} ${event}: ${text}`),
         }),
     )
@@ -411,5 +419,72 @@ describe('monitoring', () => {
     expect(lab.reported).to.deep.equal([
       'Proxmox VE API service_down: the cluster does not answer: no answer\nAffected: db, web, git, mail',
     ])
+  })
+})
+
+describe('monitoring of this machine', () => {
+  let lab: Lab
+  let machine: {platform: NodeJS.Platform; availableMemory: number; freeBlocks: number}
+  const archives = (root: string) => ({...DEFAULTS.backup, backend: 'files' as const, root})
+  const copies = [{name: 'usb', prune: true, backup: archives(`${process.cwd()}/test`)}]
+
+  beforeEach(async () => {
+    lab = await Lab.open()
+    lab.backedUp = [fileService(['/photos'])]
+    machine = {platform: 'linux', availableMemory: 4, freeBlocks: 4}
+    sinon.stub(os, 'hostname').returns('pve1.lan')
+    sinon.stub(os, 'platform').callsFake(() => machine.platform)
+    sinon.stub(os, 'totalmem').returns(100)
+    sinon.stub(os, 'freemem').callsFake(() => machine.availableMemory)
+    sinon.stub(fs, 'statfsSync').callsFake(() => ({bavail: machine.freeBlocks, blocks: 100, bsize: GIB}) as never)
+  })
+  afterEach(() => sinon.restore())
+
+  it('low memory sends one alert and one all-clear', async () => {
+    for (const available of [4, 3, 2, 4]) {
+      machine.availableMemory = available
+      await lab.check()
+    }
+
+    expect(lab.reported).to.have.length(2)
+    expect(lab.reported[0]).to.equal('memory of this machine disk_space_warning: memory 97% full')
+    expect(lab.reported[1]).to.contain('service_recovered')
+  })
+
+  it('the free memory of macOS is not watched', async () => {
+    machine = {...machine, platform: 'darwin', availableMemory: 1}
+    expect(await lab.check()).to.deep.equal({})
+  })
+
+  it('low memory sends only the alert of the node if this machine is one', async () => {
+    machine.availableMemory = 1
+    lab.settings = {...lab.settings, cluster: true}
+    lab.set(() => ({nodes: [{node: 'pve1', status: 'online', memoryBytes: 100, memoryUsedBytes: 99}]}))
+    expect(await lab.check()).to.include({'memory of this machine': 'capacity of pve1'})
+    expect(lab.reported).to.have.length(1)
+  })
+
+  it('two archive folders on a disk that is 96% full send one alert', async () => {
+    lab.destinations = {backup: archives(process.cwd()), copies}
+    expect(Object.values(await lab.check())).to.deep.equal(['down', `backup folder ${process.cwd()}`])
+    expect(lab.reported).to.have.length(1)
+    machine.freeBlocks = 5
+    expect(Object.values(await lab.check())).to.deep.equal(['up', 'up'])
+  })
+
+  it('the folder of a copy is watched while it is connected and configured', async () => {
+    lab.destinations = {copies}
+    lab.scan = {failure: failure('unreachable', 'not mounted')}
+    expect(await lab.check()).to.deep.equal({})
+    lab.scan = {}
+    await lab.check()
+    lab.destinations = {}
+    await lab.check()
+    const name = `backup folder ${process.cwd()}/test`
+    expect(lab.reported).to.deep.equal([
+      `${name} disk_space_warning: almost full: only 4 GiB are free`,
+      `${name} dismissed`,
+    ])
+    expect(lab.health.last().size).to.equal(0)
   })
 })

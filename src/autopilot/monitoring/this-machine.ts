@@ -1,0 +1,95 @@
+import fs from 'node:fs'
+import os from 'node:os'
+import {defined} from '../../domain/defined.js'
+import {groupBy} from '../../domain/group-by.js'
+import type {Autopilot} from '../core/autopilot.js'
+import {isFolderResponsive, lowSpaceProblem} from '../core/backup-folder.js'
+import {monitored, type Monitored} from '../core/settings/monitored.js'
+import {isInCluster, targetsOf, type BackupTarget} from '../core/settings/target.js'
+import {Outbox} from '../notifications/outbox.js'
+import {MAX_MEMORY} from './cluster-observations.js'
+import type {Observation} from './up-or-down.js'
+
+export const NO_RESPONSE = 'does not answer'
+
+type Reading = Omit<Observation, 'at' | 'event'>
+
+/** Checks this machine's memory and backup folders. Returns no result for those that have never had a problem. */
+export async function observeThisMachine(autopilot: Autopilot): Promise<Observation[]> {
+  // If this machine is a node, the node's alert covers its memory and root disk.
+  const ownNode = monitored('capacity', os.hostname().split('.')[0])
+  const memory = {...monitored('memory'), dependsOn: [ownNode], ...defined({problem: memoryProblem()})}
+  const readings = [memory, ...(await readFolders(autopilot, ownNode))]
+  const known = autopilot.health.last()
+  return readings
+    .filter(({name, problem}) => problem !== undefined || known.has(name))
+    .map((reading) => ({...reading, event: 'disk_space_warning', at: autopilot.timing.now()}))
+}
+
+function memoryProblem(): string | undefined {
+  // On Linux, `freemem` is MemAvailable. On macOS it excludes the caches, so a healthy machine would appear full.
+  if (os.platform() !== 'linux') return undefined
+  const share = 1 - os.freemem() / os.totalmem()
+  return share >= MAX_MEMORY ? `memory ${Math.floor(share * 100)}% full` : undefined
+}
+
+async function readFolders(autopilot: Autopilot, ownNode: Monitored): Promise<Reading[]> {
+  const {catalog, settings} = autopilot
+  const services = settings.services.filter((service) => service.backup && !isInCluster(service))
+  const byRoot = groupBy(
+    services.flatMap((service) => targetsOf(settings, service)),
+    ({destination}) => destination.backup.root,
+  )
+  dropFoldersExcept(autopilot, [...byRoot.keys()])
+
+  const readings: Reading[] = []
+  // Each folder depends on the earlier users of its disk, so that a full disk sends one alert.
+  const usersByDevice = new Map([[deviceOf('/'), [ownNode]]])
+  for (const [root, targets] of byRoot) {
+    if (root === undefined) continue
+    const folder = monitored('folder', root)
+    // The disk of a copy may be unplugged on purpose, and overdue copies have their own alert.
+    const isCopy = !targets.some(({destination}) => destination.isPrimary)
+    const scans = targets.flatMap((target) => catalog.scan(target) ?? [])
+    if (isCopy && scans.every(({failure}) => failure !== undefined)) continue
+    if (!(await isFolderResponsive(root))) {
+      if (!isCopy) readings.push({...folder, dependsOn: [], problem: NO_RESPONSE})
+      continue
+    }
+
+    const device = deviceOf(root)
+    if (isCopy && device === undefined) continue
+    const dependsOn = usersByDevice.get(device) ?? []
+    usersByDevice.set(device, [...dependsOn, folder])
+    const problem = lowSpaceProblem(root, newestArchives(autopilot, root, targets))
+    readings.push({...folder, dependsOn, ...defined({problem})})
+  }
+
+  return readings
+}
+
+/** Drops the problems of folders that are no longer configured, because no result could ever end them. */
+function dropFoldersExcept(autopilot: Autopilot, roots: readonly (string | undefined)[]): void {
+  for (const result of autopilot.health.last().values()) {
+    if (result.kind !== 'folder' || roots.includes(result.key)) continue
+    autopilot.health.forget([result])
+    autopilot.part(Outbox).dismiss({topic: 'health', id: result.name})
+  }
+}
+
+function newestArchives({catalog}: Autopilot, root: string, targets: readonly BackupTarget[]): string[] {
+  return targets
+    .filter(({destination}) => destination.backup.backend === 'files')
+    .flatMap((target) => {
+      const [newest] = catalog.replicas(target)
+      return newest === undefined ? [] : `${root}/${target.service.name}/${newest.receipt.id}`
+    })
+}
+
+function deviceOf(folder: string): number | undefined {
+  try {
+    return fs.statSync(folder).dev
+  } catch {
+    return undefined
+  }
+}

@@ -11,7 +11,7 @@ const z = require('zod/mini')
 const {isSecret} = require('../../src/autopilot/notifications/channels/kind.ts')
 const {CHANNELS} = require('../../src/autopilot/notifications/channels/list.ts')
 const {autopilotJsonSchema} = require('../../src/autopilot/config/schema.ts')
-const {IGNORED_KEYS} = require('../../src/autopilot/config/settings.ts')
+const {FIXED_KEYS, IGNORED_KEYS} = require('../../src/autopilot/config/settings.ts')
 const {SERVICES} = require('../../src/autopilot/platforms/service-kinds.ts')
 const {PRESETS} = require('../../src/autopilot/platforms/files/presets.ts')
 const {EVENT_NAMES, isFailureEvent} = require('../../src/autopilot/core/settings/notification.ts')
@@ -132,6 +132,9 @@ export function autopilotPage() {
     '## Events',
     'The `on` key of a notification channel accepts event names and the groups `failure`, `success` and `all`.',
     eventTable(),
+    '## Keys with a fixed value',
+    'The autopilot always behaves as these values say. `homelab autopilot validate` warns about any other value.',
+    FIXED_KEYS.map(([key, reason, value]) => `- ${code(`${key}: ${value}`)}: ${reason}.`).join('\n'),
     '## Keys without effect',
     'These keys are accepted so that existing config files load. `homelab autopilot validate` warns about each one, and you can remove them.',
     ignoredKeyList(),

@@ -1,6 +1,7 @@
 import {dictionary} from '../../domain/dictionary.js'
 import {defined} from '../../domain/defined.js'
 import {KEEP_RULES, type Retention} from '../../domain/backup/retention.js'
+import {normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {parseSize} from '../../domain/text/size.js'
 import {parseDuration} from '../../domain/time/duration.js'
 import {parseReadBack} from '../backup/catalog/read-back.js'
@@ -27,6 +28,8 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
       root: raw.root,
       path: enabled(direct)?.path,
       server: enabled(server) && {server: server?.server ?? '', datastore: server?.datastore ?? ''},
+      serverLogin: serverLoginOf(enabled(server), reading),
+      isShared: enabled(direct)?.shared,
       repository: raw.repository,
       repositoryPassword: secretOf(raw, 'repository_password', reading),
       maxAgeMs: raw.max_age === undefined ? undefined : parseDuration(raw.max_age).unwrapOr(undefined),
@@ -40,6 +43,17 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
     retention: retentionOf(raw),
     compression: raw.compression === false ? 'none' : (raw.compression_algorithm ?? 'zstd'),
   }
+}
+
+function serverLoginOf(raw: RawBackup['proxmox_backup_server'], reading: ConfigContext): BackupSettings['serverLogin'] {
+  if (raw === undefined) return undefined
+  const {fingerprint = '', port, username} = raw
+  return defined({
+    port,
+    username,
+    fingerprint: normalizeFingerprint(fingerprint),
+    password: secretOf(raw, 'password', reading),
+  })
 }
 
 function backendOf({backend, repository}: RawBackup): BackupSettings['backend'] {
@@ -77,7 +91,7 @@ export function copiesOf(raw: RawBackup, reading: ConfigContext): DestinationSet
     prune: false,
     isSynced: true,
     ...defined({location: place}),
-    backup: backupOf({proxmox_backup_server: target}, reading),
+    backup: {...backupOf({}, reading), server: target},
   }))
   return [...copied, ...synced]
 }

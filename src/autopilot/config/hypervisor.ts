@@ -11,7 +11,7 @@ export function expandHypervisor({hypervisor, hypervisor_host: host, ...others}:
   return {...others, hypervisor: {...(typeof hypervisor === 'object' && hypervisor), ...defined({host})}}
 }
 
-/** These settings have no effect, because the Proxmox storage has its own login to the backup server. */
+/** Only `autopilot init` reads these settings. Afterwards the Proxmox storage has its own login to the backup server. */
 const UNUSED_PASSWORDS = ['', '_command', '_env', '_file'].map((form) => `backup.proxmox_backup_server.password${form}`)
 
 /** Prepares a config file for another machine: removes the local paths, and replaces the address and login of the cluster. */

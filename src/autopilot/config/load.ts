@@ -361,7 +361,6 @@ function servicesIn(
 
 const REMOVED_KEYS = dictionary<string>({
   'backup.destinations': 'move the entries to backup.copies; rename path to root, and replace type with name',
-  'backup.proxmox_backup_server.fingerprint': 'remove it; the Proxmox storage has the fingerprint',
 })
 
 const OTHER_HYPERVISORS = 'add an ESXi host under "esxi_hosts", and VMs on other hypervisors under "services"'

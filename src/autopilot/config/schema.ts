@@ -7,6 +7,7 @@ import {COMPRESSIONS, PRIORITIES, DEFAULT_TEST_SCHEDULE} from '../core/settings/
 import {
   count,
   duration,
+  certificateFingerprint,
   path,
   pluginKeys,
   ownPlugin,
@@ -46,20 +47,23 @@ const uniqueName = (noun: string) =>
 /** Defines a key that existing config files have, but that has no effect. `IGNORED_KEYS` gives the reason. */
 const ignored = <T extends z.ZodMiniType>(schema: T) => optional(schema, 'This config key is accepted but ignored.')
 
+const fixed = <T extends z.ZodMiniType>(schema: T) =>
+  optional(schema, 'Only [one value](#keys-with-a-fixed-value) is supported.')
+
 const clusterNode = z.strictObject({
   host: described(text, 'Host name or IP address of the node.'),
   priority: optional(z.int(), 'The autopilot tries to connect to nodes with a lower `priority` number first.', 0),
 })
 
 const cluster = z.strictObject({
-  enabled: ignored(z.boolean()),
-  name: ignored(text),
+  enabled: fixed(z.boolean()),
+  name: optional(text, 'Name of the cluster. `validate --online` warns if the cluster has another name.'),
   nodes: optional(z.array(clusterNode), 'More nodes to connect to when `hypervisor.host` is unreachable.'),
-  quorum_required: ignored(z.boolean()),
-  migrate_before_update: ignored(z.boolean()),
-  max_parallel_updates: ignored(count),
-  ha_aware: ignored(z.boolean()),
-  ha_manager: ignored(z.boolean()),
+  quorum_required: fixed(z.boolean()),
+  migrate_before_update: fixed(z.boolean()),
+  max_parallel_updates: fixed(count),
+  ha_aware: fixed(z.boolean()),
+  ha_manager: fixed(z.boolean()),
 })
 
 const hypervisor = z.strictObject({
@@ -251,28 +255,28 @@ const backupServer = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to ignore the `proxmox_backup_server` section.', true),
   server: described(
     text,
-    'Host name of the Proxmox Backup Server. The Proxmox Backup Server datastore must already be added to the cluster as a storage.',
+    'Host name of the Proxmox Backup Server. If the cluster has no storage for the datastore, `homelab autopilot init` offers to add one.',
   ),
   datastore: described(text, 'Datastore on the Proxmox Backup Server.'),
   sync_jobs: optional(
     z.array(syncJob),
-    'Other Proxmox Backup Servers that pull backups from this server. Set up each sync job there, as https://pbs.proxmox.com/docs/managing-remotes.html describes.',
+    'Other Proxmox Backup Servers that pull backups from this server. Set up each sync job there, as https://pbs.proxmox.com/docs/managing-remotes.html describes. The autopilot only watches sync jobs: creating one needs a privileged login on the second server, with which an intruder could delete the copies too.',
   ),
-  port: ignored(port),
-  username: ignored(text),
-  // A secret needs all of its forms: the recovery bundles of version 0.1.0 rewrote `password_command` to `password_file`.
-  password: ignored(text),
-  password_command: ignored(words),
-  password_file: ignored(text),
-  password_env: ignored(text),
-  verify_ssl: ignored(z.boolean()),
+  port: optional(port, 'Port of the backup server. A new storage uses 8007 without it.'),
+  username: optional(text, 'User or API token on the backup server. A new storage uses `root@pam` without it.'),
+  ...secretKeys('password', 'Password or token secret for the backup server. It is read only to add the storage.'),
+  fingerprint: optional(certificateFingerprint, 'SHA-256 fingerprint of the TLS certificate of the backup server.'),
+  verify_ssl: fixed(z.boolean()),
 })
 
 const directStorage = z.strictObject({
   enabled: optional(z.boolean(), 'Set to `false` to ignore the `direct_storage` section.', true),
-  path: optional(path, 'Path of the Proxmox storage on the nodes, such as `/mnt/pve/nas`.'),
+  path: optional(
+    path,
+    'Path of the Proxmox storage on the nodes, such as `/mnt/pve/nas`. If the cluster has no such storage, `homelab autopilot init` offers to add one.',
+  ),
   format: ignored(z.enum(['vma', 'tar'])),
-  shared: ignored(z.boolean()),
+  shared: optional(z.boolean(), 'Set to `true` if all nodes mount the same file system at `path`.'),
   node_paths: optional(
     z.record(z.string(), path),
     'Storage path for individual nodes, by node name. An entry in `node_paths` overrides the backup storage `path` for the guests on that node.',

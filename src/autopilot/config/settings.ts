@@ -105,6 +105,7 @@ export function autopilotSettings(
     ...defined({approved: reading.approved}),
     ...defined({
       context: hypervisor?.context,
+      clusterName: hypervisor?.cluster?.name,
       login,
       esxiHosts,
       stateDir: raw.state_dir,
@@ -172,21 +173,24 @@ function untestableCheckWarnings(service: ServiceSettings): string[] {
   })
 }
 
+/** Config keys for behavior that cannot be changed, each with the value that describes it and the reason. */
+export const FIXED_KEYS: readonly (readonly [path: string, why: string, followed: boolean | number])[] = [
+  ['hypervisor.cluster.enabled', 'clusters are detected automatically', true],
+  ['hypervisor.cluster.quorum_required', 'the autopilot never changes a cluster that has no quorum', true],
+  ['hypervisor.cluster.migrate_before_update', 'guests are always migrated before their node is upgraded', true],
+  ['hypervisor.cluster.max_parallel_updates', 'nodes are always upgraded one at a time', 1],
+  ['hypervisor.cluster.ha_aware', 'HA guests are detected automatically', true],
+  ['hypervisor.cluster.ha_manager', 'HA guests are detected automatically', true],
+  [
+    'backup.proxmox_backup_server.verify_ssl',
+    'the certificate is always verified; for a self-signed one, set fingerprint',
+    true,
+  ],
+]
+
 /** Config keys that are accepted for compatibility with other tools, each with the reason why it has no effect. */
 export const IGNORED_KEYS: readonly (readonly [path: string, why: string])[] = [
-  ['hypervisor.cluster.enabled', 'clusters are detected automatically'],
-  ['hypervisor.cluster.name', 'the cluster name is detected automatically'],
-  ['hypervisor.cluster.quorum_required', 'the autopilot never changes a cluster that has no quorum'],
-  ['hypervisor.cluster.migrate_before_update', 'guests are always migrated before their node is upgraded'],
-  ['hypervisor.cluster.max_parallel_updates', 'nodes are always upgraded one at a time'],
-  ['hypervisor.cluster.ha_aware', 'HA guests are detected automatically'],
-  ['hypervisor.cluster.ha_manager', 'HA guests are detected automatically'],
-  ...['port', 'username', 'password', 'password_command', 'password_file', 'password_env', 'verify_ssl'].map(
-    (key) =>
-      [`backup.proxmox_backup_server.${key}`, 'the autopilot reads this setting from the Proxmox storage'] as const,
-  ),
-  ['backup.direct_storage.format', 'Proxmox VE chooses the archive format'],
-  ['backup.direct_storage.shared', 'the autopilot reads this setting from the Proxmox storage'],
+  ['backup.direct_storage.format', 'Proxmox VE chooses the archive format, vma for VMs and tar for containers'],
   ['backup.restore_testing.test_environment', 'restored guests are always tested without a network'],
 ]
 
@@ -195,15 +199,16 @@ function ignoredKeyWarnings(raw: LongForm): string[] {
   const isContext = host === undefined && (cluster?.nodes ?? []).length === 0
   const unusedLoginKeys = Object.keys(login).filter((key) => isContext && /^(?:username|password)/.test(key))
   return [
+    ...FIXED_KEYS,
     ...IGNORED_KEYS,
     ...unusedLoginKeys.map((key) => [`hypervisor.${key}`, 'this key applies only if hypervisor.host is set'] as const),
     ...ineffectiveBackupKeys(raw.backup),
     ...(raw.guests === undefined ? [['except', 'this key applies only if "guests: all" is set'] as const] : []),
-  ].flatMap(([path, reason]) => {
+  ].flatMap(([path, reason, followed]) => {
     const value = path
       .split('.')
       .reduce<unknown>((part, key) => (part as Readonly<Record<string, unknown>> | undefined)?.[key], raw)
-    return value === undefined ? [] : [`${path} has no effect: ${reason}`]
+    return value === undefined || value === followed ? [] : [`${path} has no effect: ${reason}`]
   })
 }
 

@@ -13,6 +13,7 @@ import {Survival} from '../restore/survival/survival.js'
 import {findLimitations} from '../platforms/limitations.js'
 import {lacksStorage, primaryTargets, UNSCHEDULED} from '../core/settings/target.js'
 import {readOnlyFolders} from './add/destination-check.js'
+import {clusterDifferences} from './declared-storages.js'
 import {accessLines, testAccess} from './deploy/try-access.js'
 import {reportSpace, reportUncovered, reportUnprotected} from '../cli/output/findings.js'
 import {databaseLines} from '../cli/output/databases.js'
@@ -36,6 +37,7 @@ export async function validateOnline(
 ): Promise<OnlineReport> {
   const {settings} = autopilot
   const {channels, services} = settings
+  for (const text of await clusterDifferences(autopilot)) await command.warning(text)
   await reportUncovered(command, (await autopilot.drivers.uncovered?.(services)) ?? [])
   const backedUp = services.filter(({backup}) => backup)
   await reportUnprotected(command, await autopilot.part(Survival).unprotected(backedUp))

@@ -24,7 +24,7 @@ export default class AutopilotInit extends InitCommand {
     'By default, the autopilot backs up every VM and container except templates, including guests that you create later. Without Proxmox VE, the wizard asks only about folders; in a script, use --root with --folder or --host.',
     'Guests in a Proxmox backup job get no second backup: the autopilot watches and tests the backups of the job. Guests that a job excludes are only monitored.',
     'Backups of files go to a restic repository, which stores only changes. If restic is missing, the setup wizard offers to install it. Without restic, the autopilot writes one full archive per backup.',
-    'If the autopilot config file already exists, the command adds newly found services to the file and comments out deleted guests. Your own settings and comments in the config file are kept. To start over with a new autopilot config file, for example with a different cluster, use --replace.',
+    'If the autopilot config file already exists, the command adds newly found services to the file and comments out deleted guests. Your own settings and comments in the config file are kept. To start over with a new autopilot config file, for example with a different cluster, use --replace. If the cluster has no storage for proxmox_backup_server or direct_storage in the config file, the command offers to add one. With --yes or without a terminal, it only prints the command that adds the storage.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',

@@ -1,5 +1,6 @@
 import * as z from 'zod/mini'
 import {optional, titled} from '../../../domain/described.js'
+import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import {splitCommand} from '../../../domain/text/split-command.js'
 import {parseDuration} from '../../../domain/time/duration.js'
 
@@ -12,6 +13,10 @@ export const port = z.int().check(z.minimum(1), z.maximum(65_535))
 export const duration = titled('duration', z.string().check(z.refine((value) => parseDuration(value).isOk())))
 
 export const path = titled('absolute path', z.string().check(z.regex(/^\//)))
+export const certificateFingerprint = titled(
+  'SHA-256 fingerprint',
+  z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined)),
+)
 export const hostName = z.string().check(z.regex(/^[^\s/@-][^\s/@]*$/))
 export const webAddress = titled(
   'URL',

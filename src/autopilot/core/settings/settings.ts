@@ -190,6 +190,15 @@ export interface BackupSettings {
   readonly storage?: string
   /** The Proxmox Backup Server and datastore that guests are backed up to. */
   readonly server?: {readonly server: string; readonly datastore: string}
+  /** The login with which `autopilot init` adds a storage for `server`. Absent for the target of a sync job. */
+  readonly serverLogin?: {
+    readonly port?: number
+    readonly username?: string
+    readonly fingerprint?: string
+    readonly password?: ReadSecret
+  }
+  /** True if all nodes mount the same file system at `path`. */
+  readonly isShared?: boolean
   /** Path of the storage for backups of guests. A different path can be set for each node. */
   readonly path?: string
   readonly nodePaths: Readonly<Record<string, string>>
@@ -292,6 +301,8 @@ export interface AutopilotSettings {
   readonly approved?: ApprovedProject
   readonly context?: string
   readonly login?: HypervisorLogin
+  /** The name that the cluster is expected to have. */
+  readonly clusterName?: string
   readonly timeZone: string
   readonly stateDir?: string
   readonly logFile?: string

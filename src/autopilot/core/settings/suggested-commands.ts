@@ -1,4 +1,5 @@
 import {shellWord} from '../../../domain/text/shell-words.js'
+import {ADD_STORAGE} from './target.js'
 
 /**
  * Matches a `homelab autopilot` command that a message suggests, as in "To retry: homelab autopilot resume". The match
@@ -24,7 +25,8 @@ export function withLocalFlag(text: string): string {
 /** Adds `--file` to the commands that a text suggests, so that they use the same config file when they are pasted. */
 export function withConfigFile(text: string, file: string | undefined): string {
   if (file === undefined) return text
-  return text.replaceAll(SUGGESTED, (command) =>
-    command.includes(' --file ') ? command : `${command} --file ${shellWord(file)}`,
-  )
+  const withFlag = (command: string) =>
+    command.includes(' --file ') ? command : `${command} --file ${shellWord(file)}`
+  // Unlike other hints that suggest `init`, the one for a missing storage is about the existing config file.
+  return text.replaceAll(SUGGESTED, withFlag).replaceAll(new RegExp(`${ADD_STORAGE}(?! --file )`, 'g'), withFlag)
 }

@@ -141,3 +141,6 @@ export const UNSCHEDULED = 'not in any enabled backup job, and the config file n
 export function lacksStorage({details}: Failure): boolean {
   return details?.['reason'] === NO_STORAGE
 }
+
+/** The hint for a Proxmox storage that the config file describes, but the cluster lacks. */
+export const ADD_STORAGE = 'To add the storage: homelab autopilot init'

@@ -2,9 +2,10 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
+import {shellWord} from '../../../domain/text/shell-words.js'
 import type {ClusterReads} from '../../platforms/proxmox/reads.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
-import {NO_STORAGE} from '../../core/settings/target.js'
+import {ADD_STORAGE, NO_STORAGE} from '../../core/settings/target.js'
 
 /**
  * Returns the Proxmox storage for a guest's backups, or fails with `config-invalid`. The backup settings decide, in
@@ -26,15 +27,16 @@ export function backupStorage(
         content.includes('backup') && enabled && (guest === undefined || (nodes?.includes(node) ?? true)),
     )
     if (server !== undefined) {
-      const found = usable.find(
-        ({options, type}) =>
-          type === 'pbs' && options['server'] === server.server && options['datastore'] === server.datastore,
-      )
-      return found === undefined ? err(noServer(server)) : ok(found.storage)
+      const found = storageOn(usable, server)
+      if (found !== undefined) return ok(found)
+      const isOffered = settings.serverLogin !== undefined && storageOn(definitions, server) === undefined
+      return err({...noServer(server), ...(isOffered && {hint: ADD_STORAGE})})
     }
 
     const found = storageAt(usable, path) ?? storage ?? storageAt(usable, root)
     if (found !== undefined) return ok(found)
+    if (path !== undefined && storageAt(definitions, path) === undefined)
+      return err({...noStorage(node, usable), hint: ADD_STORAGE})
     const isNamed = path !== undefined || storageAt(definitions, root) !== undefined
     return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE}})})
   })
@@ -45,7 +47,18 @@ export function namedStorage({nodePaths, path, server, storage}: BackupSettings)
   return server === undefined && path === undefined && Object.keys(nodePaths).length === 0 ? storage : undefined
 }
 
-function storageAt(definitions: readonly StorageDefinition[], path: string | undefined): string | undefined {
+/** Returns the name of the first storage for a datastore of a Proxmox Backup Server. */
+export function storageOn(
+  definitions: readonly StorageDefinition[],
+  {datastore, server}: NonNullable<BackupSettings['server']>,
+): string | undefined {
+  return definitions.find(
+    ({options, type}) => type === 'pbs' && options['server'] === server && options['datastore'] === datastore,
+  )?.storage
+}
+
+/** Returns the name of the first storage at a path on the nodes. */
+export function storageAt(definitions: readonly StorageDefinition[], path: string | undefined): string | undefined {
   if (path === undefined) return undefined
   return definitions.find(({options}) => withoutTrailingSlash(options['path']) === withoutTrailingSlash(path))?.storage
 }
@@ -56,7 +69,7 @@ function withoutTrailingSlash(path: number | string | undefined): string {
 
 function noServer({datastore, server}: {readonly server: string; readonly datastore: string}): Failure {
   return failure('config-invalid', `the cluster has no storage for datastore ${datastore} on ${server}`, {
-    hint: `Add the storage: homelab proxmox storage add pbs pbs --server ${server} --datastore ${datastore} --username USER@pbs`,
+    hint: `Add the storage: homelab proxmox storage add pbs pbs --server ${shellWord(server)} --datastore ${shellWord(datastore)} --username USER@pbs`,
   })
 }
 

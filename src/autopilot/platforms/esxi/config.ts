@@ -2,10 +2,9 @@ import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {described, optional, titled} from '../../../domain/described.js'
 import {failAsync} from '../../../domain/failure.js'
-import {normalizeFingerprint} from '../../../domain/text/fingerprint.js'
 import type {ConfigProblem} from '../../../config/problem.js'
 import {esxiUrl, type EsxiBackupMode, type EsxiHost, type EsxiVmSettings} from './settings.js'
-import {SECRET_SOURCES, secretKeys, text} from '../../core/settings/fields.js'
+import {SECRET_SOURCES, secretKeys, text, certificateFingerprint} from '../../core/settings/fields.js'
 import {secretOf, type ConfigContext} from '../../core/config-context.js'
 
 export const esxiHostSchema = z.strictObject({
@@ -20,7 +19,7 @@ export const esxiHostSchema = z.strictObject({
   user: optional(text, 'User with which the autopilot logs in to the ESXi host.', 'root'),
   ...secretKeys('password', 'Password of the user on the ESXi host.'),
   fingerprint: optional(
-    titled('SHA-256 fingerprint', z.string().check(z.refine((value) => normalizeFingerprint(value) !== undefined))),
+    certificateFingerprint,
     'SHA-256 fingerprint of the TLS certificate of the ESXi host. Without `fingerprint`, a trusted authority must have signed the certificate.',
   ),
 })

@@ -10,7 +10,7 @@ import {shortageText} from '../../destinations/estimate/capacity.js'
 import {StorageEstimates} from '../../destinations/estimate/storage.js'
 import {declarationsOf, draftText, inline, type DraftChoices} from '../../config/draft.js'
 import {withServices} from '../../config/edit.js'
-import {existingText, findAutopilotFile, newAutopilotFile} from '../../config/load.js'
+import {existingText, findAutopilotFile, isDefaultFile, newAutopilotFile} from '../../config/load.js'
 import {refreshText} from '../../config/refresh.js'
 import {replaceConfig} from '../../config/save.js'
 import {AllGuests} from '../../platforms/proxmox/all-guests.js'
@@ -33,6 +33,7 @@ import {firstBackupArgs, jobLines} from './jobs.js'
 import {newOnHosts} from './new-on-hosts.js'
 import {phoneAccessText} from '../install/install.js'
 import {nextSteps} from './next-steps.js'
+import {offerStorages} from './offer-storage.js'
 import type {Written} from './summary.js'
 import {spaceFor, type ClusterFacts} from './space.js'
 import {askStartPlan, kitLines, runStartPlan, type StartPlan} from './start.js'
@@ -239,6 +240,8 @@ export abstract class InitCommand extends DiscoveryCommand {
     const mismatch = await clusterMismatch(this.environment, settings, context)
     if (mismatch !== undefined && (await this.offerSwitch(settings, mismatch, mayAsk))) return undefined
     const autopilot = await this.openWith(settings, 'read')
+    const isTrusted = settings.approved !== undefined || isDefaultFile(this.environment, file)
+    await offerStorages(this, autopilot, {mayAsk, isTrusted, context: context ?? settings.context})
     const hasGuests = settings.monitoring.cluster || settings.services.some((service) => isInCluster(service))
     const changes = hasGuests
       ? await this.unwrap((await this.unwrap(autopilot.cluster())).service(AutopilotInventory).changes(settings))

@@ -65,10 +65,15 @@ describe('the autopilot config file', () => {
     expect(await problems('backup: {destinations: [{type: nfs, path: /mnt/nas}]}')).to.deep.equal([
       '1:10 backup.destinations: is no longer supported (move the entries to backup.copies; rename path to root, and replace type with name)',
     ])
-    const [problem] = await problems(
-      'global: {backup: {proxmox_backup_server: {server: a, datastore: b, fingerprint: c}}}',
-    )
-    expect(problem).to.contain('fingerprint: is no longer supported (remove it;')
+    const [problem] = await problems('global: {backup: {destinations: []}}')
+    expect(problem).to.contain('destinations: is no longer supported (move')
+  })
+
+  it('a cluster switch causes a warning only for a value that the autopilot does not follow', async () => {
+    const sample = fs.readFileSync(path.join(SAMPLES, 'cluster-node-paths.yaml'), 'utf8')
+    expect((await load(sample.replace('updates: 1', 'updates: 2')))._unsafeUnwrap().warnings).to.deep.equal([
+      'hypervisor.cluster.max_parallel_updates has no effect: nodes are always upgraded one at a time',
+    ])
   })
 
   it('the same keys work under global', async () => {

@@ -11,7 +11,7 @@ import {allCopyTargets, checkCopyable} from '../backup/copy.js'
 import {ScanBatch} from '../backup/scan.js'
 import {Survival} from '../restore/survival/survival.js'
 import {findLimitations} from '../platforms/limitations.js'
-import {lacksStorage, primaryTargets, UNSCHEDULED} from '../core/settings/target.js'
+import {ADD_STORAGE, lacksStorage, primaryTargets, UNSCHEDULED} from '../core/settings/target.js'
 import {readOnlyFolders} from './add/destination-check.js'
 import {clusterDifferences} from './declared-storages.js'
 import {accessLines, testAccess} from './deploy/try-access.js'
@@ -104,6 +104,9 @@ export async function validateOnline(
   const {destinations = [], rooms} = await estimates.all(backedUp, {signal: autopilot.signal, isQuick: true})
   for (const room of rooms) if (room.missingBytes !== undefined) await command.warning(shortageText(room))
   const fitting = await reportSpace(command, destinations)
+
+  if (previews.some((result) => !result.ok && result.error.hint === ADD_STORAGE))
+    await command.warning(`the config file names a storage that the cluster lacks. ${ADD_STORAGE}`)
 
   const failedScans = scans.flatMap((scan) => (scan.ok ? [] : scan))
   const checked = [...previews, ...failedScans, ...unsupported, ...copies, ...readOnly, ...secrets, ...denied]

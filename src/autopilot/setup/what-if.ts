@@ -36,7 +36,7 @@ export interface WhatIfEstimate {
 const NOTES = [
   'The data does not grow, and guests share no data.',
   'Deduplicated backups are compressed too.',
-  'Changes overlap, so they grow with the square root of the time.',
+  'Data changes repeatedly: four days change only twice as much as one.',
 ]
 
 const columns: readonly Column<MethodUse>[] = [

@@ -241,7 +241,7 @@ export abstract class InitCommand extends DiscoveryCommand {
     if (mismatch !== undefined && (await this.offerSwitch(settings, mismatch, mayAsk))) return undefined
     const autopilot = await this.openWith(settings, 'read')
     const isTrusted = settings.approved !== undefined || isDefaultFile(this.environment, file)
-    await offerStorages(this, autopilot, {mayAsk, isTrusted, context: context ?? settings.context})
+    const missing = await offerStorages(this, autopilot, {mayAsk, isTrusted, context: context ?? settings.context})
     const hasGuests = settings.monitoring.cluster || settings.services.some((service) => isInCluster(service))
     const changes = hasGuests
       ? await this.unwrap((await this.unwrap(autopilot.cluster())).service(AutopilotInventory).changes(settings))
@@ -270,9 +270,11 @@ export abstract class InitCommand extends DiscoveryCommand {
       ...(added.length === 0 ? [] : [`added: ${added.join(', ')}`]),
       ...(gone.length === 0 ? [] : [`commented out the guests that no longer exist: ${gone.join(', ')}`]),
     ]
+    const summary = lines.length === 0 ? [unchangedSummary] : [`${file} changed`, ...lines]
+    if (missing.length > 0) summary.push(`Backups of guests will fail until you add the storage ${missing.join(', ')}.`)
     return {
       result: {file, added, gone, ...(mismatch !== undefined && {isOtherCluster: true})},
-      summary: lines.length === 0 ? unchangedSummary : `${file} changed\n${lines.join('\n')}`,
+      summary: summary.join('\n'),
     }
   }
 

@@ -23,17 +23,19 @@ interface OfferOptions {
 /**
  * Offers to add each storage that the config file describes and the cluster lacks, or prints the command for it. Ends
  * the command if a storage is invalid or refused. Sets the exit code to `partial` if a new storage is not active.
+ * @returns the names of the storages that are still missing
  */
 export async function offerStorages(
   command: BaseCommand,
   autopilot: Autopilot,
   {context, isTrusted, mayAsk}: OfferOptions,
-): Promise<void> {
+): Promise<string[]> {
   const {backup, file, login} = autopilot.settings
-  if (declaredStorages(backup).length === 0) return
+  if (declaredStorages(backup).length === 0) return []
   for (const text of await clusterDifferences(autopilot)) await command.warning(text)
   const definitions = await command.unwrap(ClusterReads.of(await command.unwrap(autopilot.cluster())).definitions())
   const names = new Set(definitions.map(({storage}) => storage))
+  const missing: string[] = []
   for (const declared of declaredStorages(backup, definitions).filter(({existing}) => existing === undefined)) {
     const request = command.unwrap(checkNewStorage(requestFor(declared, names)))
     names.add(request.storage)
@@ -52,10 +54,14 @@ export async function offerStorages(
     }
 
     await command.warning(`${problem}. To add it: ${addCommand(request, context)}`)
-    if (path !== undefined)
-      command.note(`if ${path} is below its mount point, pass that mount point to --is-mountpoint`)
+    missing.push(request.storage)
+    if (path === undefined)
+      command.note('that command asks for the password; in a script, add --password-stdin and --fingerprint')
+    else command.note(`if ${path} is below its mount point, pass that mount point to --is-mountpoint`)
     if (login !== undefined) command.note(`run that command in the context of the cluster that ${file} connects to`)
   }
+
+  return missing
 }
 
 function requestFor({type, values}: DeclaredStorage, usedNames: ReadonlySet<string>): NewStorage {
@@ -92,7 +98,9 @@ async function addStorage(command: BaseCommand, autopilot: Autopilot, request: N
 async function withFingerprint(command: BaseCommand, values: StorageValues): Promise<StorageValues> {
   if ('fingerprint' in values) return values
   command.note('to see the fingerprint, run on the backup server: proxmox-backup-manager cert info')
-  const fingerprint = await ask(command, 'Fingerprint (Enter if the nodes trust the certificate):')
+  const answer = await ask(command, 'Fingerprint (Enter if the nodes trust the certificate):')
+  // People paste the whole line of that command.
+  const fingerprint = answer?.replace(/^Fingerprint \(sha256\): */i, '')
   return {...values, ...defined({fingerprint})}
 }
 

@@ -1,0 +1,35 @@
+import {expect} from 'chai'
+
+import {DaemonRecords} from '../../../../../src/autopilot/core/state/daemons.js'
+import {processIdentity} from '../../../../../src/config/process/identity.js'
+import {memoryDatabase} from '../../../../helpers/memory-database.js'
+
+/** Above the highest process ID that Linux can assign. */
+const ENDED_PROCESS = 2 ** 22 + 1
+
+describe('the daemon record', () => {
+  const [pid, startTime, bootId] = processIdentity(process.pid).split(' ')
+  const staleHolders = {
+    'was killed': [ENDED_PROCESS, startTime, bootId],
+    'had a process ID that is now reused': [pid, '1', bootId],
+    'ran before a reboot': [pid, startTime, 'earlier-boot'],
+  }
+  for (const [reason, stale] of Object.entries(staleHolders)) {
+    it(`lets a daemon start after one that ${reason}`, async () => {
+      const database = await memoryDatabase()
+      database.put('daemons', {holder: stale.join(' ')})
+      const daemons = new DaemonRecords(database, process.pid)
+      expect(daemons.find()).to.equal(undefined)
+      expect(daemons.register().isOk()).to.equal(true)
+      expect(daemons.find()?.processId).to.equal(process.pid)
+    })
+  }
+
+  it('refuses a second daemon', async () => {
+    const database = await memoryDatabase()
+    new DaemonRecords(database, process.ppid).register()
+    const daemons = new DaemonRecords(database, process.pid)
+    const {message} = daemons.register()._unsafeUnwrapErr()
+    expect(message).to.contain(`process ${process.ppid}`)
+  })
+})

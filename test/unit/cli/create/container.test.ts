@@ -1,0 +1,94 @@
+import {expect} from 'chai'
+
+import type {ContainerOptions} from '../../../../src/cli/create/container-options.js'
+import {containerRequest, mergeContainerOptions} from '../../../../src/cli/create/container.js'
+import type {InputEnvironment} from '../../../../src/cli/create/description.js'
+import {Secret} from '../../../../src/domain/text/secret.js'
+
+const around: InputEnvironment = {context: {defaults: {}, nodes: {}}, waitFor: []}
+const request = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) =>
+  containerRequest({name: 'web', template: 'debian-12', ...ask}, {...around, ...more})
+
+describe('container settings from flags and files', () => {
+  it('flags replace the source, the NICs and the root disk of a file entirely', () => {
+    const file: ContainerOptions = {
+      template: 'a',
+      linked: true,
+      ip: 'dhcp',
+      vlan: '5',
+      diskSize: 1,
+      cores: 2,
+      memory: 3,
+    }
+    expect(mergeContainerOptions({}, file)).to.deep.equal(file)
+    expect(mergeContainerOptions({oci: 'b', memory: 4}, file)).to.deep.equal({
+      oci: 'b',
+      linked: true,
+      ip: 'dhcp',
+      vlan: '5',
+      diskSize: 1,
+      cores: 2,
+      memory: 4,
+    })
+    expect(mergeContainerOptions({nets: ['none'], rootfs: 'r'}, file)).to.deep.equal({
+      template: 'a',
+      linked: true,
+      nets: ['none'],
+      rootfs: 'r',
+      cores: 2,
+      memory: 3,
+    })
+    expect(mergeContainerOptions({cores: undefined}, file)).to.deep.equal(file)
+  })
+
+  it('distinguishes files, images and names', () => {
+    const source = (ask: ContainerOptions) =>
+      containerRequest({name: 'web', ...ask}, around)
+        .map((candidate) => candidate.source)
+        ._unsafeUnwrap()
+    expect(source({template: 'debian-12'})).to.deep.equal({kind: 'appliance', name: 'debian-12', linked: false})
+    expect(source({template: 'local:vztmpl/a.tar.zst'})).to.deep.equal({
+      kind: 'volume',
+      volume: 'local:vztmpl/a.tar.zst',
+    })
+    expect(source({oci: 'docker://docker.io/nginx:1'})).to.deep.equal({kind: 'oci', reference: 'docker.io/nginx:1'})
+  })
+
+  it('accepts shorthand flags for one NIC, or full descriptions for several', () => {
+    const short = request({ip: '192.0.2.5/24', gateway: '192.0.2.1', vlan: '20', firewall: true})._unsafeUnwrap()
+    expect(Object.fromEntries(short.setup.net)).to.deep.equal({
+      ip: '192.0.2.5/24',
+      gw: '192.0.2.1',
+      tag: '20',
+      firewall: '1',
+    })
+    const others = {swap: 2 ** 29, dns: ['192.0.2.1, 192.0.2.2'], searchDomain: 'lab', onBoot: false}
+    expect(request(others)._unsafeUnwrap().setup.options).to.deep.equal({
+      swap: 512,
+      nameserver: '192.0.2.1 192.0.2.2',
+      searchdomain: 'lab',
+      onboot: false,
+    })
+    const full = request({nets: ['ip=dhcp'], bridge: 'vmbr1'})._unsafeUnwrap()
+    expect(full.setup.nets).to.have.length(1)
+    expect(full.layers.requested).to.deep.equal({bridge: 'vmbr1'})
+    expect(request({nets: ['none']})._unsafeUnwrap().setup.netless).to.equal(true)
+    for (const nets of [['ip=dhcp'], ['none']])
+      expect(request({nets, ip: 'dhcp'})._unsafeUnwrapErr().message).to.contain('describe the same NIC')
+  })
+
+  it('names the invalid container setting', () => {
+    const wrong = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) =>
+      request(ask, more)._unsafeUnwrapErr().message
+    expect(wrong({oci: 'a:1'})).to.contain('cannot combine a template')
+    expect(wrong({template: 'local:vztmpl/a', linked: true})).to.contain('--linked needs')
+    expect(wrong({features: ['nesting']})).to.contain('--feature: "nesting=1"')
+    expect(wrong({mounts: ['nas:8']})).to.contain('no mount path')
+    expect(wrong({startup: 'soon'})).to.contain('--startup')
+    expect(wrong({swap: 1000})).to.contain('--swap')
+    expect(wrong({}, {password: new Secret('four')})).to.contain('too short')
+    expect(wrong({node: 'b', class: 'c'}, {machineClass: {node: 'a'}})).to.contain('bound to a')
+    const nameless = containerRequest({template: 'a'}, around)._unsafeUnwrapErr()
+    expect(nameless.message).to.contain('missing container name')
+  })
+})

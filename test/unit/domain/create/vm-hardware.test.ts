@@ -1,0 +1,59 @@
+import {expect} from 'chai'
+
+import {
+  balloonValue,
+  checkHardware,
+  flavourOf,
+  machineValue,
+  type VmHardware,
+} from '../../../../src/domain/create/vm-hardware.js'
+
+const MIB = 2 ** 20
+
+describe('the hardware of a VM', () => {
+  const check = (more: Partial<VmHardware>, memoryBytes?: number) =>
+    checkHardware({disks: [], nets: [], options: {}, ...more}, memoryBytes === undefined ? {} : {memoryBytes})
+  const wrong = (more: Partial<VmHardware>, memoryBytes?: number) => check(more, memoryBytes)._unsafeUnwrapErr()
+
+  it('VM memory is whole MiB, and at least 16', () => {
+    expect(check({}, 16 * MIB).isOk()).to.equal(true)
+    expect(wrong({}, 2048).hint).to.match(/^Use whole MiB, at least 16/)
+    expect(wrong({}, 16 * MIB + 1).details).to.deep.equal({field: 'memory'})
+  })
+
+  it("the minimum memory cannot exceed the VM's memory", () => {
+    expect(check({options: {balloon: 0}}, 512 * MIB).isOk()).to.equal(true)
+    expect(wrong({options: {balloon: 1024}}, 512 * MIB).message).to.contain('more than the memory (512 MiB)')
+    expect(balloonValue('off')._unsafeUnwrap()).to.equal(0)
+    expect(balloonValue('1GiB')._unsafeUnwrap()).to.equal(1024)
+    expect(balloonValue('512')._unsafeUnwrap()).to.equal(512)
+    expect(balloonValue('100KiB')._unsafeUnwrapErr().details).to.deep.equal({field: 'balloon'})
+    expect(balloonValue('much')._unsafeUnwrapErr().message).to.contain('--balloon')
+  })
+
+  it('Secure Boot requires UEFI', () => {
+    expect(check({secureBoot: false, firmware: 'uefi'}).isOk()).to.equal(true)
+    expect(check({secureBoot: false, options: {ostype: 'win11'}}).isOk()).to.equal(true)
+    expect(wrong({secureBoot: true}).details).to.deep.equal({field: 'secure-boot'})
+  })
+
+  it('VM hardware matches the operating system', () => {
+    const flavour = (ostype?: string) => {
+      const {bus, firmware, nic, tpm} = flavourOf({options: ostype === undefined ? {} : {ostype}})
+      return [bus, nic, firmware, tpm]
+    }
+    for (const linux of [undefined, 'l26', 'l24'])
+      expect(flavour(linux)).to.deep.equal(['scsi', 'virtio', 'bios', false])
+    expect(flavour('win11')).to.deep.equal(['sata', 'e1000', 'uefi', true])
+    for (const other of ['win10', 'solaris', 'other'])
+      expect(flavour(other)).to.deep.equal(['sata', 'e1000', 'bios', false])
+    expect(check({options: {balloon: 512}}, 512 * MIB).isOk()).to.equal(true)
+  })
+
+  it('the machine type must exist in QEMU', () => {
+    for (const machine of ['q35', 'pc-q35-9.0', 'pc-i440fx-8.1+pve0', 'q35,viommu=intel'])
+      expect(machineValue(machine)._unsafeUnwrap()).to.equal(machine)
+    expect(machineValue('i440fx')._unsafeUnwrap()).to.equal('pc')
+    expect(machineValue('q36')._unsafeUnwrapErr().message).to.contain('"q36"')
+  })
+})

@@ -1,0 +1,71 @@
+import {expect} from 'chai'
+
+import {checkBus, diskValue, parseDiskSpec} from '../../../../src/domain/device/disk-spec.js'
+
+const value = (text: string, type: 'lxc' | 'qemu' = 'qemu'): string =>
+  diskValue(parseDiskSpec(text, type)._unsafeUnwrap(), 'default')
+const refusal = (text: string, type: 'lxc' | 'qemu' = 'qemu') => parseDiskSpec(text, type)._unsafeUnwrapErr()
+
+describe('disk specifications', () => {
+  const desired: readonly (readonly [string, string])[] = [
+    ['local-lvm:32GiB', 'local-lvm:32'],
+    ['local-lvm:32', 'local-lvm:32'],
+    ['local-lvm:0.5', 'local-lvm:0.5'],
+    ['local-lvm:512M', 'local-lvm:0.5'],
+    ['local-lvm:1MiB', 'local-lvm:0.0009765625'],
+    ['32GiB', 'default:32'],
+    ['100G', 'default:100'],
+    ['local-lvm:32GiB,ssd,discard,iothread', 'local-lvm:32,ssd=1,discard=on,iothread=1'],
+    ['local-lvm:32GiB,ssd=off,discard=off,backup=no', 'local-lvm:32,ssd=0,discard=ignore,backup=0'],
+    ['local-lvm:vm-100-disk-0,cache=writeback', 'local-lvm:vm-100-disk-0,cache=writeback'],
+    ['local:100/vm-100-disk-0.qcow2', 'local:100/vm-100-disk-0.qcow2'],
+    ['local-lvm,import=nas:import/debian.qcow2,ssd', 'local-lvm:0,import-from=nas:import/debian.qcow2,ssd=1'],
+    ['local-lvm:0,import-from=nas:import/debian.qcow2', 'local-lvm:0,import-from=nas:import/debian.qcow2'],
+  ]
+  for (const [text, native] of desired) it(`${text} is ${native}`, () => expect(value(text)).to.equal(native))
+
+  it('parses the disk options of containers', () => {
+    expect(value('local-lvm:8GiB,mount=/data,ro,mountoptions=noatime;nosuid', 'lxc')).to.equal(
+      'local-lvm:8,mp=/data,ro=1,mountoptions=noatime;nosuid',
+    )
+    expect(value('/srv/photos,mp=/photos,ro', 'lxc')).to.equal('/srv/photos,mp=/photos,ro=1')
+    expect(refusal('local-lvm:8GiB,ssd', 'lxc').message).to.contain('unknown option "ssd"')
+  })
+
+  it('extracts the slot from a disk specification', () => {
+    const spec = parseDiskSpec('local-lvm:8GiB,slot=scsi3,ssd', 'qemu')._unsafeUnwrap()
+    expect(spec.slot).to.equal('scsi3')
+    expect(diskValue(spec, 'x')).to.equal('local-lvm:8,ssd=1')
+  })
+
+  const refused: readonly (readonly [string, RegExp])[] = [
+    ['', /missing storage or size/],
+    ['ssd=1,local-lvm:8', /missing storage or size/],
+    ['local-lvm', /missing size/],
+    ['local-lvm:', /missing size/],
+    ['local-lvm:0', /invalid size/],
+    ['local-lvm:1.3KiB', /invalid size/],
+    ['local-lvm:8,sdd', /unknown option "sdd"/],
+    ['local-lvm:8,ssd,ssd', /duplicate option/],
+    ['local-lvm:8,cache=fast', /invalid value "fast" for "cache"/],
+    ['local-lvm:8,cache', /missing value for "cache"/],
+    ['local-lvm:8,slot=scsi31', /invalid slot "scsi31"/],
+    ['local-lvm:8,slot=floppy0', /invalid slot "floppy0"/],
+    ['local-lvm:8,bus=virtio,ssd', /virtio have no option "ssd"/],
+  ]
+  for (const [text, message] of refused) {
+    it(`refuses "${text}"`, () => {
+      expect(refusal(text).kind).to.equal('usage')
+      expect(refusal(text).message).to.match(message)
+    })
+  }
+
+  it('suggests the option that was meant', () => {
+    expect(refusal('local-lvm:8,sdd').hint).to.contain('Did you mean "ssd"?')
+  })
+
+  it('rejects disk options that the bus does not support', () => {
+    expect(checkBus('sata', new Map([['iothread', '1']]), 'disk')._unsafeUnwrapErr().message).to.contain('iothread')
+    expect(checkBus('scsi', new Map([['iothread', '1']]), 'disk').isOk()).to.equal(true)
+  })
+})

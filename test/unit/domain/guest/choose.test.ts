@@ -1,0 +1,89 @@
+import {expect} from 'chai'
+
+import type {Guest} from '../../../../src/domain/guest.js'
+import {parseSelector} from '../../../../src/domain/guest/choose.js'
+
+const web: Guest = {
+  vmid: 101,
+  name: 'web',
+  type: 'qemu',
+  node: 'pve1',
+  status: 'running',
+  template: false,
+  tags: ['dev', 'www'],
+}
+const db: Guest = {...web, vmid: 102, name: 'db', status: 'stopped', tags: [], pool: 'prod'}
+
+function chosen(...texts: string[]): (string | undefined)[] {
+  return [web, db].filter(parseSelector(texts)._unsafeUnwrap()).map((guest) => guest.name)
+}
+
+describe('selector', () => {
+  it('compares each key', () => {
+    expect(chosen('name=web')).to.deep.equal(['web'])
+    expect(chosen('vmid=102')).to.deep.equal(['db'])
+    expect(chosen('tag=www')).to.deep.equal(['web'])
+    expect(chosen('pool=prod')).to.deep.equal(['db'])
+    expect(chosen('type=vm')).to.deep.equal(['web', 'db'])
+    expect(chosen('template=no')).to.deep.equal(['web', 'db'])
+  })
+
+  it('a guest without the field counts as different', () => {
+    expect(chosen('pool!=prod')).to.deep.equal(['web'])
+    expect(chosen('tag!=dev')).to.deep.equal(['db'])
+  })
+
+  it('terms are joined with AND, and selectors with OR', () => {
+    expect(chosen('tag=dev,status=running')).to.deep.equal(['web'])
+    expect(chosen('tag=dev,status=stopped')).to.deep.equal([])
+    expect(chosen('status=stopped', 'tag=dev')).to.deep.equal(['web', 'db'])
+  })
+
+  it('matches regular expressions', () => {
+    expect(chosen('name~^d')).to.deep.equal(['db'])
+  })
+
+  it('matches whole values, in which only * is special', () => {
+    expect(chosen('name=w*')).to.deep.equal(['web'])
+    expect(chosen('name!=*e*')).to.deep.equal(['db'])
+    expect(chosen('name=e*', 'name=*e', 'name=w.b', 'name=web|db', 'name=(')).to.deep.equal([])
+  })
+
+  it('finds a tag that the server has stored in lower case', () => {
+    expect(chosen('tag=Dev')).to.deep.equal(['web'])
+    expect(chosen('tag!=Dev')).to.deep.equal(['db'])
+  })
+
+  for (const text of ['name~', 'name~^', 'name~^.*$', 'name~db|', 'name~^\\b', 'name=*', 'name=', 'type=vm,tag!= ']) {
+    it(`refuses "${text}", which an empty variable leaves, unless the caller allows it`, () => {
+      expect(parseSelector(['name=db', text])._unsafeUnwrapErr().message).to.contain('matches the empty string')
+      expect(parseSelector([text], {allowsEmptyPattern: true}).isOk()).to.equal(true)
+    })
+  }
+
+  it('an unknown VM state lists the valid ones', () => {
+    for (const status of ['paused', 'prelaunch', 'io-error']) expect(chosen(`status=${status}`)).to.deep.equal([])
+    for (const text of ['status=runing', 'status!=runing']) {
+      const failed = parseSelector([text])._unsafeUnwrapErr()
+      expect(failed).to.include({kind: 'usage', message: `selector "${text}": unknown status "runing"`})
+      expect(failed.hint).to.match(/^A status is one of: running, stopped, .*paused, prelaunch/)
+    }
+
+    expect(chosen('status~^runn')).to.deep.equal(['web'])
+  })
+
+  it('refuses only patterns with catastrophic backtracking', () => {
+    for (const bad of ['(a+)+$', '(a|a)*$', '((a*)b?)+', '(?:x+y){9}', '([)]+)*'])
+      expect(parseSelector([`name~${bad}`]).isErr(), bad).to.equal(true)
+    for (const good of ['^(web|db)-[0-9]+$', '(ab)+c*', '[(a+)]+', '\\(a+\\)+', 'b(a+)?'])
+      expect(parseSelector([`name~${good}`]).isOk(), good).to.equal(true)
+  })
+
+  for (const bad of ['web', 'size=3', 'name~(', '']) {
+    it(`refuses "${bad}" and names the keys`, () => {
+      const failed = parseSelector([bad])._unsafeUnwrapErr()
+      expect(failed.kind).to.equal('usage')
+      expect(failed.hint).to.contain('name, vmid, type, tag')
+    })
+  }
+})

@@ -1,0 +1,98 @@
+import {expect} from 'chai'
+import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
+import {failure, type Failure} from '../../../../src/domain/failure.js'
+import type {Guest} from '../../../../src/domain/guest.js'
+import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
+import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
+import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
+import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
+import {planClone} from '../../../../src/services/create/clone.js'
+import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {StubPve} from '../../../helpers/stub-pve.js'
+
+const source: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
+const nodes = ['a', 'b', 'c']
+const resources = {
+  guests: [source],
+  nodes: nodes.map((node) => ({node, status: 'online' as const, memoryBytes: 2 ** 34, memoryUsedBytes: 0})),
+  storages: nodes.map((node) => ({
+    storage: 'nas',
+    node,
+    available: true,
+    shared: true,
+    content: ['images'],
+    totalBytes: 2 ** 40,
+    usedBytes: 0,
+  })),
+}
+
+function upidOf(n: number): string {
+  return `UPID:a:0000000${n}:00000001:6B017633:qmclone:100:root@pam:`
+}
+
+function setUp(...replies: ResultAsync<string, Failure>[]) {
+  const pve = new StubPve()
+  const [cluster, guests, tasks] = [pve.stub(Inventory), pve.stub(GuestRepository), pve.stub(TaskRepository)]
+  cluster.resources.callsFake(() => okAsync(resources))
+  guests.config.callsFake(() => okAsync({scsi0: 'nas:vm-100-disk-0,size=8G'}))
+  pve.stub(NodeRepository).bridges.callsFake(() => okAsync([]))
+  pve.stub(NodeStorageRepository).list.callsFake(() => okAsync([]))
+  guests.status.callsFake(() => okAsync('stopped'))
+  for (const [call, reply] of replies.entries()) guests.clone.onCall(call).returns(reply)
+  const clone = (target: string) =>
+    planClone(pve, {type: 'qemu', source: 'web', name: 'copy', linked: false, target}).andThen((plan) =>
+      plan.apply({deadline: 1_000_000}),
+    )
+  return {clone, guests, tasks}
+}
+
+describe('cloning', () => {
+  it('names the target only if it is another node', async () => {
+    const here = setUp(okAsync(upidOf(1)))
+    expect((await here.clone('a'))._unsafeUnwrap()).to.include({vmid: 101, node: 'a', status: 'stopped'})
+    expect(here.guests.clone.firstCall.args[1]).to.deep.equal({
+      newid: 101,
+      name: 'copy',
+      full: true,
+      description: '<!-- homelab: 101 created 1970-01-01T00:00:00.000Z -->',
+    })
+    const there = setUp(okAsync(upidOf(1)))
+    await there.clone('b')
+    expect(there.guests.clone.firstCall.args[1]).to.include({target: 'b'})
+  })
+
+  it('takes the next node if the server says that the disks are local, unless a node was requested', async () => {
+    const local = errAsync(failure('refused', 'local', {details: {reason: 'local-storage'}}))
+    const away = setUp(local, okAsync(upidOf(1)))
+    const made = (await away.clone('auto'))._unsafeUnwrap()
+    const [first, second] = away.guests.clone.getCalls().map(({args}) => args[1].target)
+    expect(first).not.to.equal(second)
+    expect(made.node).to.equal(second ?? 'a')
+    expect((await setUp(local).clone('b'))._unsafeUnwrapErr().kind).to.equal('refused')
+  })
+
+  it('finds its task by the VMID in the log if the answer was lost', async () => {
+    const {clone, guests, tasks} = setUp(errAsync(failure('outcome-unknown', 'lost')))
+    const task = {node: 'a', type: 'qmclone', user: 'root@pam', state: 'running' as const, startedAt: ''}
+    tasks.list.callsFake(() => okAsync([1, 2].map((n) => ({...task, upid: upidOf(n)}))))
+    tasks.log.callsFake(({upid}) => okAsync([`Formatting '/images/${upid === upidOf(2) ? 101 : 107}/vm.qcow2'`]))
+    expect((await clone('a'))._unsafeUnwrap().task?.upid).to.equal(upidOf(2))
+    expect(guests.clone.callCount).to.equal(1)
+  })
+
+  it("does not mistake another VMID's task for its own, even if both responses are lost", async () => {
+    const lost = errAsync(failure('outcome-unknown', 'lost'))
+    for (const [path, kind] of [
+      ['/images/1011/vm-1011-disk-0.qcow2', 'outcome-unknown'],
+      ['/images/2101/vm-2101-disk-0.qcow2', 'outcome-unknown'],
+      ['/images/101/vm-101-disk-0.qcow2', undefined],
+    ] as const) {
+      const {clone, tasks} = setUp(lost, lost)
+      const task = {node: 'a', type: 'qmclone', user: 'root@pam', state: 'running' as const, startedAt: ''}
+      tasks.list.callsFake(() => okAsync([{...task, upid: upidOf(1)}]))
+      tasks.log.callsFake(() => okAsync([`Formatting '${path}', size=1`]))
+      const done = await clone('a')
+      expect(done.isErr() ? done.error.kind : undefined, path).to.equal(kind)
+    }
+  })
+})

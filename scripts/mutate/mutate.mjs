@@ -104,7 +104,7 @@ async function tryTests(copies) {
 }
 
 /** This test reads command metadata, which function coverage does not record. */
-const EVERY_COMMAND = 'test/commands/every-command.test.ts'
+const EVERY_COMMAND = 'test/integration/cli/every-command.test.ts'
 
 /** Returns the tests that execute a file. For a file of constants, returns the tests that execute its importers. */
 function testsFor(tests, changed) {

@@ -69,7 +69,11 @@ const SUITES = {
     buildImage('cloud-image.sh') &&
     systemTests(['--timeout=30m', ...filesOf('system')]),
   standalone() {
-    const files = ['test/journeys/readme.test.ts', 'test/e2e/{demo,tutorials}*.test.ts', 'test/system/serve.test.ts']
+    const files = [
+      'test/journeys/readme.test.ts',
+      'test/integration/docs/{demos,pages-}*.test.ts',
+      'test/system/serve.test.ts',
+    ]
     const env = {STANDALONE: path.join(ROOT, 'release/homelab')}
     return installPrograms() && node(['scripts/release/standalone.mjs']) && mocha(files, {env, isolated: true})
   },

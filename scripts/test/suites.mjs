@@ -10,8 +10,7 @@ const SUITE_OF_FOLDER = new Map([
   ['contract', 'quick'],
   ['journeys', 'quick'],
   ['project', 'project'],
-  ['commands', 'integration'],
-  ['e2e', 'integration'],
+  ['integration', 'integration'],
   ['system', 'system'],
   ['soak', 'soak'],
   ['load', 'load'],
@@ -27,7 +26,8 @@ const FIRST = [
   // It copies dist, so it must do that before the tests of the npm package replace dist.
   'system/standalone',
   // A long file that starts late leaves a core idle at the end.
-  'commands/transcripts',
+  'integration/transcripts/transcripts',
+  'integration/docs/pages-cluster',
   'system/cloud-init/first-boot',
   'system/fire',
   'system/copies-restore',

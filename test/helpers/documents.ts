@@ -65,10 +65,17 @@ function pagesWithExamples(): string[] {
     .sort()
 }
 
-/** Tests every third page under docs/. Mocha parallelizes by file, so each shard has its own test file. */
-export function describeDocsShard(shard: 1 | 2 | 3): void {
-  const pages = pagesWithExamples().filter((_page, index) => index % 3 === shard - 1)
-  describe(`documentation examples (${shard} of 3)`, () => describeDocuments(pages))
+type Topic = 'backup' | 'cluster' | 'general'
+
+function topicOf(page: string): Topic {
+  if (page.startsWith('docs/guides/cluster/')) return 'cluster'
+  return /^docs\/guides\/(?:backup|restore)\//.test(page) ? 'backup' : 'general'
+}
+
+/** Tests the pages of one topic. Mocha parallelizes by file, so each topic has its own test file. */
+export function describePages(topic: Topic): void {
+  const pages = pagesWithExamples().filter((page) => topicOf(page) === topic)
+  describe(`documentation examples (${topic})`, () => describeDocuments(pages))
 }
 
 /**

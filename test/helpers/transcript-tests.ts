@@ -7,7 +7,7 @@ import type {SimulatorOptions} from '../../src/simulator/start-simulator.js'
 import {startCluster, type TestCluster} from './cluster.js'
 import {playScene, readScenes, setStage, type Scene} from './transcript.js'
 
-const FOLDER = fileURLToPath(new URL('../commands/transcripts/', import.meta.url))
+const FOLDER = fileURLToPath(new URL('../integration/transcripts/', import.meta.url))
 
 /** Fixtures for scenes that need a different cluster. */
 const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {

@@ -1,6 +1,6 @@
 /**
  * The privileges that each command needs, found by running it with fewer and fewer of them. Proxmox VE 9 is listed only where it
- * differs. Written by `RECORD=1 npx mocha test/commands/command-privileges.test.ts`.
+ * differs. Written by `RECORD=1 npx mocha test/integration/access/command-privileges.test.ts`.
  */
 export const RECORDED_PRIVILEGES = {
   '8.4': `

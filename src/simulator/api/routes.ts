@@ -9,7 +9,7 @@
  * `return call.startTask('qmclone', vmid, async (task) => { task.log('…'); await task.sleep(3); })` returns the UPID. Use
  * `task.patience` to wait for other requests. A new kind of record needs one line in `kernel/state.ts`. Records are immutable,
  * so they are replaced instead of changed. Compare the result with the recorded conversations, and write a test in
- * `test/unit/simulator` or `test/e2e`.
+ * `test/unit/simulator` or `test/integration/simulator`.
  */
 import {accessAclRoutes} from './access/acl.js'
 import {accessDomainsRoutes} from './access/domains.js'

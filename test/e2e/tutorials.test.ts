@@ -1,3 +1,0 @@
-import {describeDocsShard} from '../helpers/documents.js'
-
-describeDocsShard(1)

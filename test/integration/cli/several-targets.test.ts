@@ -1,0 +1,117 @@
+import {expect} from 'chai'
+
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+import {allCommands} from '../../helpers/run-command.js'
+
+const TASKS = ['1', '2'].map((pid) => `UPID:pve1:0000000${pid}:00000001:65000000:qmstart:100:root@pam:`)
+
+/** What to type after a command, besides a selection of guests. */
+const WORDS: Readonly<Record<string, readonly string[]>> = {
+  'autopilot:backup:run': [],
+  'proxmox:backup:delete': ['git@latest', 'dns@latest'],
+  'proxmox:backup:prune': ['--keep-last', '1'],
+  'proxmox:backup:run': ['--storage', 'nas'],
+  'proxmox:image:delete': ['a.img', 'b.img'],
+  'proxmox:iso:delete': ['debian-12.7.0-amd64-netinst.iso', 'none.iso'],
+  'proxmox:job:delete': ['nightly', 'weekly'],
+  'proxmox:lxc:create': ['new', 'debian-12', '--storage', 'nas', '--count', '2'],
+  'proxmox:snapshot:create': ['two'],
+  'proxmox:snapshot:delete': ['one'],
+  'proxmox:snapshot:prune': ['--keep-last', '1'],
+  'proxmox:snapshot:rollback': ['one'],
+  'proxmox:storage:disable': ['nas', 'local-lvm'],
+  'proxmox:storage:enable': ['nas', 'local-lvm'],
+  'proxmox:task:stop': TASKS,
+  'proxmox:template:delete': ['a.tar.zst', 'b.tar.zst'],
+  'proxmox:template:refresh': [],
+  'proxmox:vm:create': ['new', '--empty', '--storage', 'nas', '--count', '2'],
+  'proxmox:vm:cloudinit:set': ['--user', 'admin'],
+  'config:set': ['onboot=yes'],
+  migrate: ['--to', 'pve1'],
+  set: ['--protection'],
+  'tag:add': ['new'],
+  'tag:remove': ['dev'],
+  'tag:rename': ['dev', 'new'],
+  'tag:set': ['new'],
+}
+
+/** Commands whose words belong to one thing, and those that other tests cover, because they need more than a cluster. */
+const OTHERS =
+  /^proxmox:((vm|lxc):ssh|ha:rule:create|job:(create|set)|pool:(add|remove)|storage:set|export)$|^autopilot:(ack|remove|restore-test|upgrade-nodes)$/
+
+interface Document {
+  readonly results?: readonly {readonly target: string; readonly ok: boolean; readonly dryRun?: true}[]
+  readonly summary?: {readonly ok: number; readonly failed: number}
+}
+
+function isResults({results, summary}: Document, isPreview: boolean): boolean {
+  const done = results?.filter(({ok}) => ok) ?? []
+  return (
+    results !== undefined &&
+    summary?.ok === done.length &&
+    summary.failed === results.length - done.length &&
+    results.every(({target}) => typeof target === 'string') &&
+    done.every(({dryRun = false}) => dryRun === isPreview)
+  )
+}
+
+describe('several targets', () => {
+  let cluster: TestCluster
+  let folder: ConfigFolder
+  before(async () => {
+    cluster = await startCluster()
+    folder = new ConfigFolder()
+    folder.write('homelab-autopilot.yaml', 'backup: {storage: nas}\nservices: [{name: db, type: vm}]\n')
+  })
+  after(async () => {
+    folder.remove()
+    await cluster.stop()
+  })
+
+  it('the failure of one target reaches stderr in every format, unless a terminal shows it already', async () => {
+    const start = (flags: string[], options = {}) =>
+      cluster.run(['proxmox', 'snapshot', 'create', 'git', 'dns', 'one', '--dry-run', '--quiet', ...flags], options)
+    await cluster.run(['proxmox', 'snapshot', 'create', 'git', 'one'])
+    for (const flags of [[], ['--json'], ['--jq', '.summary.ok'], ['-o', 'name'], ['-o', 'yaml']]) {
+      const {exitCode, stderr, stdout} = await start(flags)
+      expect(exitCode).to.equal(9)
+      expect(stderr).to.match(/^error: git \(VM 101\) .*one/)
+      expect(stdout).not.to.equal('')
+    }
+
+    expect((await start([], {terminalWidth: 200})).stderr).not.to.contain('error:')
+  })
+
+  it('results for several targets have the same shape in every command, with and without --dry-run', async () => {
+    const run = async (...argv: string[]) => cluster.run([...argv, '--json'], {configDir: folder.path})
+    const commands = await allCommands()
+    const aliases = new Set(commands.flatMap(({aliases: shown, hiddenAliases}) => [...shown, ...hiddenAliases]))
+    const several = commands.filter(
+      ({flags, id, strict}) =>
+        !aliases.has(id) && 'dry-run' in flags && (strict === false || 'count' in flags) && !OTHERS.test(id),
+    )
+    expect(several.length).to.be.greaterThan(40)
+    const others: string[] = []
+    for (const {flags, id} of several) {
+      await cluster.simulator.reset()
+      for (const line of [
+        'snapshot create git dns one',
+        'backup run git dns --storage nas',
+        'job create db --id nightly --schedule 02:00 --storage nas',
+        'job create db --id weekly --schedule sat --storage nas',
+      ])
+        if (id.includes(`:${line.split(' ')[0]}:`)) await run('proxmox', ...line.split(' '))
+      const words = WORDS[id] ?? WORDS[id.split(':').slice(2).join(':')] ?? []
+      const chosen = 'selector' in flags && !id.endsWith(':rename') ? ['-l', 'name=git', '-l', 'name=dns'] : []
+      for (const more of [['--dry-run'], 'yes' in flags ? ['--yes'] : []]) {
+        const argv = [...id.split(':'), ...chosen, ...words, ...more]
+        const document = (await run(...argv)).json<Document>()
+        if (!isResults(document, more.includes('--dry-run')))
+          others.push(`${argv.join(' ')}: ${JSON.stringify(document)}`)
+      }
+    }
+
+    expect(others).to.deep.equal([])
+  }).timeout(600_000)
+})

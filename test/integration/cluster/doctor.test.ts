@@ -1,0 +1,177 @@
+import {expect} from 'chai'
+import {spawnSync} from 'node:child_process'
+
+import type {CheckedDiagnosis} from '../../../src/domain/doctor/finding.js'
+import {selfSigned} from '../../helpers/certificate.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+
+const DAYS = 40
+/** Time of day in seconds. */
+const NOON = 43_200
+const ROOT = {HOMELAB_TOKEN_ID: '', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: 'demo-root-password'}
+
+/** Returns the homelab invocations in a shell line. */
+function commandsOf(line: string): string[][] {
+  const {stdout} = spawnSync('sh', ['-c', `homelab() { printf '%s\\n' "$@" ''; }; ${line}`], {encoding: 'utf8'})
+  return stdout
+    .split('\n\n')
+    .slice(0, -1)
+    .map((words) => words.split('\n'))
+}
+
+describe('doctor', () => {
+  let cluster: TestCluster
+
+  before(async () => {
+    cluster = await startCluster()
+  })
+  afterEach(() => cluster.simulator.reset())
+  after(() => cluster.stop())
+
+  const run = (argv: readonly string[], env: Readonly<Record<string, string>> = {}) =>
+    cluster.run(argv, {
+      env: {HOMELAB_YES: '1', ...env},
+      runtime: {
+        now: () => cluster.simulator.world.clock.nowMs(),
+        sleep: (milliseconds) => cluster.simulator.advance(milliseconds / 1000),
+      },
+    })
+  const examine = async (argv: readonly string[] = [], env = {}) => {
+    const {exitCode, json} = await run(['doctor', '--json', ...argv], env)
+    const {findings, summary} = json<{findings: CheckedDiagnosis[]; summary: Record<string, unknown>}>()
+    return {exitCode, findings, summary}
+  }
+  const seen = (findings: readonly CheckedDiagnosis[]) =>
+    findings.map(({check, severity, subject}) => `${severity} ${check}: ${subject}`)
+
+  it('doctor prints commands that fix its findings', async () => {
+    const {simulator} = cluster
+    await run(['proxmox', 'snapshot', 'create', 'git', 'before-upgrade'])
+    // Otherwise the backup job that it creates would begin in between: at 02:00.
+    const untilNoon = NOON - ((simulator.world.clock.nowMs() / 1000) % 86_400)
+    await simulator.advance(DAYS * 86_400 + untilNoon)
+    const {cert, key} = await selfSigned('pve2')
+    const seeds = [
+      ['/nodes/pve1/storage/nas/content', 'filename=vm-999-disk-0.qcow2', 'vmid=999', 'size=4G', 'format=qcow2'],
+      ['/nodes/pve2/certificates/custom', `certificates=${cert}`, `key=${key}`],
+      ['/nodes/pve3/services/pvescheduler/stop'],
+    ]
+    for (const [path = '', ...data] of seeds)
+      await run(['proxmox', 'api', 'post', path, '--wait', ...data.flatMap((pair) => ['-d', pair])])
+    await run(['proxmox', 'vm', 'disk', 'detach', 'scratch', 'scsi0'])
+    await run(['proxmox', 'storage', 'set', 'nas', '--nodes', 'pve1,pve2,pve3'])
+    await run(['proxmox', 'user', 'set', 'root@pam', '--email', 'admin@homelab.test'], ROOT)
+    await simulator.faults.add({kind: 'lock', vmid: 101})
+
+    const {exitCode, findings, summary} = await examine([], ROOT)
+    expect(seen(findings)).to.deep.equal([
+      'problem locks: git',
+      'problem backups: db, git, ci, scratch, dns, proxy, playground',
+      'problem services: pve3',
+      'problem certificates: pve2',
+      'warning updates: pve1, pve2, pve3',
+      'notice disks: nas:999/vm-999-disk-0.qcow2',
+      'notice disks: scratch',
+      'notice snapshots: git',
+    ])
+    expect(summary).to.deep.include({problems: 4, warnings: 1, notices: 3})
+    expect(exitCode).to.equal(10)
+
+    for (const argv of findings.flatMap(({fix = ''}) => commandsOf(fix))) {
+      const {exitCode: failed, stderr} = await run(argv, ROOT)
+      expect(failed, `${argv.join(' ')}\n${stderr}`).to.equal(0)
+    }
+
+    await run(['proxmox', 'backup', 'run', '--all', '--storage', 'nas'])
+    const after = await examine([], ROOT)
+    // Two guests have their disks on the only NAS, which no command can fix.
+    expect([after.exitCode, after.findings.map(({code}) => code)]).to.deep.equal([0, ['same-storage']])
+  })
+  it('checks the other nodes while one does not answer', async () => {
+    await cluster.simulator.faults.add({kind: 'daemon-down', node: 'pve2'})
+    await cluster.simulator.faults.add({kind: 'lock', vmid: 100})
+    const {findings} = await examine(['--skip', 'backups,clocks,updates'])
+    expect(seen(findings)).to.deep.equal(['problem connection: pve2', 'problem locks: db'])
+    expect(findings[1]?.fix).to.equal("ssh -t root@127.0.0.1 'qm unlock 100'")
+  })
+
+  it('doctor reports the checks that it may not run, and their privileges', async () => {
+    const separated = {
+      HOMELAB_TOKEN_ID: 'automation@pve!separated',
+      HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000003',
+    }
+    const checks = ['--check', 'permissions,quorum,clocks,backups']
+    const {findings} = await examine(checks, separated)
+    expect(seen(findings)).to.deep.equal([
+      'problem permissions: automation@pve!separated',
+      'warning quorum: quorum',
+      'warning backups: backups',
+      'warning clocks: clocks',
+    ])
+    const [, roles = '', users = '', tokens = ''] = /--roles (\S+) --users (\S+) --tokens ([^\s']+)/.exec(
+      findings[0]?.fix ?? '',
+    )!
+    const granted = [`roles=${roles}`, `users=${users}`, `tokens=${tokens}`, 'path=/'].flatMap((pair) => ['-d', pair])
+    await run(['proxmox', 'api', 'put', '/access/acl', ...granted], ROOT)
+    expect(seen((await examine([...checks, '--skip', 'backups'], separated)).findings)).to.deep.equal([])
+  })
+
+  for (const [check, request] of [
+    ['snapshots', '/qemu/100/snapshot'],
+    ['smart', '/disks/smart'],
+    ['jobs', '/nodes/pve2/tasks'],
+  ] as const) {
+    it(`exits with 10 if the check ${check} cannot read ${request}`, async () => {
+      await run(['proxmox', 'job', 'create', 'git', '--schedule', '02:00', '--storage', 'nas'])
+      const answer = {status: 500, reason: 'broken', contentType: '', body: ''}
+      cluster.meddle = ({path}) => (path.includes(request) ? {answer} : undefined)
+      const {exitCode, findings, summary} = await examine(['--check', check])
+      cluster.meddle = undefined
+      expect(findings[0]).to.include({check, unchecked: true})
+      expect(summary).to.include({problems: 0, unchecked: findings.length})
+      expect(exitCode).to.equal(10)
+    })
+  }
+
+  it('reports the nodes that a single check has skipped', async () => {
+    await cluster.simulator.faults.add({kind: 'daemon-down', node: 'pve2'})
+    const {exitCode, findings} = await examine(['--check', 'snapshots'])
+    expect([exitCode, findings.map(({message}) => message)]).to.deep.equal([10, ['not checked on pve2']])
+  })
+
+  it('doctor does not report ok for guests that the login cannot see', async () => {
+    const {exitCode, findings} = await examine(['--check', 'snapshots'], {
+      HOMELAB_TOKEN_ID: 'automation@pve!separated',
+      HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000003',
+    })
+    expect([exitCode, findings.at(-1)?.message]).to.deep.equal([10, 'not checked: missing permission'])
+  })
+
+  it('doctor has one finding without a connection', async () => {
+    const {exitCode, findings} = await examine([], {HOMELAB_ENDPOINTS: 'https://127.0.0.1:1'})
+    expect(seen(findings)).to.deep.equal(['problem connection: server'])
+    expect(exitCode).to.equal(10)
+  })
+})
+
+describe('doctor and HA fencing', () => {
+  let cluster: TestCluster
+  before(async () => (cluster = await startCluster({pveVersion: '9.3'})))
+  after(() => cluster.stop())
+
+  async function codesAfter(request: string): Promise<string[]> {
+    const {exitCode, stderr} = await cluster.run(`proxmox api post /cluster/ha/${request}`.split(' '), {
+      env: {HOMELAB_YES: '1'},
+    })
+    expect(exitCode, stderr).to.equal(0)
+    await cluster.simulator.advance(30)
+    const {json} = await cluster.run(['doctor', '--check', 'ha', '--json'])
+    return json<{findings: CheckedDiagnosis[]}>().findings.map(({code}) => code)
+  }
+
+  it('doctor warns while fencing is disarmed and HA has resources', async () => {
+    expect(await codesAfter('status/disarm-ha -d resource-mode=freeze')).to.deep.equal([])
+    expect(await codesAfter('resources -d sid=ct:200')).to.deep.equal(['ha-disarmed'])
+    expect(await codesAfter('status/arm-ha')).to.deep.equal([])
+  })
+})

@@ -1,0 +1,3 @@
+import {describePages} from '../../helpers/documents.js'
+
+describePages('general')

@@ -1,0 +1,149 @@
+import {expect} from 'chai'
+import {directEndpoint, setsUser} from '../../../src/domain/shell/ssh-command.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
+import {RELEASES} from '../../helpers/releases.js'
+
+const TIMEOUT = ['-o', 'ConnectTimeout=10']
+
+for (const pveVersion of RELEASES) {
+  describe(`ssh to a guest on ${pveVersion}`, () => {
+    let cluster: TestCluster
+    let ssh: FakeSsh
+
+    before(async () => {
+      cluster = await startCluster({pveVersion})
+    })
+    after(() => cluster.stop())
+    beforeEach(() => {
+      ssh = fakeSsh()
+    })
+    afterEach(() => ssh.remove())
+
+    const run = (...args: string[]) => cluster.run(['proxmox', ...args], {env: ssh.env})
+
+    it('ssh connects to the address of a VM, and passes extra arguments on', async () => {
+      const done = await run('vm', 'ssh', 'db', '--user', 'debian', '--', '-L', '8080:localhost:80', 'echo', 'hi')
+      expect(done).to.include({stdout: 'hi\n', exitCode: 0})
+      expect(ssh.calls()).to.deep.equal([
+        [...TIMEOUT, '-l', 'debian', '10.0.0.101', '-L', '8080:localhost:80', 'echo', 'hi'],
+      ])
+    })
+
+    it('ssh keeps a connect timeout that the user has set', async () => {
+      await run('vm', 'ssh', 'db', '--', '-o', 'ConnectTimeout=60', 'true')
+      await run('vm', 'ssh', 'db', '--', '-oconnecttimeout=60', 'true')
+      expect(ssh.calls().map(([first]) => first)).to.deep.equal(['10.0.0.101', '10.0.0.101'])
+    })
+
+    it('ssh connects to the selected address of a container', async () => {
+      expect(await run('lxc', 'ssh', 'dns', '--cidr', '192.0.2.0/24')).to.include({exitCode: 0, stdout: ''})
+      expect(ssh.calls()).to.deep.equal([[...TIMEOUT, '-l', 'root', '192.0.2.2']])
+    })
+
+    it('the command exits with the exit code of ssh, even if ssh itself fails', async () => {
+      expect(await run('vm', 'ssh', 'db', '--', 'exit 7')).to.include({exitCode: 7})
+      expect(await run('vm', 'ssh', 'db', '--', 'exit 255')).to.include({exitCode: 255})
+      const json = await run('lxc', 'ssh', 'dns', '--json', '--', 'echo out; exit 3')
+      expect(json.exitCode).to.equal(3)
+      expect(json.json()).to.deep.include({vmid: 200, exitCode: 3, stdout: 'out\n'})
+      expect(json.json().address).to.include({address: '192.0.2.2', net: 'net0'})
+    })
+
+    it('a dry run prints the ssh command, and runs nothing', async () => {
+      expect(await run('vm', 'ssh', 'db', '--dry-run', '--no-input', '--', 'uname -a')).to.include({
+        stdout: "ssh -o BatchMode=yes -o ConnectTimeout=10 10.0.0.101 'uname -a'\n",
+      })
+      expect(ssh.calls()).to.deep.equal([])
+    })
+
+    it('an ssh option is not accepted as a user name', async () => {
+      expect(await run('vm', 'ssh', 'db', '--user=-oProxyCommand=x')).to.include({exitCode: 2})
+      expect(ssh.calls()).to.deep.equal([])
+    })
+  })
+}
+
+describe('the login of vm ssh', () => {
+  const notes =
+    'homelab-template: image=alma-9 vmid=9000 built=2026-01-01 checksum=sha256:00 url=https://images.example/a'
+  let cluster: TestCluster
+
+  beforeEach(async () => {
+    cluster = await startCluster()
+  })
+  afterEach(() => cluster.stop())
+
+  const run = (...args: string[]) => cluster.run(['proxmox', ...args])
+  const preview = (...args: string[]) => run('vm', 'ssh', 'db', '--dry-run', ...args)
+  const configure = (values: Record<string, string>) => {
+    const guests = cluster.simulator.world.store.of('guests')
+    guests.update(100, {config: {...guests.get(100)!.config, ...values}})
+  }
+
+  it("vm ssh and ssh-config prefer the cloud-init user to the image's default user", async () => {
+    for (const [values, user] of [
+      [{description: notes}, 'almalinux'],
+      [{ciuser: 'ops'}, 'ops'],
+    ] as const) {
+      configure(values)
+      expect((await preview()).stdout).to.include(` -l ${user} `)
+      expect((await run('ssh-config')).stdout).to.include(`User ${user}\n`)
+    }
+  })
+
+  it('a user on the command line replaces the cloud-init user', async () => {
+    configure({ciuser: 'ops'})
+    for (const args of [
+      ['--user', 'ann'],
+      ['--user', ''],
+      ['--', '-l', 'ann'],
+    ])
+      expect((await preview(...args)).stdout)
+        .to.match(/^ssh /)
+        .and.not.include('ops')
+  })
+
+  it('only options before the remote command set the user', () => {
+    for (const line of ['-lann', '-vl ann', '-p 22 -o User=ann', '-t -ouser=ann id'])
+      expect(setsUser(line.split(' ')), line).to.equal(true)
+    for (const line of ['ls -l', '-t ls -l', '-ilab', '-o UserKnownHostsFile=x', '-- -l'])
+      expect(setsUser(line.split(' ')), line).to.equal(false)
+  })
+
+  it('a hostile cloud-init user never reaches ssh', async () => {
+    for (const ciuser of ['-oProxyCommand=x', '$(id)', 'a\nb']) {
+      configure({ciuser})
+      const {stderr, stdout} = await preview()
+      expect(stdout).to.equal('ssh -o ConnectTimeout=10 10.0.0.101\n')
+      expect(stderr).to.include('invalid cloud-init user')
+    }
+  })
+
+  it('the port to wait for comes from the SSH configuration, unless that has a proxy', () => {
+    const settings = 'hostname web.lan\nport 2222\nproxyusefdpass no\n'
+    expect(directEndpoint(settings)).to.deep.equal({host: 'web.lan', port: 2222})
+    for (const proxy of ['proxyjump gateway', 'proxycommand nc %h %p'])
+      expect(directEndpoint(settings + proxy)).to.equal(undefined)
+  })
+
+  it('vm ssh waits for a new VM that is still booting', async () => {
+    const {vmid} = (await run('vm', 'create', 'web', 'ubuntu-22.04', '--start', '--json')).json<{vmid: number}>()
+    const guests = cluster.simulator.world.store.of('guests')
+    const booted = guests.get(vmid)!.run!
+    guests.update(vmid, {run: {...booted, isBootStuck: true}})
+    expect(await run('vm', 'ssh', 'web', '--timeout', '1ms', '--', 'hostname')).to.include({exitCode: 124})
+    expect((await run('vm', 'ssh', 'web', '--no-wait', '--', 'hostname')).stderr).to.include('vm wait web --for agent')
+
+    let polls = 0
+    cluster.meddle = ({path}) => {
+      if (path.endsWith('/network-get-interfaces') && ++polls === 2) guests.update(vmid, {run: booted})
+      return undefined
+    }
+    expect(await run('vm', 'ssh', 'web', '--timeout', '1m', '--', 'hostname')).to.include({
+      exitCode: 0,
+      stdout: 'web\n',
+    })
+    expect(cluster.requests.filter(({path}) => path.endsWith('/agent/exec'))).to.have.length(1)
+  })
+})

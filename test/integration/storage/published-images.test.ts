@@ -1,0 +1,126 @@
+import {expect} from 'chai'
+import {execFileSync} from 'node:child_process'
+import {createHash, randomBytes} from 'node:crypto'
+import fs from 'node:fs'
+import http from 'node:http'
+import type {AddressInfo} from 'node:net'
+import path from 'node:path'
+import {gzipSync} from 'node:zlib'
+
+import {imageReader} from '../../../src/cli/process/image-reader.js'
+import {parseUnresolvedImage, type PublishedImage} from '../../../src/domain/file/published-image.js'
+import {digestOf} from '../../../src/services/file/hashed-source.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+
+const RAW = randomBytes(600_000)
+const QCOW2 = Buffer.concat([Buffer.from('514649fb', 'hex'), RAW])
+const sha256 = (bytes: Buffer) => ({algorithm: 'sha256', value: createHash('sha256').update(bytes).digest('hex')})
+
+describe('images as they are published', () => {
+  let folder: ConfigFolder
+  let web: http.Server
+  let body: Buffer
+  let requests: number
+
+  beforeEach(async () => {
+    folder = new ConfigFolder()
+    body = gzipSync(RAW)
+    requests = 0
+    web = http.createServer((request, response) => {
+      requests++
+      if (request.url?.startsWith('/latest/') === true) response.writeHead(302, {location: '/file'}).end()
+      else response.end(body)
+    })
+    await new Promise<void>((resolve) => web.listen(0, '127.0.0.1', resolve))
+  })
+
+  afterEach(() => {
+    web.closeAllConnections()
+    web.close()
+    folder.remove()
+  })
+
+  const url = (name: string) => `http://127.0.0.1:${(web.address() as AddressInfo).port}/${name}`
+  const published = (name: string) =>
+    parseUnresolvedImage({content: 'import', text: url(name)}, undefined)._unsafeUnwrap() as PublishedImage
+  const local = (name: string, content: Buffer | string) => {
+    const file = path.join(folder.path, name)
+    fs.writeFileSync(file, content)
+    return file
+  }
+
+  for (const [extension, program] of Object.entries({bz2: 'bzip2', gz: 'gzip', xz: 'xz', zst: 'zstd'})) {
+    it(`unpacks an image with ${program}, and refuses a truncated one`, async () => {
+      body = execFileSync(program, ['-1c'], {input: QCOW2, maxBuffer: 2 * QCOW2.length})
+      const image = published(`latest/disk.img.${extension}`)
+      expect((await imageReader.format(image))._unsafeUnwrap()).to.equal('qcow2')
+      const source = (await imageReader.open({...image, checksum: sha256(body)}, {}))._unsafeUnwrap()
+      expect(await digestOf(source)).to.deep.equal(sha256(QCOW2))
+      await source.close()
+      body = body.subarray(0, -100)
+      expect((await imageReader.open(image, {}))._unsafeUnwrapErr().message).to.contain('cannot unpack')
+    })
+  }
+
+  it('refuses a compressed image with another checksum', async () => {
+    const opened = await imageReader.open({...published('disk.raw.gz'), checksum: sha256(RAW)}, {})
+    expect(opened._unsafeUnwrapErr().message).to.contain('sha256 checksum')
+  })
+
+  describe('in vm create', () => {
+    let cluster: TestCluster
+
+    beforeEach(async () => {
+      cluster = await startCluster({pveVersion: '9.3'})
+    })
+
+    afterEach(() => cluster.stop())
+
+    const run = (...argv: string[]) => cluster.run(['proxmox', 'vm', ...argv, '--json'], {configDir: folder.path})
+    const create = async (...argv: string[]) => {
+      const {exitCode, json, stdout, stderr} = await run('create', ...argv, '--node', 'pve1', '--poll-interval', '10ms')
+      expect(exitCode, stdout + stderr).to.equal(0)
+      return json()
+    }
+    const transfers = () => cluster.requests.flatMap((request) => /(?:upload|download-url)$/.exec(request.path) ?? [])
+
+    it('transfers a signed raw .img.gz once for all VMs and runs', async () => {
+      body = Buffer.concat([body, Buffer.from('signature')])
+      const image = ['--image', url('openwrt.img.gz'), '--disk-size', '8GiB']
+      await create('wrt', ...image, '--dry-run')
+      expect(transfers()).to.deep.equal([])
+      await create('wrt', ...image, '--count', '2')
+      requests = 0
+      expect((await create('spare', ...image)).source.volume).to.match(/:import\/openwrt-url-\w+\.raw$/)
+      expect(requests).to.equal(0)
+      expect(transfers()).to.deep.equal(['upload'])
+    })
+
+    it('fills three CD-ROM drives from a file name, a local file and a URL that the node unpacks', async () => {
+      const installer = 'debian-12.7.0-amd64-netinst.iso'
+      const cdroms = ['--cdrom', local('answers.iso', 'first'), '--cdrom', url('virtio-win.iso.gz')]
+      await create('pc', '--os-type', 'win11', '--iso', installer, ...cdroms)
+      const {config} = (await run('show', 'pc')).json()
+      expect(config.ide2).to.contain(installer)
+      expect(config.ide0).to.contain('answers-sha256-')
+      expect(config.sata5).to.contain('virtio-win-url-')
+      expect(config.scsi0).to.contain('size=64G')
+      expect(transfers()).to.deep.equal(['upload', 'download-url'])
+      const changed = await create('pc2', '--iso', local('answers.iso', 'other'))
+      expect(config.ide0).not.to.contain(changed.source.volume)
+    })
+
+    it('never uploads a local image that a guest file or machine class names', async () => {
+      const secret = local('secret.img', RAW)
+      folder.write('config.yaml', JSON.stringify({machineClasses: {thief: {image: secret}}}))
+      for (const key of ['iso', 'image']) {
+        const file = local('vm.json', JSON.stringify({[key]: secret}))
+        expect((await run('create', 'thief', '-f', file)).exitCode).to.equal(key === 'iso' ? 2 : 4)
+      }
+
+      expect((await run('create', 'thief', '--class', 'thief')).exitCode).to.equal(4)
+      expect(transfers()).to.deep.equal([])
+    })
+  })
+})

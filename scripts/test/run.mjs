@@ -56,7 +56,7 @@ const SUITES = {
 
   // The usual configuration loads the network guard, which allows only loopback.
   live() {
-    const options = ['--no-config', '--require=./test/load-sources.cjs', '--reporter=./test/reporter.cjs']
+    const options = ['--no-config', '--require=./test/runner/load-sources.cjs', '--reporter=./test/runner/reporter.cjs']
     return node([MOCHA, ...options, ...filesOf('live'), ...mochaOptions])
   },
 

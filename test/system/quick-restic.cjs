@@ -28,6 +28,6 @@ if (require.main === module) {
   if (!password || !path.isAbsolute(repository) || fs.existsSync(path.join(repository, 'config'))) process.exit(1)
   // Workers take the sources from the cache without checking all of them first.
   process.env.MOCHA_WORKER_ID = '0'
-  require('../load-sources.cjs')
+  require('../runner/load-sources.cjs')
   require('../helpers/quick-key.ts').initQuickRepository(repository, password)
 }

@@ -13,9 +13,9 @@ process.env.ESBUILD_WORKER_THREADS = '0'
 process.env.ESBUILD_MAX_BUFFER = String(2 ** 28)
 const esbuild = require('esbuild')
 const packageType = require(require.resolve('get-package-type', {paths: [require.resolve('@oclif/core')]}))
-const {patches} = require('../scripts/build/bundle-diet.mjs')
+const {patches} = require('../../scripts/build/bundle-diet.mjs')
 
-const ROOT = path.join(__dirname, '..')
+const ROOT = path.join(__dirname, '../..')
 const CACHE = path.join(ROOT, 'node_modules/.cache/homelab-sources')
 const SOURCE = /\.tsx?$/
 const OPTIONS = {

@@ -36,6 +36,7 @@ function expectSame(text: string, expected: string): void {
 export function playTranscripts(topics: 'refusals' | 'others'): void {
   const names = fs
     .readdirSync(FOLDER)
+    .filter((name) => name.endsWith('.txt'))
     .filter((name) => REFUSALS.includes(path.parse(name).name) === (topics === 'refusals'))
   for (const name of names) {
     describe(path.parse(name).name, () => {

@@ -17,6 +17,7 @@ const TRANSCRIPTS = fileURLToPath(new URL('../transcripts/', import.meta.url))
 const scenesOf = (release: Release): readonly Scene[] =>
   fs
     .readdirSync(TRANSCRIPTS)
+    .filter((name) => name.endsWith('.txt'))
     .filter((name) => name !== 'single-node.txt' && (name !== 'release-9.txt' || release === '9.2'))
     .flatMap((name) => readScenes(fs.readFileSync(TRANSCRIPTS + name, 'utf8')))
 

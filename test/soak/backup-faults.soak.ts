@@ -1,20 +1,20 @@
 import {expect} from 'chai'
-import {liarGuests} from '../helpers/fault-trials/guests.js'
-import {liarTrials, retentionTrials} from '../helpers/fault-trials/trials.js'
+import {guestFaultTrials} from '../helpers/fault-trials/guests.js'
+import {faultTrials, retentionTrials} from '../helpers/fault-trials/trials.js'
 import {SEED, soakRounds} from '../helpers/soak.js'
 
 const SERVICES = soakRounds(30)
 
 describe('backups that the autopilot reports as ok', () => {
   it(`every ok backup of ${SERVICES} services can be restored despite faults (seed ${SEED})`, async () => {
-    const {differences, silent} = await liarTrials({seed: SEED, services: SERVICES, withFaults: true})
+    const {differences, silent} = await faultTrials({seed: SEED, services: SERVICES, withFaults: true})
     expect(differences).to.deep.equal([])
     expect(silent.length, silent.join('\n')).to.be.at.most(SERVICES / 30)
   })
 
   it(`every ok backup of ${SERVICES} guests has all disks (seed ${SEED})`, async () => {
     for (let first = 0; first < SERVICES; first += 20) {
-      const {differences, silent} = await liarGuests(SEED + first, 20, true)
+      const {differences, silent} = await guestFaultTrials(SEED + first, 20, true)
       expect([differences, silent]).to.deep.equal([[], []])
     }
   })
@@ -30,7 +30,7 @@ describe('backups that the autopilot reports as ok', () => {
   }
 
   it(`${SERVICES} services without faults raise no false alarm (seed ${SEED})`, async () => {
-    const {falseAlarms} = await liarTrials({seed: SEED, services: SERVICES, withFaults: false})
+    const {falseAlarms} = await faultTrials({seed: SEED, services: SERVICES, withFaults: false})
     expect(falseAlarms.length, falseAlarms.join('\n')).to.be.at.most(SERVICES / 300)
   })
 })

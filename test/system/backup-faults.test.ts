@@ -2,9 +2,9 @@ import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import {changeByte} from '../helpers/fault-trials/faults.js'
-import {LiarHome} from '../helpers/fault-trials/home.js'
-import {filesOf, type LiarService} from '../helpers/fault-trials/services.js'
-import {liarTrials, retentionTrials} from '../helpers/fault-trials/trials.js'
+import {TrialHome} from '../helpers/fault-trials/home.js'
+import {filesOf, type TrialService} from '../helpers/fault-trials/services.js'
+import {faultTrials, retentionTrials} from '../helpers/fault-trials/trials.js'
 import {runVerdictTrial, verdictTrials} from '../helpers/fault-trials/verdicts.js'
 import {dice} from '../helpers/random-clusters.js'
 import {repairRepository} from '../helpers/autopilot/restic-repair.js'
@@ -14,7 +14,7 @@ const NOTHING = {differences: [], silent: [], falseAlarms: []}
 
 describe('backups with injected faults', () => {
   it('a backup that is reported as ok restores every file, and each fault is reported', async () => {
-    const report = await liarTrials({backend: 'files', seed: 2, services: 5, withFaults: true})
+    const report = await faultTrials({backend: 'files', seed: 2, services: 5, withFaults: true})
     expect(report, JSON.stringify(report)).to.deep.equal(NOTHING)
   })
 
@@ -23,10 +23,10 @@ describe('backups with injected faults', () => {
   })
 
   it('status reports a changed byte in a repository, and a later file loss is still noticed', async () => {
-    const home = new LiarHome('restic')
+    const home = new TrialHome('restic')
     try {
       const folder = home.at('data', 'photos')
-      const service: LiarService = {
+      const service: TrialService = {
         name: 'photos',
         parts: [{kind: 'folder', path: folder}],
         settings: {name: 'photos', type: 'generic', backup_paths: [folder]},

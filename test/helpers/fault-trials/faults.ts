@@ -2,21 +2,21 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import type {Dice} from '../random-clusters.js'
-import {diskIn, filesOf, type LiarPart, type LiarService} from './services.js'
+import {diskIn, filesOf, type TrialPart, type TrialService} from './services.js'
 import {repairRepository} from '../autopilot/restic-repair.js'
 
 export interface FaultPlace {
   readonly die: Dice
-  readonly service: LiarService
+  readonly service: TrialService
   /** The affected component. */
-  readonly part: LiarPart
+  readonly part: TrialPart
   readonly backend: string
   /** Folder with all backups. */
   readonly root: string
 }
 
 /** Something that goes wrong between the files of a service and their backup. */
-export interface LiarFault {
+export interface TrialFault {
   readonly name: string
   fits(place: FaultPlace): boolean
   /** Set if the service itself loses files. The status may then stay ok, but a held backup must have them. */
@@ -54,14 +54,14 @@ export function changeByte(die: Dice, file: string): void {
 }
 
 const isKind =
-  (...kinds: readonly LiarPart['kind'][]) =>
+  (...kinds: readonly TrialPart['kind'][]) =>
   ({part}: FaultPlace): boolean =>
     kinds.includes(part.kind)
 const itsPath = ({part}: FaultPlace): string[] => [part.path]
 
 const isRoot = process.getuid?.() === 0
 
-export const FAULTS: readonly LiarFault[] = [
+export const FAULTS: readonly TrialFault[] = [
   {
     name: 'a disk inside of a part is not mounted',
     fits: ({part}) => part.kind === 'folder' && fs.existsSync(diskIn(part)),

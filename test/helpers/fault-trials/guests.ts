@@ -4,8 +4,8 @@ import {volumeKey, type GuestRecord, type VolumeRecord} from '../../../src/simul
 
 import {pveFor, startCluster, type TestCluster} from '../cluster.js'
 import {lab} from '../lab.js'
-import {LiarHome} from './home.js'
-import type {LiarReport} from './trials.js'
+import {TrialHome} from './home.js'
+import type {TrialReport} from './trials.js'
 import {dice, type Dice} from '../random-clusters.js'
 
 interface Place {
@@ -97,12 +97,12 @@ const FAULTS: readonly GuestFault[] = [
   },
 ]
 
-/** Like `liarTrials`, for guests. A backup must contain every disk and mount point that is not reported as excluded. */
-export async function liarGuests(seed: number, guests: number, withFaults: boolean): Promise<LiarReport> {
+/** Like `faultTrials`, for guests. A backup must contain every disk and mount point that is not reported as excluded. */
+export async function guestFaultTrials(seed: number, guests: number, withFaults: boolean): Promise<TrialReport> {
   const die = dice(seed)
   const cluster = await startCluster({fixture: lab(guests, (guest) => randomGuest(die, {...guest, node: 'pve1'}))})
-  const home = new LiarHome('files')
-  const report: LiarReport = {differences: [], silent: [], falseAlarms: []}
+  const home = new TrialHome('files')
+  const report: TrialReport = {differences: [], silent: [], falseAlarms: []}
   try {
     const all = () => [...cluster.simulator.world.store.of('guests').values()]
     const services = all().map(({type, vmid}) => {

@@ -28,17 +28,17 @@ import type {Pve} from '../../../src/repositories/pve.js'
 import {removeFolder} from '../remove-folder.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../copy-lab.js'
 import {fakeSsh} from '../fake-ssh.js'
-import {DOCKER, contentsOf, differences, restoredIn, type Contents, type LiarService} from './services.js'
+import {DOCKER, contentsOf, differences, restoredIn, type Contents, type TrialService} from './services.js'
 import {WIRING} from '../../../src/autopilot/wiring.js'
 import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 
 const DAY_MS = 86_400_000
 
-type Named = Pick<LiarService, 'name'>
+type Named = Pick<TrialService, 'name'>
 
 /** An installation with a manual clock. Its methods call the same jobs as the commands, each with a new `Autopilot`. */
-export class LiarHome {
-  readonly folder = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-liar-')))
+export class TrialHome {
+  readonly folder = fs.realpathSync(fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-trial-')))
   readonly #ssh = fakeSsh()
   /** The source contents, by service and second. */
   readonly #truth = new Map<string, Contents>()
@@ -71,7 +71,7 @@ export class LiarHome {
     for (const name of fs.readdirSync(this.at('faulty'))) fs.rmSync(this.at('faulty', name))
   }
 
-  async open(services: readonly Pick<LiarService, 'settings'>[], backup: object, pve?: Pve): Promise<void> {
+  async open(services: readonly Pick<TrialService, 'settings'>[], backup: object, pve?: Pve): Promise<void> {
     const file = this.at('homelab-autopilot.yaml')
     if (this.backend === 'restic') putQuickRepository(this.at('backups/restic'))
     const settings = {
@@ -120,7 +120,7 @@ export class LiarHome {
   }
 
   /** Records today's source contents. */
-  remember(service: LiarService): void {
+  remember(service: TrialService): void {
     this.#truth.set(`${service.name} ${secondOf(this.now)}`, contentsOf(service))
   }
 
@@ -182,7 +182,7 @@ export class LiarHome {
   }
 
   /** Restores each verified backup, and returns how it differs from the source files when it was made. */
-  async lies(service: LiarService, backups?: readonly Backup[]): Promise<string[]> {
+  async lies(service: TrialService, backups?: readonly Backup[]): Promise<string[]> {
     const wrong: string[] = []
     for (const backup of backups ?? (await this.good(service))) {
       const expected = this.#truth.get(`${service.name} ${secondOf(backup.time)}`) ?? new Map()
@@ -195,7 +195,7 @@ export class LiarHome {
   }
 
   /** Returns the lost files that do not come back from any held backup. */
-  async unrecoverable(service: LiarService, lost: Contents): Promise<string[]> {
+  async unrecoverable(service: TrialService, lost: Contents): Promise<string[]> {
     const good = await this.good(service)
     const findings = this.autopilot.catalog.openFindings(service.name)
     const held = good.filter(({heldBy}) => findings.some(({id}) => heldBy?.includes(id)))

@@ -9,15 +9,15 @@ import type {Dice} from '../random-clusters.js'
 const OLD_FILES = 20
 
 /** A component of a service, with its own data. */
-export interface LiarPart {
+export interface TrialPart {
   readonly kind: 'database' | 'dump' | 'file' | 'folder'
   readonly path: string
 }
 
 /** A random service with its files and its entry in the config file. */
-export interface LiarService {
+export interface TrialService {
   readonly name: string
-  readonly parts: readonly LiarPart[]
+  readonly parts: readonly TrialPart[]
   readonly settings: Readonly<Record<string, unknown>>
 }
 
@@ -25,8 +25,8 @@ export interface LiarService {
 export type Contents = ReadonlyMap<string, string>
 
 /** Creates a service below a folder. A dump is written by `pre`, from a text beside the folder that stands for a database. */
-export function makeService(die: Dice, name: string, folder: string): LiarService {
-  const parts: LiarPart[] = Array.from({length: die.between(1, 4)}, (_, index) => ({
+export function makeService(die: Dice, name: string, folder: string): TrialService {
+  const parts: TrialPart[] = Array.from({length: die.between(1, 4)}, (_, index) => ({
     kind: index > 0 && die.chance(0.25) ? 'file' : 'folder',
     path: path.join(folder, `part-${index}`),
   }))
@@ -80,18 +80,18 @@ export const DOCKER = `case "$*" in
   *) echo "unexpected: $*" >&2; exit 1 ;;
 esac`
 
-const isWithinOther = ({kind}: LiarPart): boolean => kind === 'database' || kind === 'dump'
+const isWithinOther = ({kind}: TrialPart): boolean => kind === 'database' || kind === 'dump'
 
-export const sourceOf = ({path: file}: LiarPart): string => `${path.dirname(file)}.source`
+export const sourceOf = ({path: file}: TrialPart): string => `${path.dirname(file)}.source`
 
-function dumpLine(part: LiarPart): string {
+function dumpLine(part: TrialPart): string {
   return `dump-database ${sourceOf(part)} ${part.path.endsWith('.gz') ? '| gzip >' : ''}${part.path}`
 }
 
 const noise = (die: Dice, least: number, most: number): string =>
   Array.from({length: die.between(least, most)}, () => Math.floor(die.next() * 36 ** 8).toString(36)).join('\n')
 
-function fill(die: Dice, part: LiarPart): void {
+function fill(die: Dice, part: TrialPart): void {
   if (part.kind === 'file') fs.writeFileSync(part.path, noise(die, 50, 500))
   if (part.kind === 'dump') {
     fs.writeFileSync(sourceOf(part), noise(die, 200, 900))
@@ -123,22 +123,22 @@ function backdate(file: string, days = 1): void {
 }
 
 /** The mount point of a second disk inside some components. */
-export const diskIn = ({path: folder}: LiarPart): string => path.join(folder, 'disk')
+export const diskIn = ({path: folder}: TrialPart): string => path.join(folder, 'disk')
 
-function addFile(die: Dice, {path: folder}: LiarPart): void {
+function addFile(die: Dice, {path: folder}: TrialPart): void {
   const file = path.join(folder, die.pick(['', 'a', 'a/b', 'c d']), `${Math.floor(die.next() * 1e9)}.txt`)
   fs.mkdirSync(path.dirname(file), {recursive: true})
   fs.writeFileSync(file, noise(die, 100, 600))
 }
 
-function addRows(die: Dice, {path: file}: LiarPart, count: number): void {
+function addRows(die: Dice, {path: file}: TrialPart, count: number): void {
   const rows = Array.from({length: count}, () => `insert into notes values ('${noise(die, 5, 10)}');`)
   const sql = `create table if not exists notes (text);begin;${rows.join('')}commit;`
   execFileSync('sqlite3', [file], {input: sql})
 }
 
 /** Simulates a normal day: a log grows, files are added and changed, and the user deletes one. */
-export function liveOn(die: Dice, {parts}: LiarService): void {
+export function liveOn(die: Dice, {parts}: TrialService): void {
   for (const part of parts) {
     if (part.kind === 'file') fs.appendFileSync(part.path, noise(die, 0, 20))
     if (part.kind === 'dump') {
@@ -167,7 +167,7 @@ export function filesOf(folder: string): string[] {
 }
 
 /** Reads the files of a service. Databases and dumps are read by their logical contents. */
-export function contentsOf({parts}: LiarService): Contents {
+export function contentsOf({parts}: TrialService): Contents {
   const dumps = new Map(parts.flatMap((part) => (part.kind === 'dump' ? [[part.path, sourceOf(part)]] : [])))
   const files = [...new Set([...parts.flatMap((part) => filesOf(part.path)), ...dumps.keys()])]
   return new Map(files.filter((file) => !isJournal(file)).map((file) => [file, digestOf(dumps.get(file) ?? file)]))

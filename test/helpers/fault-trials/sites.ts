@@ -6,7 +6,7 @@ import {volumeKey} from '../../../src/simulator/kernel/state.js'
 import {pveFor, startCluster} from '../cluster.js'
 import {putQuickRepository, QUICK_PASSWORD} from '../copy-lab.js'
 import {lab} from '../lab.js'
-import {LiarHome} from './home.js'
+import {TrialHome} from './home.js'
 import {archiveTamperer, resticTamperer, storageTamperer, type Tamperer} from './replicas.js'
 import {liveOn, makeService} from './services.js'
 import type {Dice} from '../random-clusters.js'
@@ -20,7 +20,7 @@ export type Role = 'copy' | 'first replica'
 export interface Site {
   /** Describes the source, for failure messages. */
   readonly source: string
-  readonly home: LiarHome
+  readonly home: TrialHome
   readonly service: {readonly name: string}
   /** Name of the destination in the config file; undefined for the primary one. */
   readonly copy: string | undefined
@@ -49,7 +49,7 @@ export function openSite(die: Dice, destination: DestinationName, role: Role): P
 
 async function fileSite(die: Dice, destination: DestinationName, role: Role): Promise<Site> {
   const isRestic = role === 'copy' ? die.chance(0.25) : destination === 'restic repository'
-  const home = new LiarHome(isRestic ? 'restic' : 'files')
+  const home = new TrialHome(isRestic ? 'restic' : 'files')
   fs.mkdirSync(home.at('data', NAME))
   const service = makeService(die, NAME, home.at('data', NAME))
   const root = home.at('backups')
@@ -88,7 +88,7 @@ async function guestSite(die: Dice, destination: DestinationName, role: Role): P
   }))
   const cluster = await startCluster({fixture})
   const {world} = cluster.simulator
-  const home = new LiarHome('files')
+  const home = new TrialHome('files')
   const fileOf = (id: string): string => home.at('data', id.replace(/:.*\//, '-'))
   home.program('bin', 'pvesm', `echo "${home.at('data')}/\${2%%:*}-\${2##*/}"`)
 
@@ -150,7 +150,7 @@ async function guestSite(die: Dice, destination: DestinationName, role: Role): P
   }
 }
 
-function copyOnDisk(die: Dice, home: LiarHome, destination: DestinationName): {settings: object; tamperer: Tamperer} {
+function copyOnDisk(die: Dice, home: TrialHome, destination: DestinationName): {settings: object; tamperer: Tamperer} {
   const root = home.at(COPY)
   if (destination === 'archive folder')
     return {settings: {name: COPY, root, backend: 'files'}, tamperer: archiveTamperer(die, root)}

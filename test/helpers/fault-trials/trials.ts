@@ -1,8 +1,8 @@
 import fs from 'node:fs'
 import type {ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import {FAULTS, type FaultPlace} from './faults.js'
-import {LiarHome, secondOf} from './home.js'
-import {contentsOf, liveOn, makeService, type LiarService} from './services.js'
+import {TrialHome, secondOf} from './home.js'
+import {contentsOf, liveOn, makeService, type TrialService} from './services.js'
 import type {Retained} from '../../../src/domain/backup/retention.js'
 import {dice, type Dice} from '../random-clusters.js'
 import {marksByDefinition, ZONES} from '../retention-rules.js'
@@ -13,7 +13,7 @@ const SERVICES = 10
 const KEEP_LAST = 3
 
 /** The trial results, with one line for each wrong verdict of the autopilot. */
-export interface LiarReport {
+export interface TrialReport {
   /** Backups that are reported as good but differ from the source. */
   readonly differences: string[]
   /** Faults that no alert mentions. */
@@ -26,7 +26,7 @@ export interface LiarReport {
  * Backs up random services for several days, injects one fault into each, and compares the reported status with the
  * stored data.
  */
-export async function liarTrials({
+export async function faultTrials({
   backend,
   seed,
   services,
@@ -36,11 +36,11 @@ export async function liarTrials({
   readonly services: number
   readonly withFaults: boolean
   readonly backend?: string | undefined
-}): Promise<LiarReport> {
-  const report: LiarReport = {differences: [], silent: [], falseAlarms: []}
+}): Promise<TrialReport> {
+  const report: TrialReport = {differences: [], silent: [], falseAlarms: []}
   for (let first = 0; first < services; first += SERVICES) {
     const die = dice(seed + first)
-    const home = new LiarHome(backend ?? die.pick(['files', 'files', 'files', 'restic']))
+    const home = new TrialHome(backend ?? die.pick(['files', 'files', 'files', 'restic']))
     try {
       const made = makeServices(home, die, Math.min(SERVICES, services - first))
       await home.open(made, {retention: {keep_last: KEEP_LAST}})
@@ -54,7 +54,7 @@ export async function liarTrials({
   return report
 }
 
-function makeServices(home: LiarHome, die: Dice, count: number): LiarService[] {
+function makeServices(home: TrialHome, die: Dice, count: number): TrialService[] {
   return Array.from({length: count}, (_, index) => {
     const name = `service-${index}`
     fs.mkdirSync(home.at('data', name))
@@ -63,10 +63,10 @@ function makeServices(home: LiarHome, die: Dice, count: number): LiarService[] {
 }
 
 async function liveWell(
-  home: LiarHome,
-  services: readonly LiarService[],
+  home: TrialHome,
+  services: readonly TrialService[],
   die: Dice,
-  report: LiarReport,
+  report: TrialReport,
 ): Promise<void> {
   for (let day = die.between(2, 4); day > 0; day--) {
     for (const service of services) home.remember(service)
@@ -89,7 +89,7 @@ async function liveWell(
  */
 export async function retentionTrials(seed: number, services: number, backend: string): Promise<string[]> {
   const die = dice(seed)
-  const home = new LiarHome(backend)
+  const home = new TrialHome(backend)
   const rules = {
     last: die.between(1, 3),
     daily: die.between(0, 3),
@@ -132,7 +132,7 @@ export async function retentionTrials(seed: number, services: number, backend: s
   }
 }
 
-async function goWrong(home: LiarHome, service: LiarService, die: Dice, report: LiarReport): Promise<void> {
+async function goWrong(home: TrialHome, service: TrialService, die: Dice, report: TrialReport): Promise<void> {
   const places = Array.from({length: 20}, (): FaultPlace => ({
     die,
     service,
@@ -179,7 +179,7 @@ async function goWrong(home: LiarHome, service: LiarService, die: Dice, report: 
 }
 
 /** Returns the verified backups, except for those that were stored with a problem which the status still reports. */
-async function promised(home: LiarHome, service: LiarService, status: ServiceStatus | undefined): Promise<Backup[]> {
+async function promised(home: TrialHome, service: TrialService, status: ServiceStatus | undefined): Promise<Backup[]> {
   const problems = new Set(status?.findings?.filter(({severity}) => severity === 'problem').map(({id}) => id))
   return (await home.good(service)).filter(({findings = []}) => !findings.some(({id}) => problems.has(id)))
 }

@@ -1,3 +1,5 @@
+import {safeTry, type Err, type Result, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../domain/failure.js'
 import {GuestRepository} from '../repositories/guest/guests.js'
 import {TaskRepository} from '../repositories/node/tasks.js'
 import {Inventory} from './lookup/inventory.js'
@@ -7,6 +9,13 @@ import type {Pve, Timing} from '../repositories/pve.js'
 /** Base of all services: a use case on one cluster. Contains what most of them need; other repositories and services come from `pve`. */
 export abstract class Service {
   constructor(protected readonly pve: Pve) {}
+
+  /** `safeTry` with access to `this`. A failed `yield*` ends the body without running its `finally` blocks. */
+  protected steps<T>(
+    body: (this: this) => AsyncGenerator<Err<never, Failure>, Result<T, Failure>>,
+  ): ResultAsync<T, Failure> {
+    return safeTry(() => body.call(this))
+  }
 
   protected get cluster(): Inventory {
     return this.pve.repository(Inventory)

@@ -1,4 +1,5 @@
-import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, type ResultAsync} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
@@ -67,9 +68,9 @@ export interface CreatedSnapshot extends SnapshotChange {
 
 /** Creates snapshots, after checking everything that Proxmox VE would only refuse in its task. */
 export class SnapshotCreateService extends Service {
-  private readonly snapshots = this.pve.repository(SnapshotRepository)
-  private readonly storages = this.pve.repository(NodeStorageRepository)
-  private readonly tasks = this.pve.service(TaskService)
+  readonly #snapshots = this.pve.repository(SnapshotRepository)
+  readonly #storages = this.pve.repository(NodeStorageRepository)
+  readonly #tasks = this.pve.service(TaskService)
 
   /** Plans a snapshot, and refuses in advance what would make the task fail. */
   plan(
@@ -77,100 +78,98 @@ export class SnapshotCreateService extends Service {
     request: SnapshotRequest,
     now: ZonedTime,
   ): ResultAsync<Plan<SnapshotPreview, CreatedSnapshot>, Failure> {
-    const automatic = request.automatic ?? recurs(request.name)
-    const description = describeSnapshot(request.description, automatic)
-    return snapshotName(request.name, listed, now).asyncAndThen((name) =>
-      readSnapshotState(this.pve, listed).andThen((look) => {
-        const {config, guest, status} = look
-        const existing = look.set.snapshots.find((snapshot) => snapshot.name === name)
-        if (request.keepExisting === true && existing !== undefined && existing.snapState === undefined)
-          return ok(planToKeep(guest, status, existing))
-        const noMemory = request.ram === 'no' ? undefined : memoryObstacle(guest, config, status)
-        const ram = request.ram !== 'no' && noMemory === undefined
-        const found = async (): Promise<Result<Plan<SnapshotPreview, CreatedSnapshot>, Failure>> => {
-          const refusal = (request.ram === 'required' ? noMemory : undefined) ?? (await this.obstacle(look, name, ram))
-          if (refusal !== undefined) return err(refusal)
-          const options = {...(description !== undefined && {description}), ...(ram && {vmstate: true})}
-          return ok(
-            makePlan({
-              preview: {snapshot: name, ram, automatic},
-              commands: [
-                {node: guest.node, command: guestCommand(guest.type, 'snapshot', [guest.vmid, name], options)},
-              ],
-              apply: (waitOptions) => {
-                const snapshot = {name, ram, automatic, ...(description !== undefined && {description})}
-                const current = {...guest, status: status as Guest['status']}
-                return retryIfLocked(() => this.create(current, snapshot, waitOptions), isGuestLockTimeout)
-              },
-            }),
-          )
-        }
-        return new ResultAsync(found())
-      }),
-    )
-  }
+    return this.steps(async function* () {
+      const name = yield* snapshotName(request.name, listed, now)
+      const state = yield* readSnapshotState(this.pve, listed)
+      const {config, guest, set, status} = state
+      const existing = set.snapshots.find((snapshot) => snapshot.name === name)
+      if (request.keepExisting === true && existing !== undefined && existing.snapState === undefined)
+        return ok(planToKeep(guest, status, existing))
 
-  /** Succeeds only if the snapshot exists and is complete. */
-  private async create(
-    guest: Guest,
-    {automatic, description, name, ram}: NewSnapshot,
-    waitOptions: ApplyOptions,
-  ): Promise<Result<CreatedSnapshot, Failure>> {
-    const what = `snapshot ${name} of ${guestLabel(guest)}`
-    const change = {...changeOf(guest, guest.status, true), snapshot: name, ram, automatic}
-    const sent = await startGuestTask(
-      this.pve,
-      guest,
-      TASKS,
-      (there) => this.snapshots.create(there, {name, ram, ...(description !== undefined && {description})}),
-      waitOptions,
-    )
-    if (sent.isErr()) return err(sent.error)
-    if (waitOptions.detach === true) return ok({...change, upid: sent.value})
-    const task = await this.tasks.waitOk(sent.value, what, waitOptions)
-    if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
-    const after = await readSnapshotState(this.pve, guest)
-    if (task.isErr()) return err(after.isErr() ? task.error : withRemains(guest, name, task.error, after.value.set))
-    if (after.isErr()) return err({...after.error, upid: sent.value})
-    const made = after.value.set.snapshots.find((snapshot) => snapshot.name === name)
-    if (made === undefined || made.snapState !== undefined) {
-      const failed = failure('task-failed', `${what}: the task succeeded, but the snapshot is missing or incomplete`, {
-        upid: sent.value,
-        details: {reason: 'snapshot-missing'},
-      })
-      return err(withRemains(guest, name, failed, after.value.set))
-    }
+      const ramFailure = memoryObstacle(guest, config, status)
+      if (request.ram === 'required' && ramFailure !== undefined) return err(ramFailure)
+      const ram = request.ram !== 'no' && ramFailure === undefined
+      const refusal = await this.#obstacle(state, name, ram)
+      if (refusal !== undefined) return err(refusal)
 
-    return ok({
-      ...change,
-      status: after.value.status,
-      ram: made.ram,
-      automatic: made.automatic,
-      ...(made.createdAt !== undefined && {createdAt: made.createdAt}),
-      task: task.value,
+      const automatic = request.automatic ?? recurs(request.name)
+      const description = describeSnapshot(request.description, automatic)
+      const snapshot = defined({name, ram, automatic, description})
+      const flags = defined({description, vmstate: ram || undefined})
+      const current = {...guest, status: status as Guest['status']}
+      return ok(
+        makePlan({
+          preview: {snapshot: name, ram, automatic},
+          commands: [{node: guest.node, command: guestCommand(guest.type, 'snapshot', [guest.vmid, name], flags)}],
+          apply: (options) => retryIfLocked(() => this.#create(current, snapshot, options), isGuestLockTimeout),
+        }),
+      )
     })
   }
 
-  private async obstacle(look: SnapshotState, name: string, ram: boolean): Promise<Failure | undefined> {
+  /** Succeeds only if the snapshot exists and is complete. */
+  #create(
+    guest: Guest,
+    {automatic, description, name, ram}: NewSnapshot,
+    waitOptions: ApplyOptions,
+  ): ResultAsync<CreatedSnapshot, Failure> {
+    return this.steps(async function* () {
+      const what = `snapshot ${name} of ${guestLabel(guest)}`
+      const change = {...changeOf(guest, guest.status, true), snapshot: name, ram, automatic}
+      const upid = yield* await startGuestTask(
+        this.pve,
+        guest,
+        TASKS,
+        (there) => this.#snapshots.create(there, {name, ram, ...(description !== undefined && {description})}),
+        waitOptions,
+      )
+      if (waitOptions.detach === true) return ok({...change, upid})
+      const task = await this.#tasks.waitOk(upid, what, waitOptions)
+      if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
+      const after = await readSnapshotState(this.pve, guest)
+      if (task.isErr()) return err(after.isErr() ? task.error : withRemains(guest, name, task.error, after.value.set))
+      if (after.isErr()) return err({...after.error, upid})
+      const made = after.value.set.snapshots.find((snapshot) => snapshot.name === name)
+      if (made === undefined || made.snapState !== undefined) {
+        const failed = failure(
+          'task-failed',
+          `${what}: the task succeeded, but the snapshot is missing or incomplete`,
+          {
+            upid,
+            details: {reason: 'snapshot-missing'},
+          },
+        )
+        return err(withRemains(guest, name, failed, after.value.set))
+      }
+
+      return ok({
+        ...change,
+        status: after.value.status,
+        ram: made.ram,
+        automatic: made.automatic,
+        ...(made.createdAt !== undefined && {createdAt: made.createdAt}),
+        task: task.value,
+      })
+    })
+  }
+
+  async #obstacle(look: SnapshotState, name: string, ram: boolean): Promise<Failure | undefined> {
     const {config, guest, set} = look
     const known = templateObstacle(guest, config) ?? nameTaken(guest, set, name) ?? lockObstacle(guest, config)
     if (known !== undefined) return known
-    const possible = await this.snapshots.hasFeature(guest)
+    const possible = await this.#snapshots.hasFeature(guest)
     if (possible.isErr()) return possible.error
     if (!possible.value) {
       const rules = await this.pve.repository(StorageRepository).snapshotRules()
       return noSnapshots(guest, config, rules.unwrapOr(new Map()))
     }
 
-    return ram ? this.checkMemorySpace(guest, config) : undefined
+    return ram ? this.#checkMemorySpace(guest, config) : undefined
   }
 
   /** The failure if there is not enough space for the memory. Storages that the login may not see are left to the server's own checks. */
-  private async checkMemorySpace(
-    guest: Guest,
-    config: Readonly<Record<string, unknown>>,
-  ): Promise<Failure | undefined> {
-    const states = (await this.storages.list(guest.node)).unwrapOr([])
+  async #checkMemorySpace(guest: Guest, config: Readonly<Record<string, unknown>>): Promise<Failure | undefined> {
+    const states = (await this.#storages.list(guest.node)).unwrapOr([])
     const storage = memoryStorage(config, states)
     const state = states.find((storageState) => storageState.storage === storage)
     if (state === undefined) return undefined

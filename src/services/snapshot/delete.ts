@@ -1,4 +1,5 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
@@ -49,10 +50,10 @@ export type WhenMissing = 'fail' | 'ignore'
 
 /** Deletes snapshots, by name or with a retention policy. */
 export class SnapshotDeleteService extends Service {
-  private readonly snapshots = this.pve.repository(SnapshotRepository)
-  private readonly tasks = this.pve.service(TaskService)
-  private readonly serverClock = this.pve.serverClock
-  private readonly nodes = this.pve.repository(NodeRepository)
+  readonly #snapshots = this.pve.repository(SnapshotRepository)
+  readonly #tasks = this.pve.service(TaskService)
+  readonly #serverClock = this.pve.serverClock
+  readonly #nodes = this.pve.repository(NodeRepository)
 
   /** @param force removes a snapshot from the configuration even if its storage fails to delete it */
   plan(
@@ -60,16 +61,17 @@ export class SnapshotDeleteService extends Service {
     names: readonly string[],
     {force, whenMissing}: {readonly force: boolean; readonly whenMissing: WhenMissing},
   ): ResultAsync<Plan<SnapshotDeletion, DeletedSnapshots>, Failure> {
-    return readSnapshotState(this.pve, listed).andThen((look) => {
-      const found = [...new Set(names)].map((name) => ({
-        name,
-        snapshot: findSnapshotByName(look.guest, look.set, name),
-      }))
-      const unknown = found.find(({snapshot}) => snapshot.isErr())?.snapshot
-      if (whenMissing === 'fail' && unknown?.isErr() === true) return err(unknown.error)
-      const remove = found.flatMap(({snapshot}) => (snapshot.isOk() ? [snapshot.value] : []))
-      const missing = found.flatMap(({name, snapshot}) => (snapshot.isErr() ? [name] : []))
-      return this.planRemoval({look, remove, force}, missing.length > 0 ? {missing} : {})
+    return this.steps(async function* () {
+      const state = yield* readSnapshotState(this.pve, listed)
+      const remove: Snapshot[] = []
+      const missing: string[] = []
+      for (const name of new Set(names)) {
+        const found = findSnapshotByName(state.guest, state.set, name)
+        if (found.isErr() && whenMissing === 'ignore') missing.push(name)
+        else remove.push(yield* found)
+      }
+
+      return this.#planRemoval({look: state, remove, force}, missing.length > 0 ? {missing} : {})
     })
   }
 
@@ -82,17 +84,17 @@ export class SnapshotDeleteService extends Service {
     request: PruneRequest,
     {timeZone, fallbackZone}: {readonly timeZone?: string | undefined; readonly fallbackZone: string},
   ): ResultAsync<Plan<SnapshotPruning, DeletedSnapshots>, Failure> {
-    return readSnapshotState(this.pve, listed).andThen((look) =>
-      ResultAsync.fromSafePromise(this.zoneOf(look.guest.node)).andThen((nodeZone) => {
-        const zone = timeZone ?? nodeZone ?? fallbackZone
-        const decisions = decidePruning(look.set.snapshots, request, this.serverClock.now(), zone)
-        const remove = decisions.flatMap(({mark, snapshot}) => (mark === 'remove' ? [snapshot] : []))
-        return this.planRemoval({look, remove, force: false}, {decisions})
-      }),
-    )
+    return this.steps(async function* () {
+      const state = yield* readSnapshotState(this.pve, listed)
+      const nodeZone = await this.#zoneOf(state.guest.node)
+      const zone = timeZone ?? nodeZone ?? fallbackZone
+      const decisions = decidePruning(state.set.snapshots, request, this.#serverClock.now(), zone)
+      const remove = decisions.flatMap(({mark, snapshot}) => (mark === 'remove' ? [snapshot] : []))
+      return this.#planRemoval({look: state, remove, force: false}, {decisions})
+    })
   }
 
-  private planRemoval<More extends object>(
+  #planRemoval<More extends object>(
     removal: Removal,
     more: More,
   ): Result<Plan<More & SnapshotDeletion, DeletedSnapshots>, Failure> {
@@ -109,7 +111,7 @@ export class SnapshotDeleteService extends Service {
           node: guest.node,
           command: guestCommand(guest.type, 'delsnapshot', [guest.vmid, name], force ? {force} : {}),
         })),
-        apply: (options) => new ResultAsync(this.delete(removal, options)),
+        apply: (options) => new ResultAsync(this.#delete(removal, options)),
       }),
     )
   }
@@ -118,7 +120,7 @@ export class SnapshotDeleteService extends Service {
    * Deletes snapshots one after another, because each deletion locks the guest, and stops at the first failure. A snapshot counts
    * as deleted if it is no longer in the list.
    */
-  private async delete(
+  async #delete(
     {force, look: {guest, status}, remove}: Removal,
     waitOptions: ApplyOptions,
   ): Promise<Result<DeletedSnapshots, Failure>> {
@@ -126,14 +128,14 @@ export class SnapshotDeleteService extends Service {
     const [first] = remove
     if (first === undefined) return ok({...change, deleted: []})
     if (waitOptions.detach === true) {
-      const sent = await this.send(guest, first.name, force, waitOptions)
+      const sent = await this.#send(guest, first.name, force, waitOptions)
       return sent.map((upid) => ({...change, deleted: [first.name], upid}))
     }
 
     const deleted: string[] = []
     const tasks: TaskReport[] = []
     for (const {name} of remove) {
-      const done = await retryIfLocked(() => this.deleteOne(guest, name, force, waitOptions), isGuestLockTimeout)
+      const done = await retryIfLocked(() => this.#deleteOne(guest, name, force, waitOptions), isGuestLockTimeout)
       if (done.isErr()) return err(deleted.length === 0 ? done.error : withDeletedNames(done.error, deleted))
       deleted.push(name)
       if (done.value !== undefined) tasks.push(done.value)
@@ -144,21 +146,21 @@ export class SnapshotDeleteService extends Service {
     return ok({...change, status: statusAfter, deleted, ...(task !== undefined && {task})})
   }
 
-  private async deleteOne(
+  async #deleteOne(
     guest: Guest,
     name: string,
     force: boolean,
     waitOptions: WaitOptions,
   ): Promise<Result<TaskReport | undefined, Failure>> {
     const what = `deletion of the snapshot ${name} of ${guestLabel(guest)}`
-    const sent = await this.send(guest, name, force, waitOptions)
+    const sent = await this.#send(guest, name, force, waitOptions)
     if (sent.isErr()) {
       // If the response was lost, the list shows whether the snapshot was deleted.
       const after = sent.error.kind === 'outcome-unknown' ? await snapshotsOf(this.pve, guest) : undefined
       return after?.isOk() === true && !has(after.value, name) ? ok(undefined) : err(sent.error)
     }
 
-    const task = await this.tasks.waitOk(sent.value, what, waitOptions)
+    const task = await this.#tasks.waitOk(sent.value, what, waitOptions)
     if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
     const after = await readSnapshotState(this.pve, guest)
     if (after.isErr()) return err(task.isErr() ? task.error : {...after.error, upid: sent.value})
@@ -173,12 +175,12 @@ export class SnapshotDeleteService extends Service {
     return err(withRemedy(guest, name, failed, left, lock, force))
   }
 
-  private send(guest: Guest, name: string, force: boolean, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
-    return startGuestTask(this.pve, guest, TASKS, (there) => this.snapshots.delete(there, name, force), waitOptions)
+  #send(guest: Guest, name: string, force: boolean, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
+    return startGuestTask(this.pve, guest, TASKS, (there) => this.#snapshots.delete(there, name, force), waitOptions)
   }
 
-  private async zoneOf(node: string): Promise<string | undefined> {
-    const zone = (await this.nodes.timeZone(node)).unwrapOr(undefined)
+  async #zoneOf(node: string): Promise<string | undefined> {
+    const zone = (await this.#nodes.timeZone(node)).unwrapOr(undefined)
     return zone !== undefined && isTimeZone(zone) ? zone : undefined
   }
 }
@@ -205,20 +207,19 @@ function withRemedy(
   forced: boolean,
 ): Failure {
   const again = `homelab proxmox snapshot delete ${guest.vmid} ${shellWord(name)} --force`
-  const steps = [
-    ...(lock === undefined
-      ? []
-      : [`The guest is still locked (${String(lock)}); once no task is using it: ${unlockCommand(guest)}`]),
-    ...(left === undefined || forced ? [] : [`To remove it from the configuration anyway: ${again}`]),
-  ]
+  const lockName = lock === undefined ? undefined : String(lock)
+  const steps: string[] = []
+  if (lockName !== undefined)
+    steps.push(`The guest is still locked (${lockName}); once no task is using it: ${unlockCommand(guest)}`)
+  if (left !== undefined && !forced) steps.push(`To remove it from the configuration anyway: ${again}`)
+  if (failed.hint !== undefined) steps.push(failed.hint)
   return {
     ...failed,
-    ...(steps.length > 0 && {hint: [...steps, ...(failed.hint === undefined ? [] : [failed.hint])].join('. ')}),
+    ...(steps.length > 0 && {hint: steps.join('. ')}),
     details: {
       ...failed.details,
       snapshot: name,
-      ...(left?.snapState !== undefined && {snapState: left.snapState}),
-      ...(lock !== undefined && {lock: String(lock)}),
+      ...defined({snapState: left?.snapState, lock: lockName}),
     },
   }
 }

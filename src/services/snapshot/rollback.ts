@@ -1,4 +1,4 @@
-import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, type ResultAsync, type Result} from 'neverthrow'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {
@@ -53,10 +53,10 @@ export interface RolledBack extends SnapshotChange {
 
 /** Rolls guests back to snapshots. Obstacles are found before the guest is stopped. */
 export class SnapshotRollbackService extends Service {
-  private readonly snapshots = this.pve.repository(SnapshotRepository)
-  private readonly storages = this.pve.repository(NodeStorageRepository)
-  private readonly tasks = this.pve.service(TaskService)
-  private readonly power = this.pve.service(PowerService)
+  readonly #snapshots = this.pve.repository(SnapshotRepository)
+  readonly #storages = this.pve.repository(NodeStorageRepository)
+  readonly #tasks = this.pve.service(TaskService)
+  readonly #power = this.pve.service(PowerService)
 
   /**
    * Finds what prevents the rollback before the guest is stopped.
@@ -67,87 +67,84 @@ export class SnapshotRollbackService extends Service {
     name: string,
     start: boolean | undefined,
   ): ResultAsync<Plan<RollbackPreview, RolledBack>, Failure> {
-    return readSnapshotState(this.pve, listed).andThen((look) =>
-      findSnapshotByName(look.guest, look.set, name).asyncAndThen(
-        (snapshot) => new ResultAsync(this.planFor(look, snapshot, start ?? look.status !== 'stopped')),
-      ),
-    )
-  }
+    return this.steps(async function* () {
+      const state = yield* readSnapshotState(this.pve, listed)
+      const {config, guest, set, status} = state
+      const snapshot = yield* findSnapshotByName(guest, set, name)
+      const refusal =
+        templateObstacle(guest, config) ?? lockObstacle(guest, config) ?? (await this.#storageObstacle(state, snapshot))
+      if (refusal !== undefined) return err(refusal)
 
-  private async planFor(
-    look: SnapshotState,
-    snapshot: Snapshot,
-    run: boolean,
-  ): Promise<Result<Plan<RollbackPreview, RolledBack>, Failure>> {
-    const {config, guest, status} = look
-    const refusal =
-      templateObstacle(guest, config) ?? lockObstacle(guest, config) ?? (await this.storageObstacle(look, snapshot))
-    if (refusal !== undefined) return err(refusal)
-    const {createdAt, name, ram} = snapshot
-    const command = guestCommand(guest.type, 'rollback', [guest.vmid, name], run ? {start: true} : {})
-    return ok(
-      makePlan({
-        preview: {snapshot: name, ...(createdAt !== undefined && {createdAt}), start: run},
-        destructive: true,
-        warnings: ram && !run ? [`the memory in the snapshot is discarded; to restore it, use --start`] : [],
-        commands: [{node: guest.node, command}],
-        apply: (options) =>
-          retryIfLocked(
-            () => this.rollback({guest, status, snapshot, run}, options),
-            (failed) => isGuestLockTimeout(failed) && failed.details?.['rolledBack'] !== true,
-          ),
-      }),
-    )
+      const run = start ?? status !== 'stopped'
+      const {createdAt, ram} = snapshot
+      const command = guestCommand(guest.type, 'rollback', [guest.vmid, snapshot.name], run ? {start: true} : {})
+      return ok(
+        makePlan({
+          preview: {snapshot: snapshot.name, ...(createdAt !== undefined && {createdAt}), start: run},
+          destructive: true,
+          warnings: ram && !run ? [`the memory in the snapshot is discarded; to restore it, use --start`] : [],
+          commands: [{node: guest.node, command}],
+          apply: (options) =>
+            retryIfLocked(
+              () => this.#rollback({guest, status, snapshot, run}, options),
+              (failed) => isGuestLockTimeout(failed) && failed.details?.['rolledBack'] !== true,
+            ),
+        }),
+      )
+    })
   }
 
   /** Rolls back, and leaves the guest running or stopped as planned. */
-  private async rollback(plan: Rollback, waitOptions: ApplyOptions): Promise<Result<RolledBack, Failure>> {
-    const {guest, run, snapshot, status} = plan
-    const {name} = snapshot
-    const what = `rollback of ${guestLabel(guest)} to ${name}`
-    const change = {...changeOf(guest, status, true), snapshot: name, previousStatus: status}
-    const sent = await startGuestTask(
-      this.pve,
-      guest,
-      TASKS,
-      (there) => this.snapshots.rollback(there, name, run),
-      waitOptions,
-    )
-    if (sent.isErr()) return err(sent.error)
-    if (waitOptions.detach === true) return ok({...change, upid: sent.value})
-    const task = await this.tasks.waitOk(sent.value, what, waitOptions)
-    if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
-    if (task.isErr()) return err(await this.afterFailure(plan, task.error))
-    const after = await snapshotsOf(this.pve, guest)
-    if (after.isErr()) {
-      const message = `${what}: the task succeeded, but the result could not be checked: ${after.error.message}`
-      return err({...after.error, message, upid: sent.value})
-    }
+  #rollback(plan: Rollback, waitOptions: ApplyOptions): ResultAsync<RolledBack, Failure> {
+    return this.steps(async function* () {
+      const {guest, run, snapshot, status} = plan
+      const {name} = snapshot
+      const what = `rollback of ${guestLabel(guest)} to ${name}`
+      const change = {...changeOf(guest, status, true), snapshot: name, previousStatus: status}
+      const upid = yield* await startGuestTask(
+        this.pve,
+        guest,
+        TASKS,
+        (there) => this.#snapshots.rollback(there, name, run),
+        waitOptions,
+      )
+      if (waitOptions.detach === true) return ok({...change, upid})
+      const task = await this.#tasks.waitOk(upid, what, waitOptions)
+      if (task.isErr() && isTaskStillRunning(task.error)) return err(task.error)
+      if (task.isErr()) return err(await this.#afterFailure(plan, task.error))
+      const after = await snapshotsOf(this.pve, guest)
+      if (after.isErr()) {
+        const message = `${what}: the task succeeded, but the result could not be checked: ${after.error.message}`
+        return err({...after.error, message, upid})
+      }
 
-    if (after.value.parent !== name) {
-      return fail('task-failed', `${what}: the task succeeded, but the guest was not rolled back`, {
-        upid: sent.value,
-        details: {reason: 'not-rolled-back', vmid: guest.vmid, parent: after.value.parent},
-      })
-    }
+      if (after.value.parent !== name) {
+        return fail('task-failed', `${what}: the task succeeded, but the guest was not rolled back`, {
+          upid,
+          details: {reason: 'not-rolled-back', vmid: guest.vmid, parent: after.value.parent},
+        })
+      }
 
-    const settled = await this.settle(plan, waitOptions)
-    return settled
-      .map((now) => ({...change, status: now, task: task.value}))
-      .mapErr((failed) => ({
-        ...failed,
-        message: `${guestLabel(guest)} was rolled back to ${name}, but ${isOutcomeUnknown(failed) ? 'it is unknown whether it is' : 'is not'} ${run ? 'running' : 'stopped'}: ${failed.message}`,
-        details: {...failed.details, rolledBack: true, snapshot: name},
-      }))
+      const settled = await this.#settle(plan, waitOptions)
+      return settled
+        .map((now) => ({...change, status: now, task: task.value}))
+        .mapErr((failed) => ({
+          ...failed,
+          message: `${guestLabel(guest)} was rolled back to ${name}, but ${isOutcomeUnknown(failed) ? 'it is unknown whether it is' : 'is not'} ${run ? 'running' : 'stopped'}: ${failed.message}`,
+          details: {...failed.details, rolledBack: true, snapshot: name},
+        }))
+    })
   }
 
   /**
    * Checks that the storages of the snapshot's disks allow the rollback. Storages that the login may not see are left
    * to the server's own checks.
    */
-  private async storageObstacle({guest, set}: SnapshotState, target: Snapshot): Promise<Failure | undefined> {
-    const {snapshots, storages} = this
-    const [read, states] = await Promise.all([snapshots.config(guest, target.name), storages.list(guest.node)])
+  async #storageObstacle({guest, set}: SnapshotState, target: Snapshot): Promise<Failure | undefined> {
+    const [read, states] = await Promise.all([
+      this.#snapshots.config(guest, target.name),
+      this.#storages.list(guest.node),
+    ])
     if (read.isErr()) return read.error
     const disks = disksInSnapshot(guest.type, read.value)
     const seen = states.unwrapOr([])
@@ -177,7 +174,7 @@ export class SnapshotRollbackService extends Service {
       return rule !== undefined && newestOnly(rule, disk)
     })
     for (const {name} of isLimited ? newerThan(set, target) : []) {
-      const config = await snapshots.config(guest, name)
+      const config = await this.#snapshots.config(guest, name)
       if (config.isErr()) return config.error
       configs.set(name, config.value)
     }
@@ -186,25 +183,23 @@ export class SnapshotRollbackService extends Service {
   }
 
   /** Adds the state of the guest to a failure: it stays stopped, and may be locked. */
-  private async afterFailure({guest, status}: Rollback, failed: Failure): Promise<Failure> {
+  async #afterFailure({guest, status}: Rollback, failed: Failure): Promise<Failure> {
     const now = await readSnapshotState(this.pve, guest)
     if (now.isErr()) return failed
     const lock = now.value.config['lock']
     const stopped = status !== 'stopped' && now.value.status === 'stopped'
     const tool = topicOf(guest.type)
-    const steps = [
-      ...(lock === undefined
-        ? []
-        : [
-            `The guest is locked (${String(lock)}) and its disks may be inconsistent. Run: homelab proxmox ${tool} unlock ${guest.vmid}, then roll back again`,
-          ]),
-      ...(stopped
-        ? [`The guest was stopped for the rollback. To start it: homelab proxmox ${tool} start ${guest.vmid}`]
-        : []),
-    ]
+    const steps: string[] = []
+    if (lock !== undefined)
+      steps.push(
+        `The guest is locked (${String(lock)}) and its disks may be inconsistent. Run: homelab proxmox ${tool} unlock ${guest.vmid}, then roll back again`,
+      )
+    if (stopped)
+      steps.push(`The guest was stopped for the rollback. To start it: homelab proxmox ${tool} start ${guest.vmid}`)
+    if (failed.hint !== undefined) steps.push(failed.hint)
     return {
       ...failed,
-      ...(steps.length > 0 && {hint: [...steps, ...(failed.hint === undefined ? [] : [failed.hint])].join('. ')}),
+      ...(steps.length > 0 && {hint: steps.join('. ')}),
       details: {...failed.details, status: now.value.status, ...(lock !== undefined && {lock: String(lock)})},
     }
   }
@@ -213,8 +208,8 @@ export class SnapshotRollbackService extends Service {
    * Waits until the guest has the planned status. The server starts it in a separate task, and reports neither that
    * task nor its failure. If the snapshot includes the memory, the VM is always started.
    */
-  private async settle({guest, run, status}: Rollback, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
-    const {cluster, guests, power, taskList, tasks, clock: timing} = this
+  async #settle({guest, run, status}: Rollback, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
+    const {cluster, guests, taskList, clock: timing} = this
     const what = `${guestLabel(guest)} to be ${run ? 'running' : 'stopped'}`
     for (let quiet = 0; ; quiet++) {
       const now = await followingMigration(cluster, guest, (there) => guests.status(there))
@@ -224,7 +219,7 @@ export class SnapshotRollbackService extends Service {
       const listed = run ? (await taskList.list(guest.node, {vmid: guest.vmid, source: 'active'})).unwrapOr([]) : []
       const starting = listed.find(({state}) => state === 'running')
       if (starting !== undefined) {
-        const ended = await tasks.wait(starting.upid, `start of ${guestLabel(guest)}`, waitOptions)
+        const ended = await this.#tasks.wait(starting.upid, `start of ${guestLabel(guest)}`, waitOptions)
         if (ended.isErr()) return err(ended.error)
         quiet = 0
       }
@@ -233,7 +228,7 @@ export class SnapshotRollbackService extends Service {
       if (waitFailure !== undefined) return err(waitFailure)
       if (now.isErr()) quiet = 0
       else if (!run || quiet >= POLLS_BEFORE_START) {
-        const changed = await power.power(
+        const changed = await this.#power.power(
           run ? 'start' : 'stop',
           {...guest, status: status as Guest['status']},
           {},

@@ -4,6 +4,7 @@ import {SnapshotActionCommand} from '../../../cli/snapshot/action-command.js'
 import {keepExistingFlag, nativeFlag, textFlag} from '../../../cli/flags.js'
 import {guestsAndSnapshot} from '../../../cli/snapshot/removal-command.js'
 import {localClock} from '../../../cli/snapshot/local-clock.js'
+import {defined} from '../../../domain/defined.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {DEFAULT_NAME_PATTERN} from '../../../domain/snapshot/snapshot.js'
 import {SnapshotCreateService, type SnapshotPreview, type CreatedSnapshot} from '../../../services/snapshot/create.js'
@@ -81,13 +82,14 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
   protected async plan(guest: Guest, flags: CreateFlags) {
     const {automatic, description, ram} = flags
     const several = isSelection(flags) || this.#several
-    const request = {
+    const ramMode = several ? 'possible' : 'required'
+    const request = defined({
       name: this.words[0] ?? DEFAULT_NAME_PATTERN,
-      ...(description !== undefined && {description}),
-      ram: ram ? (several ? 'possible' : 'required') : 'no',
-      ...(automatic !== undefined && {automatic}),
+      description,
+      ram: ram ? ramMode : 'no',
+      automatic,
       keepExisting: flags['if-not-exists'] === true,
-    } as const
+    } as const)
     return (await this.use(SnapshotCreateService)).plan(guest, request, localClock(this.runtime))
   }
 

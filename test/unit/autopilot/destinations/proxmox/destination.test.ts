@@ -68,9 +68,9 @@ async function setUp({copy, definition, permissions = {'/storage/nas': {'Datasto
     .stub(StorageRepository)
     .list.returns(okAsync([{storage: 'nas', type: 'nfs', options: {}, ...definition}] as never))
   const vzdump = pve.stub(BackupRunService).run
-  vzdump.callsFake(async () => {
+  vzdump.callsFake(() => {
     stored.push(volume('nas:backup/new'))
-    return ok({} as never)
+    return okAsync({} as never)
   })
   const autopilot = new StubAutopilot({
     connect: async () => ok(pve),
@@ -129,7 +129,7 @@ describe('a Proxmox storage', () => {
 
   it('gives up after three vzdump attempts without a backup', async () => {
     const {store, vzdump} = await setUp()
-    vzdump.callsFake(async () => ok({} as never))
+    vzdump.callsFake(() => okAsync({} as never))
     expect((await store())._unsafeUnwrapErr().kind).to.equal('task-failed')
     expect(vzdump.callCount).to.equal(3)
   })

@@ -1,4 +1,4 @@
-import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, okAsync, type ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {ownerLabel, parseBackupAddress, parseBackupVolume, type Backup} from '../../domain/backup/backup.js'
@@ -30,45 +30,27 @@ type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
 
 /** Checks restores and chooses their nodes. */
 export class RestorePreparation extends Service {
-  private readonly backups = this.pve.repository(BackupRepository)
-  private readonly inventory = this.pve.service(BackupInventoryService)
-  private readonly volumeUse = this.pve.service(VolumeUseService)
-  private readonly reach = this.pve.service(ReachCheck)
+  readonly #backups = this.pve.repository(BackupRepository)
+  readonly #inventory = this.pve.service(BackupInventoryService)
+  readonly #volumeUse = this.pve.service(VolumeUseService)
+  readonly #reach = this.pve.service(ReachCheck)
 
-  prepare(request: RestoreRequest): ResultAsync<PreparedRestore, Failure> {
-    return checkRequest(request)
-      .asyncAndThen(() => this.inventory.find(request.backup, request.places))
-      .andThen((backup) => new ResultAsync(this.settle(request, backup)))
-      .andThen(({placed, saved}) => withRoute(this.pve, placed, saved))
-  }
-
-  private async settle(
-    asked: RestoreRequest,
-    backup: Backup,
-  ): Promise<Result<{readonly placed: PlacedRestore; readonly saved: SavedConfig}, Failure>> {
-    const {backups, cluster} = this
-    const {type, vmid} = backup
-    if (type === undefined || vmid === undefined) return err(unknownOwner(backup))
-    if (asked.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true))
-      return err(notLive(backup))
-    const {all, from} = asked.settings.storage
-    const storages = [backup.storage, ...(all === undefined ? [] : [all]), ...from.values()]
-    const place = async (base: Draft, saved: SavedConfig): Promise<Result<PlacedRestore, Failure>> => {
-      if (asked.done !== undefined)
-        return ok({...base, node: asked.done.guest.node, running: false, warnings: base.plan.warnings})
-      const target = base.resources.guests.find((guest) => guest.vmid === vmid && guest.type === type)
-      return base.kind === 'in-place' && target !== undefined
-        ? this.prepareInPlace(base, target, saved)
-        : this.prepareNew(base)
-    }
-
-    return safeTry(async function* () {
-      const resources = yield* cluster.current({storages})
+  prepare(asked: RestoreRequest): ResultAsync<PreparedRestore, Failure> {
+    return this.steps(async function* () {
+      yield* checkRequest(asked)
+      const backup = yield* this.#inventory.find(asked.backup, asked.places)
+      const {type, vmid} = backup
+      if (type === undefined || vmid === undefined) return err(unknownOwner(backup))
+      if (asked.live && (type !== 'qemu' || parseBackupVolume(backup.volume)?.server !== true))
+        return err(notLive(backup))
+      const {all, from} = asked.settings.storage
+      const storages = [backup.storage, ...(all === undefined ? [] : [all]), ...from.values()]
+      const resources = yield* this.cluster.current({storages})
       const request = yield* withTarget(asked, vmid, resources)
       const kind = yield* kindOf(request, backup, vmid, type, resources)
       const unknown = storages.flatMap((storage) => unknownStorage(storage, resources.storages) ?? [])[0]
       if (unknown !== undefined) return err(unknown)
-      const saved = parseSavedConfig(yield* backups.config(backup.node, backup.volume))
+      const saved = parseSavedConfig(yield* this.#backups.config(backup.node, backup.volume))
       const wanted = {...saved, values: withoutKeys(saved.values, request.recovery?.without ?? [])}
       const planned = yield* planRestore(
         type,
@@ -77,115 +59,122 @@ export class RestorePreparation extends Service {
         targetFor(request, kind, backup, resources),
       )
       const base = {request, backup, type, kind, plan: withOptions(planned, request), resources}
-      return ok({placed: yield* await place(base, saved), saved})
+      const placed = yield* this.#place(base, saved)
+      return withRoute(this.pve, placed, saved)
     })
   }
 
-  private async prepareNew(base: Draft): Promise<Result<PlacedRestore, Failure>> {
-    const {backup, plan, request, resources} = base
-    const {allowDuplicate, memoryCeiling, overcommit = true, vmidsOn} = request
-    const free = allowDuplicate === true ? ok(undefined) : checkNewNames([plan.name], resources.guests)
-    if (free.isErr()) return err(free.error)
-    const settings = {
-      memoryBytes: startMemory(base.type, plan.memoryBytes),
-      starts: request.start === true || request.live || request.isIsolatedLater === true,
-      name: plan.name,
-      ...defined({node: request.node, memoryCeiling}),
-      ...(request.vmid === undefined && vmidsOn !== undefined && {vmidsOn}),
-      storagesOn: (node: string) =>
-        !backup.shared && node !== backup.node
-          ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
-          : [...plan.storages, {storage: backup.storage, content: 'backup' as const}],
-    }
-    const placed = await this.reach.placeWith(
-      (refused) => bestNode(settings, resources, refused),
-      (place) => place.node,
-      async (node) => ({
-        ...plan.reach,
-        ...(request.recovery !== undefined && {snippets: []}),
-        // `overflow` checks the data that is written, so larger disks are only a warning on thin storage.
-        storages: overcommit ? plan.storages.map((need) => ({...need, writtenBytes: 0})) : plan.storages,
-        starts: settings.starts,
-        obstacle: (await this.overflow(node, base))?.message,
-      }),
-      new Map(),
-    )
-    return placed.map(({node, placement, warnings}) => ({
-      ...base,
-      node,
-      placement,
-      running: false,
-      warnings: [...plan.warnings, ...warnings, ...nameWarnings(plan.name, resources.guests)],
-    }))
+  #place(base: Draft, saved: SavedConfig): ResultAsync<PlacedRestore, Failure> {
+    const {backup, kind, plan, request, resources, type} = base
+    if (request.done !== undefined)
+      return okAsync({...base, node: request.done.guest.node, running: false, warnings: plan.warnings})
+    const target = resources.guests.find((guest) => guest.vmid === backup.vmid && guest.type === type)
+    return kind === 'in-place' && target !== undefined
+      ? this.#prepareInPlace(base, target, saved)
+      : this.#prepareNew(base)
+  }
+
+  #prepareNew(base: Draft): ResultAsync<PlacedRestore, Failure> {
+    return this.steps(async function* () {
+      const {backup, plan, request, resources} = base
+      const {allowDuplicate, memoryCeiling, overcommit = true, vmidsOn} = request
+      if (allowDuplicate !== true) yield* checkNewNames([plan.name], resources.guests)
+      const settings = {
+        memoryBytes: startMemory(base.type, plan.memoryBytes),
+        starts: request.start === true || request.live || request.isIsolatedLater === true,
+        name: plan.name,
+        ...defined({node: request.node, memoryCeiling}),
+        ...(request.vmid === undefined && vmidsOn !== undefined && {vmidsOn}),
+        storagesOn: (node: string) =>
+          !backup.shared && node !== backup.node
+            ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
+            : [...plan.storages, {storage: backup.storage, content: 'backup' as const}],
+      }
+      const placed = await this.#reach.placeWith(
+        (refused) => bestNode(settings, resources, refused),
+        (place) => place.node,
+        async (node) => ({
+          ...plan.reach,
+          ...(request.recovery !== undefined && {snippets: []}),
+          // `overflow` checks the data that is written, so larger disks are only a warning on thin storage.
+          storages: overcommit ? plan.storages.map((need) => ({...need, writtenBytes: 0})) : plan.storages,
+          starts: settings.starts,
+          obstacle: (await this.#overflow(node, base))?.message,
+        }),
+        new Map(),
+      )
+      return placed.map(({node, placement, warnings}) => ({
+        ...base,
+        node,
+        placement,
+        running: false,
+        warnings: [...plan.warnings, ...warnings, ...nameWarnings(plan.name, resources.guests)],
+      }))
+    })
   }
 
   /**
    * Checks that the restored disks fit. On thin storage they need less than their full size, but at least the size of
    * the archive. A backup server only reports the size of the disks.
    */
-  private overflow(node: string, {backup, plan}: Draft): Promise<Failure | undefined> {
+  #overflow(node: string, {backup, plan}: Draft): Promise<Failure | undefined> {
     const [place, another] = plan.storages
     const isArchive = parseBackupVolume(backup.volume)?.server === false
     const storages =
       place !== undefined && another === undefined && isArchive ? [{...place, bytes: backup.sizeBytes}] : []
-    return this.reach.shortage(node, {storages: storages.map(defined)})
+    return this.#reach.shortage(node, {storages: storages.map(defined)})
   }
 
-  private async prepareInPlace(
-    base: Draft,
-    target: Guest,
-    saved: SavedConfig,
-  ): Promise<Result<PlacedRestore, Failure>> {
-    const {backup, plan, request, resources} = base
-    const {node} = target
-    // Another guest may have taken the name in the backup since it was made.
-    const others = plan.name === target.name ? [] : resources.guests.filter(({vmid}) => vmid !== target.vmid)
-    const free = request.allowDuplicate === true ? ok(undefined) : checkNewNames([plan.name], others)
-    if (free.isErr()) return err(free.error)
-    const seen = resources.storages.filter((storage) => storage.node === node)
-    const why =
-      !backup.shared && node !== backup.node
-        ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
-        : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
-    if (why !== undefined) return err(cannotInPlace(target, why))
-    // Proxmox VE deletes a container's old volumes after the restore, but a VM's old volumes before it.
-    const space = {...plan.reach, storages: target.type === 'lxc' ? plan.storages : [], overcommit: true}
-    const full = await this.reach.shortage(node, space)
-    if (full !== undefined) return err(full)
-    const overflow = target.type === 'lxc' ? await this.overflow(node, base) : undefined
-    if (overflow !== undefined) return err(cannotInPlace(target, overflow.message))
-    const read = await this.guests.config(target)
-    if (read.isErr()) return err(read.error)
-    const status = await this.guests.status(target)
-    if (status.isErr()) return err(status.error)
-    const running = status.value !== 'stopped'
-    const refusal = refusalInPlace(target, read.value, saved, running, base)
-    if (refusal !== undefined) return err(refusal)
-    const replaced = replacedVolumes(target, read.value, saved)
-    const exclusive = await this.volumeUse.requireExclusive(target, replaced, `overwrite ${guestLabel(target)}`)
-    if (exclusive.isErr()) return err(exclusive.error)
-    const lack = await this.reach.unmetRequirement(node, plan.reach)
-    const isOwn = isBackupOf(target.type, read.value, saved.values, backup.time)
-    const mismatch = isOwn ? [] : [otherGuestWarning(target, haveSameUid(read.value, saved.values) === false)]
-    const safety = request.safetyCopy
-      ? await this.pve.service(SafetyCopies).place(target, read.value, base)
-      : ok(undefined)
-    if (safety.isErr()) return err(safety.error)
-    return ok({
-      ...base,
-      plan: allowingMismatch(plan, read.value),
-      node,
-      target,
-      ...defined({targetUid: uidOf(read.value), safetyStorage: safety.value?.storage}),
-      running,
-      warnings: [
-        ...mismatch,
-        ...((request.node ?? node) === node ? [] : [`--node has no effect: a restore in place stays on ${node}`]),
-        ...plan.warnings,
-        ...exclusive.value,
-        ...(safety.value?.warnings ?? []),
-        ...(lack === undefined ? [] : [`${node}: ${lack}`]),
-      ],
+  #prepareInPlace(base: Draft, target: Guest, saved: SavedConfig): ResultAsync<PlacedRestore, Failure> {
+    return this.steps(async function* () {
+      const {backup, plan, request, resources} = base
+      const {node} = target
+      // Another guest may have taken the name in the backup since it was made.
+      const others = plan.name === target.name ? [] : resources.guests.filter(({vmid}) => vmid !== target.vmid)
+      if (request.allowDuplicate !== true) yield* checkNewNames([plan.name], others)
+      const seen = resources.storages.filter((storage) => storage.node === node)
+      const why =
+        !backup.shared && node !== backup.node
+          ? `the backup is on the local storage ${backup.storage} of ${backup.node}`
+          : missing([...plan.storages, {storage: backup.storage, content: 'backup'}], seen)
+      if (why !== undefined) return err(cannotInPlace(target, why))
+      // Proxmox VE deletes a container's old volumes after the restore, but a VM's old volumes before it.
+      const space = {...plan.reach, storages: target.type === 'lxc' ? plan.storages : [], overcommit: true}
+      const full = await this.#reach.shortage(node, space)
+      if (full !== undefined) return err(full)
+      const overflow = target.type === 'lxc' ? await this.#overflow(node, base) : undefined
+      if (overflow !== undefined) return err(cannotInPlace(target, overflow.message))
+      const config = yield* this.guests.config(target)
+      const status = yield* this.guests.status(target)
+      const running = status !== 'stopped'
+      const refusal = refusalInPlace(target, config, saved, running, base)
+      if (refusal !== undefined) return err(refusal)
+      const replaced = replacedVolumes(target, config, saved)
+      const volumeWarnings = yield* this.#volumeUse.requireExclusive(
+        target,
+        replaced,
+        `overwrite ${guestLabel(target)}`,
+      )
+      const lack = await this.#reach.unmetRequirement(node, plan.reach)
+      const isOwn = isBackupOf(target.type, config, saved.values, backup.time)
+      const safety = request.safetyCopy
+        ? yield* await this.pve.service(SafetyCopies).place(target, config, base)
+        : undefined
+
+      const warnings: string[] = []
+      if (!isOwn) warnings.push(otherGuestWarning(target, haveSameUid(config, saved.values) === false))
+      if ((request.node ?? node) !== node) warnings.push(`--node has no effect: a restore in place stays on ${node}`)
+      warnings.push(...plan.warnings, ...volumeWarnings, ...(safety?.warnings ?? []))
+      if (lack !== undefined) warnings.push(`${node}: ${lack}`)
+      return ok({
+        ...base,
+        plan: allowingMismatch(plan, config),
+        node,
+        target,
+        ...defined({targetUid: uidOf(config), safetyStorage: safety?.storage}),
+        running,
+        warnings,
+      })
     })
   }
 }
@@ -195,10 +184,11 @@ function checkRequest({inPlace, name, vmid}: RestoreRequest): Result<void, Failu
     return fail('usage', '--vmid cannot be used with --in-place', {hint: 'Omit --vmid: the guest keeps its VMID'})
   }
 
-  const named = name === undefined ? undefined : checkGuestName(name)
-  if (named?.isErr() === true) return err(named.error)
-  const numbered = vmid === undefined ? undefined : checkVmid(vmid)
-  return numbered?.isErr() === true ? err(numbered.error) : ok(undefined)
+  return safeTry(function* () {
+    if (name !== undefined) yield* checkGuestName(name)
+    if (vmid !== undefined) yield* checkVmid(vmid)
+    return ok()
+  })
 }
 
 /** Without a target, a deleted guest gets its VMID back. Fails with `usage` if that VMID is in use. */
@@ -230,7 +220,8 @@ function kindOf(
   {guests}: ClusterResources,
 ): Result<RestoreKind, Failure> {
   const isOriginal = request.recovery !== undefined || request.vmid === vmid
-  if (request.done !== undefined) return ok(request.inPlace ? 'in-place' : isOriginal ? 'return' : 'copy')
+  const newGuestKind = isOriginal ? 'return' : 'copy'
+  if (request.done !== undefined) return ok(request.inPlace ? 'in-place' : newGuestKind)
   if (request.inPlace) {
     const existing = guests.find((guest) => guest.vmid === vmid)
     if (existing?.type === type) {
@@ -263,7 +254,7 @@ function kindOf(
     })
   }
 
-  return ok(isOriginal ? 'return' : 'copy')
+  return ok(newGuestKind)
 }
 
 /**
@@ -288,15 +279,8 @@ function otherName({backup}: RestoreRequest, guest: Guest): string | undefined {
 }
 
 function withOptions(plan: RestorePlan, {bandwidthKib, live, pool}: RestoreRequest): RestorePlan {
-  return {
-    ...plan,
-    parameters: {
-      ...plan.parameters,
-      ...(bandwidthKib !== undefined && {bwlimit: bandwidthKib}),
-      ...(live && {'live-restore': true}),
-      ...(pool !== undefined && {pool}),
-    },
-  }
+  const options = defined({bwlimit: bandwidthKib, 'live-restore': live || undefined, pool})
+  return {...plan, parameters: {...plan.parameters, ...options}}
 }
 
 function unknownOwner(backup: Backup): Failure {

@@ -160,7 +160,7 @@ export class BackupRestoreService extends Service {
     waitOptions: WaitOptions,
   ): Promise<Result<RestoredGuest, Failure>> {
     const {power} = this
-    const {backup, request, running, type} = prepared
+    const {backup, request, running} = prepared
     waitOptions.onCritical?.(
       `${guestLabel(target)} may be stopped, or one of its tasks may still be running. To list the tasks: homelab proxmox task list --guest ${target.vmid}. To start the guest afterwards: homelab proxmox ${topicOf(target.type)} start ${target.vmid}`,
     )
@@ -189,20 +189,8 @@ export class BackupRestoreService extends Service {
     const what = `restore of ${guestLabel(target)}`
     waitOptions.onStep?.({text: what})
     const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
-    if (ended.isErr()) recordDamage(this.pve, prepared, ended.error, waitOptions)
+    if (ended.isErr()) return err(await this.afterFailedTask(ended.error, prepared, target, copy, waitOptions))
     const start = request.start ?? running
-    if (ended.isErr() && start && isTaskStillRunning(ended.error))
-      return err(withKeptCopy(withStartHint(ended.error, target), copy))
-    if (ended.isErr() && wasRefused(ended.error))
-      return err(await this.restartAfterFailure(withKeptCopy(ended.error, copy), target, running, waitOptions))
-    // Without an exit status, the task may still be writing to the disks.
-    if (ended.isErr() && copy !== undefined && ended.error.details?.['exitStatus'] !== undefined) {
-      const undone = await this.rollBack(prepared, target, copy, uninterruptible(waitOptions, this.clock))
-      return err(await afterRollback(this.pve, ended.error, undone, target, copy, running))
-    }
-
-    if (ended.isErr())
-      return err(withSafetyCopyHint(await withLeftovers(this.pve, ended.error, type, target.node, target.vmid), copy))
     const finished = await this.finish(
       prepared,
       target.vmid,
@@ -213,6 +201,28 @@ export class BackupRestoreService extends Service {
     return finished
       .map((done) => ({...done, ...defined({safetyCopy: copy})}))
       .mapErr((failed) => withSafetyCopyHint(failed, copy))
+  }
+
+  /** Recovers the guest after a failed restore in place, if that is safe, and adds its state to the failure. */
+  private async afterFailedTask(
+    failed: Failure,
+    prepared: PreparedRestore,
+    target: Guest,
+    copy: BackupMade | undefined,
+    waitOptions: WaitOptions,
+  ): Promise<Failure> {
+    const {request, running, type} = prepared
+    recordDamage(this.pve, prepared, failed, waitOptions)
+    const start = request.start ?? running
+    if (start && isTaskStillRunning(failed)) return withKeptCopy(withStartHint(failed, target), copy)
+    if (wasRefused(failed)) return this.restartAfterFailure(withKeptCopy(failed, copy), target, running, waitOptions)
+    // Without an exit status, the task may still be writing to the disks.
+    if (copy !== undefined && failed.details?.['exitStatus'] !== undefined) {
+      const undone = await this.rollBack(prepared, target, copy, uninterruptible(waitOptions, this.clock))
+      return afterRollback(this.pve, failed, undone, target, copy, running)
+    }
+
+    return withSafetyCopyHint(await withLeftovers(this.pve, failed, type, target.node, target.vmid), copy)
   }
 
   /** A guest from before Proxmox VE 9.3 gets its uid from the safety copy, so the plan could not know about the mismatch. */
@@ -346,13 +356,19 @@ export class BackupRestoreService extends Service {
       source: {volume: backup.volume, time: backup.time},
       ...defined({placement}),
       task,
-      ...(plan.unplugged.length > 0 && {unpluggedNics: plan.unplugged}),
-      ...(plan.leftOut.length > 0 && {leftOutMounts: plan.leftOut}),
-      ...(plan.emptied.length > 0 && {emptyVolumes: plan.emptied}),
-      ...(differences.length > 0 && {differences}),
-      ...(warnings.length > 0 && {warnings}),
+      ...defined({
+        unpluggedNics: unlessEmpty(plan.unplugged),
+        leftOutMounts: unlessEmpty(plan.leftOut),
+        emptyVolumes: unlessEmpty(plan.emptied),
+        differences: unlessEmpty(differences),
+        warnings: unlessEmpty(warnings),
+      }),
     })
   }
+}
+
+function unlessEmpty<T>(items: readonly T[]): readonly T[] | undefined {
+  return items.length > 0 ? items : undefined
 }
 
 function parametersOf(type: GuestType, {volume}: Backup, {parameters}: RestorePlan): GuestOptions {

@@ -1,4 +1,5 @@
-import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {ok, ResultAsync} from 'neverthrow'
+import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {byVmid, type Guest} from '../../domain/guest.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -32,7 +33,7 @@ export interface ClusterOverview {
 
 /** Reads the state of the cluster. */
 export class ClusterService extends Service {
-  private readonly nodes = this.pve.repository(NodeRepository)
+  readonly #nodes = this.pve.repository(NodeRepository)
 
   listNodes(): ResultAsync<ClusterNode[], Failure> {
     return this.cluster.resources('node').map(({nodes}) => [...nodes].sort(byName))
@@ -49,62 +50,41 @@ export class ClusterService extends Service {
 
   /** Members, quorum, and the usage of each node. If a node does not respond, only its usage is missing. */
   overview(): ResultAsync<ClusterOverview, Failure> {
-    return ResultAsync.combine([this.cluster.status(), this.cluster.resources()] as const).andThen(
-      ([status, resources]) => {
-        const online = new Set(status.members.filter((member) => member.online).map((member) => member.node))
-        // Votes need Sys.Audit on `/`; a single server has none.
-        const votes =
-          status.cluster === undefined
-            ? okAsync(new Map<string, number>())
-            : absentOnFailure(this.nodes.votes(), new Map<string, number>())
-        const device =
-          status.cluster === undefined
-            ? okAsync<QuorumDevice | undefined, never>(undefined)
-            : absentOnFailure(this.nodes.quorumDevice(status.members.length), undefined)
-        const figures = resources.nodes.map((node) =>
-          online.has(node.node) ? absentOnFailure(this.nodes.status(node.node), {}) : okAsync({}),
-        )
-        return ResultAsync.combine([votes, device, ResultAsync.combine(figures)] as const).map(
-          ([votesOf, quorumDevice, statuses]): ClusterOverview => {
-            const nodes = resources.nodes
-              .map((node, i): NodeOverview => {
-                const member = status.members.find((m) => m.node === node.node)
-                const count = votesOf.get(node.node)
-                return {
-                  ...node,
-                  // Membership is up to date, while usage is updated only every ten seconds.
-                  status: online.has(node.node) ? node.status : 'offline',
-                  ...(count !== undefined && {votes: count}),
-                  ...(member?.ip !== undefined && {ip: member.ip}),
-                  ...statuses[i],
-                  storages: storagesOf(node.node, resources.storages),
-                }
-              })
-              .sort(byName)
-            const ofNodes = [...votesOf.values()].reduce((sum, n) => sum + n, 0)
-            const total = ofNodes + (quorumDevice?.votes ?? 0)
-            const onlineVotes = nodes.reduce(
-              (sum, node) => sum + (node.status === 'offline' ? 0 : (node.votes ?? 0)),
-              0,
-            )
-            return {
-              ...(status.cluster !== undefined && {name: status.cluster.name}),
-              standalone: status.cluster === undefined,
-              quorate: status.cluster?.quorate ?? true,
-              ...(ofNodes > 0 && {
-                votes: {
-                  total,
-                  online: onlineVotes + (quorumDevice?.connected === true ? quorumDevice.votes : 0),
-                  needed: Math.floor(total / 2) + 1,
-                },
-              }),
-              ...(quorumDevice !== undefined && {quorumDevice}),
-              nodes,
-            }
-          },
-        )
-      },
-    )
+    return this.steps(async function* () {
+      const [{cluster, members}, resources] = yield* ResultAsync.combine([
+        this.cluster.status(),
+        this.cluster.resources(),
+      ] as const)
+      // Membership is up to date, while usage is updated only every ten seconds.
+      const online = new Set(members.filter((member) => member.online).map((member) => member.node))
+      const readUsage = async ({node}: ClusterNode) => (online.has(node) ? this.#nodes.status(node).unwrapOr({}) : {})
+      // Votes need Sys.Audit on `/`; a single server has none.
+      const [votesByNode, quorumDevice, usages] = await Promise.all([
+        cluster && this.#nodes.votes().unwrapOr(undefined),
+        cluster && this.#nodes.quorumDevice(members.length).unwrapOr(undefined),
+        Promise.all(resources.nodes.map(readUsage)),
+      ])
+      const nodes = resources.nodes.map((node, index): NodeOverview => {
+        const member = members.find((candidate) => candidate.node === node.node)
+        return {
+          ...node,
+          status: online.has(node.node) ? node.status : 'offline',
+          ...defined({votes: votesByNode?.get(node.node), ip: member?.ip}),
+          ...usages[index],
+          storages: storagesOf(node.node, resources.storages),
+        }
+      })
+      return ok(
+        defined({
+          name: cluster?.name,
+          standalone: cluster === undefined,
+          quorate: cluster?.quorate ?? true,
+          votes: votesByNode && countVotes(votesByNode, nodes, quorumDevice),
+          quorumDevice,
+          nodes: nodes.sort(byName),
+        }),
+      )
+    })
   }
 }
 
@@ -119,6 +99,15 @@ function storagesOf(node: string, storages: readonly NodeStorage[]): NodeOvervie
     .sort((a, b) => naturalOrder(a.storage, b.storage))
 }
 
-function absentOnFailure<T>(result: ResultAsync<T, Failure>, absent: T): ResultAsync<T, never> {
-  return result.orElse((): Result<T, never> => ok(absent))
+function countVotes(
+  votesByNode: ReadonlyMap<string, number>,
+  nodes: readonly NodeOverview[],
+  device: QuorumDevice | undefined,
+): ClusterOverview['votes'] {
+  const nodeVotes = [...votesByNode.values()].reduce((sum, votes) => sum + votes, 0)
+  if (nodeVotes === 0) return undefined
+  const total = nodeVotes + (device?.votes ?? 0)
+  let online = device?.connected === true ? device.votes : 0
+  for (const {status, votes = 0} of nodes) if (status !== 'offline') online += votes
+  return {total, online, needed: Math.floor(total / 2) + 1}
 }

@@ -1,4 +1,4 @@
-import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
+import {err, ok, okAsync, type ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {
@@ -56,18 +56,60 @@ export class TaskService extends Service {
     upidText: string,
     what: string,
     waitOptions: WaitOptions,
-    observer: TaskObserver = {},
+    {onPoll, stepOf = (lines) => stepFrom(what, lines)}: TaskObserver = {},
   ): ResultAsync<TaskReport, Failure> {
-    return new ResultAsync(this.waitFor(upidText, what, waitOptions, observer))
+    return this.steps(async function* () {
+      const upid = yield* readUpid(upidText)
+      const started = this.clock.now()
+      const lines: string[] = []
+      let logReadMs = Number.NEGATIVE_INFINITY
+      const showsPercent = waitOptions.onStep !== undefined && waitOptions.stepsOnly !== true
+      waitOptions.onTask?.(upidText)
+      if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
+      for (let attempt = 0; ; attempt++) {
+        const left = Math.max(0, waitOptions.deadline - this.clock.now())
+        await this.clock.sleep(Math.min(this.pauseMs(waitOptions, attempt, started), left), waitOptions.signal)
+        const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
+        if (waitFailure?.kind === 'interrupted') return err(waitFailure)
+        const status = await this.taskList.status(upid)
+        reportAnswer(waitOptions, upidText, status)
+        if (status.isErr() && !TRANSIENT_FAILURES.has(status.error.kind)) return err({...status.error, upid: upidText})
+        const lost = await onPoll?.(status.isErr())
+        if (lost !== undefined || (status.isOk() && !status.value.running)) waitOptions.onTask?.(undefined)
+        if (lost !== undefined) return err(lost)
+        if (status.isOk() && !status.value.running) {
+          const exitStatus = status.value.exitStatus ?? ''
+          const durationSeconds = Math.round((this.clock.now() - started) / 100) / 10
+          const report = {upid: upidText, outcome: outcomeOf(exitStatus), exitStatus, durationSeconds}
+          if (report.outcome !== 'warnings') return ok(report)
+          const [{withWarnings}, log] = await Promise.all([import('./causes.js'), this.taskList.log(upid)])
+          return ok(withWarnings(what, report, log.unwrapOr([]), waitOptions))
+        }
+
+        if (waitFailure !== undefined) return err(waitFailure)
+        const isLogDue = waitOptions.onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
+        const isStepDue =
+          showsPercent && this.clock.now() - logReadMs >= (waitOptions.pollIntervalMs ?? LOG_INTERVAL_MS)
+        if (!isStepDue && !isLogDue) continue
+        logReadMs = this.clock.now()
+        const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])
+        lines.push(...added)
+        waitOptions.onLog?.(added)
+        const step = added.length > 0 ? stepOf(lines) : undefined
+        if (step !== undefined) waitOptions.onStep?.(step)
+      }
+    })
   }
 
   /** Like `wait`, but a failed task is a failure, with the last lines of its log. */
   waitOk(upidText: string, what: string, waitOptions: WaitOptions): ResultAsync<TaskReport, Failure> {
-    return this.wait(upidText, what, waitOptions).andThen((report) =>
-      report.outcome === 'failed'
-        ? new ResultAsync(this.explain(report, what))
-        : new ResultAsync<TaskReport, Failure>(Promise.resolve(ok(report))),
-    )
+    return this.steps(async function* () {
+      const report = yield* this.wait(upidText, what, waitOptions)
+      if (report.outcome !== 'failed') return ok(report)
+      const lines = await this.log(report.upid).unwrapOr([])
+      const {taskFailure} = await import('./causes.js')
+      return err(taskFailure(what, report, lines))
+    })
   }
 
   log(upidText: string): ResultAsync<string[], Failure> {
@@ -111,19 +153,24 @@ export class TaskService extends Service {
   }
 
   show(upidText: string): ResultAsync<TaskSummary, Failure> {
-    return readUpid(upidText).asyncAndThen((upid) =>
-      this.taskList.status(upid).map(({running, exitStatus}) => ({
-        upid: upidText,
-        node: upid.node,
-        type: upid.type,
-        ...(upid.id !== '' && {id: upid.id}),
-        user: upid.user,
-        state: running ? ('running' as const) : outcomeOf(exitStatus ?? ''),
-        ...(!running && {outcome: outcomeOf(exitStatus ?? '')}),
-        ...(exitStatus !== undefined && {exitStatus}),
-        startedAt: upid.startTime.toISOString(),
-      })),
-    )
+    return this.steps(async function* () {
+      const upid = yield* readUpid(upidText)
+      const {running, exitStatus} = yield* this.taskList.status(upid)
+      const outcome = running ? undefined : outcomeOf(exitStatus ?? '')
+      return ok(
+        defined({
+          upid: upidText,
+          node: upid.node,
+          type: upid.type,
+          id: upid.id === '' ? undefined : upid.id,
+          user: upid.user,
+          state: outcome ?? ('running' as const),
+          outcome,
+          exitStatus,
+          startedAt: upid.startTime.toISOString(),
+        }),
+      )
+    })
   }
 
   /** Plans to stop a task. A task that has already ended needs no change. */
@@ -148,62 +195,8 @@ export class TaskService extends Service {
     )
   }
 
-  private async waitFor(
-    upidText: string,
-    what: string,
-    waitOptions: WaitOptions,
-    {onPoll, stepOf = (lines) => stepFrom(what, lines)}: TaskObserver,
-  ): Promise<Result<TaskReport, Failure>> {
-    const read = readUpid(upidText)
-    if (read.isErr()) return err(read.error)
-    const upid = read.value
-    const started = this.clock.now()
-    const lines: string[] = []
-    let logReadMs = Number.NEGATIVE_INFINITY
-    const showsPercent = waitOptions.onStep !== undefined && waitOptions.stepsOnly !== true
-    waitOptions.onTask?.(upidText)
-    if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
-    for (let attempt = 0; ; attempt++) {
-      const left = Math.max(0, waitOptions.deadline - this.clock.now())
-      await this.clock.sleep(Math.min(this.pauseMs(waitOptions, attempt, started), left), waitOptions.signal)
-      const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
-      if (waitFailure?.kind === 'interrupted') return err(waitFailure)
-      const status = await this.taskList.status(upid)
-      reportAnswer(waitOptions, upidText, status)
-      if (status.isErr() && !TRANSIENT_FAILURES.has(status.error.kind)) return err({...status.error, upid: upidText})
-      const lost = await onPoll?.(status.isErr())
-      if (lost !== undefined || (status.isOk() && !status.value.running)) waitOptions.onTask?.(undefined)
-      if (lost !== undefined) return err(lost)
-      if (status.isOk() && !status.value.running) {
-        const exitStatus = status.value.exitStatus ?? ''
-        const durationSeconds = Math.round((this.clock.now() - started) / 100) / 10
-        const report = {upid: upidText, outcome: outcomeOf(exitStatus), exitStatus, durationSeconds}
-        if (report.outcome !== 'warnings') return ok(report)
-        const [{withWarnings}, log] = await Promise.all([import('./causes.js'), this.taskList.log(upid)])
-        return ok(withWarnings(what, report, log.unwrapOr([]), waitOptions))
-      }
-
-      if (waitFailure !== undefined) return err(waitFailure)
-      const isLogDue = waitOptions.onLog !== undefined && (attempt + 1) % POLLS_PER_LOG === 0
-      const isStepDue = showsPercent && this.clock.now() - logReadMs >= (waitOptions.pollIntervalMs ?? LOG_INTERVAL_MS)
-      if (!isStepDue && !isLogDue) continue
-      logReadMs = this.clock.now()
-      const added = (await this.taskList.log(upid, lines.length)).unwrapOr([])
-      lines.push(...added)
-      waitOptions.onLog?.(added)
-      const step = added.length > 0 ? stepOf(lines) : undefined
-      if (step !== undefined) waitOptions.onStep?.(step)
-    }
-  }
-
   private pauseMs({pollIntervalMs}: WaitOptions, attempt: number, startedMs: number): number {
     return pollIntervalMs ?? taskPollDelay(attempt, this.clock.now() - startedMs)
-  }
-
-  private async explain(report: TaskReport, what: string): Promise<Result<never, Failure>> {
-    const log = await readUpid(report.upid).asyncAndThen((upid) => this.taskList.log(upid))
-    const {taskFailure} = await import('./causes.js')
-    return err(taskFailure(what, report, log.unwrapOr([])))
   }
 }
 

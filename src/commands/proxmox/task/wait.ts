@@ -54,27 +54,31 @@ ${NOTIFY_HELP}`
       },
       {parallel: upids.length, failFast: flags['fail-fast'], signal: this.signal},
     )
-    const over = enough.signal.aborted && !this.signal.aborted ? done.filter((outcome) => !isGivenUp(outcome)) : done
+    const endedEarly = enough.signal.aborted && !this.signal.aborted
+    const finished = endedEarly ? done.filter((outcome) => !isGivenUp(outcome)) : done
     const command = flags['notify-cmd']
     if (command !== undefined && !this.signal.aborted) {
-      const problem = await notify(this.runtime, command, over, this.signal)
+      const problem = await notify(this.runtime, command, finished, this.signal)
       if (problem !== undefined) await this.warning(problem)
     }
 
-    const [only] = over
+    const [only] = finished
     if (upids.length === 1 && only !== undefined) {
       if (!only.ok) this.fail(only.error)
       this.checkWarnings(flags, [only.value], only.value)
       return this.present(only.value, {text: sentence(only.value)})
     }
 
-    const text = over.map((result) => (result.ok ? sentence(result.value) : failedText(result))).join('\n')
-    const results = showResults(this, over, upids.length, {text}, {exitCode: exitCodeOfResults(over, over.length)})
-    this.checkWarnings(
-      flags,
-      over.flatMap((outcome) => (outcome.ok ? [outcome.value] : [])),
-      results,
+    const text = finished.map((result) => (result.ok ? sentence(result.value) : failedText(result))).join('\n')
+    const results = showResults(
+      this,
+      finished,
+      upids.length,
+      {text},
+      {exitCode: exitCodeOfResults(finished, finished.length)},
     )
+    const reports = finished.flatMap((outcome) => (outcome.ok ? [outcome.value] : []))
+    this.checkWarnings(flags, reports, results)
     return results
   }
 }

@@ -26,6 +26,8 @@ import {nodeShellOf} from '../node/node-shell.js'
 const NO_ADDRESS =
   'has no guest agent, so "vm ssh" cannot find its DHCP address. To avoid that, use --ip, --user-data, or a template from "template build"'
 
+type NewOrExistingPlan = Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>
+
 interface CreateOptions<R> {
   readonly isRepeated?: boolean
   /** Makes a missing source available, or ends the command. A preview of that step becomes the command's result. */
@@ -82,20 +84,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     flags: CreationFlags,
     {isRepeated = false, provideSource}: CreateOptions<R> = {},
   ): Promise<object> {
-    const allowDuplicate = flags['allow-duplicate']
-    const defaultKey = flags['no-ssh-key'] ? 'declined' : await readDefaultKey(this.environment.home)
-    const ssh = await nodeShellOf(this)
-    const requested = orders.map((order) => ({
-      ...order,
-      request: {
-        ...order.request,
-        ...(!order.request.rootLogin && {ssh}),
-        refuseRootOptions: flags.file !== undefined && !flags['allow-root-options'],
-        allowDuplicate,
-        defaultKey: keyWithUserData(defaultKey, order.request.firstBoot?.userData),
-        detach: !flags.wait,
-      },
-    }))
+    const requested = await this.completeRequests(orders, flags)
     const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
     const existing = flags['if-not-exists'] ? await this.existing(kind, batches, flags) : []
     const missing = batches.filter(({request}) => !existing.some(({preview}) => preview.name === request.name))
@@ -116,32 +105,65 @@ export abstract class GuestCreateCommand extends BaseCommand {
       apply: (options: ApplyOptions) =>
         guests.orExisting(plan.apply(options), this.guestType, expectedBy(kind, request), options),
     })
-    const plans: Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>[] = [
+    const plans: NewOrExistingPlan[] = [
       ...existing,
       // With --if-not-exists, there is exactly one plan for each request.
       ...planned.map((plan, index) => (flags['if-not-exists'] ? orExisting(plan, missing[index]!) : plan)),
     ]
     if (!flags['dry-run'] && !flags['print-native']) for (const {preview} of plans) this.announce(preview, several)
-    const [first, ...others] = planned
+    await this.warnIfNotSpread(planned)
+    return this.applyPlans(plans, batches[0]?.request, several, flags)
+  }
+
+  /** Adds what all guests of the command share: SSH access, the default key, and flags. */
+  private async completeRequests<R extends GuestCreateRequest>(
+    orders: GuestCreateRequests<R>['orders'],
+    flags: CreationFlags,
+  ): Promise<GuestBatch<R>[]> {
+    const allowDuplicate = flags['allow-duplicate']
+    const defaultKey = flags['no-ssh-key'] ? 'declined' : await readDefaultKey(this.environment.home)
+    const ssh = await nodeShellOf(this)
+    return orders.map((order) => ({
+      ...order,
+      request: {
+        ...order.request,
+        ...(!order.request.rootLogin && {ssh}),
+        refuseRootOptions: flags.file !== undefined && !flags['allow-root-options'],
+        allowDuplicate,
+        defaultKey: keyWithUserData(defaultKey, order.request.firstBoot?.userData),
+        detach: !flags.wait,
+      },
+    }))
+  }
+
+  /** Warns if sibling guests all share one node, and other nodes were rejected. */
+  private async warnIfNotSpread(plans: readonly GuestCreatePlan[]): Promise<void> {
+    const [first, ...others] = plans
       .filter(({guest}) => guest.request.hasSiblings)
       .map(({preview}) => preview.placement)
-    if (
-      first !== undefined &&
-      first.rejected.length > 0 &&
-      others.length > 0 &&
-      others.every(({node}) => node === first.node)
-    )
-      await this.warning(`all guests are placed ${placementLines(first)[0]}`)
-    const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (batches[0]?.request.name ?? '')
+    if (first === undefined || first.rejected.length === 0) return
+    const shareNode = others.length > 0 && others.every(({node}) => node === first.node)
+    if (shareNode) await this.warning(`all guests are placed ${placementLines(first)[0]}`)
+  }
+
+  /** Applies or previews the plans, and adds each guest's address. For a single new guest, suggests the next command. */
+  private async applyPlans(
+    plans: readonly NewOrExistingPlan[],
+    firstRequest: GuestCreateRequest | undefined,
+    several: boolean,
+    flags: CreationFlags,
+  ): Promise<object> {
+    const allowDuplicate = flags['allow-duplicate']
+    const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (firstRequest?.name ?? '')
     const pve = await this.pve()
     let nextCommand: string | undefined
-    const withAddress = (plan: (typeof plans)[number]) => ({
+    const withAddress = (plan: NewOrExistingPlan) => ({
       ...plan,
       apply: (options: ApplyOptions) =>
         plan.apply(options).map(async (guest) => {
           if (guest.changed && !flags.wait) return guest
           const hasRootKey = 'parameters' in plan.preview && 'ssh-public-keys' in plan.preview.parameters
-          const {address, needsAgent, next} = await accessTo(pve, guest, batches[0]?.request.waitFor ?? [], hasRootKey)
+          const {address, needsAgent, next} = await accessTo(pve, guest, firstRequest?.waitFor ?? [], hasRootKey)
           if (guest.changed && needsAgent === true) options.onWarning?.(`${nameOf(guest)} ${NO_ADDRESS}`)
           const target = allowDuplicate ? guest.vmid : shellWord(nameOf(guest))
           if (guest.changed && next !== undefined)

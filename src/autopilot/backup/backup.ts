@@ -2,6 +2,7 @@ import os from 'node:os'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {reconcile} from './catalog/findings.js'
@@ -286,7 +287,8 @@ async function scanBeforeBackup(
   const unknown = copyTargets(autopilot.settings, [target.service]).filter(
     (copy) => autopilot.catalog.scan(copy) === undefined,
   )
-  await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy)))
+  const scans = await Promise.all(unknown.map((copy) => scanTarget(autopilot, copy)))
+  for (const scan of scans) ignoreFailure(scan, 'the scan records its own failure')
 }
 
 function unfinishedRestore({settings, state}: Autopilot, service: ServiceSettings): ServiceStep | undefined {

@@ -1,6 +1,7 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {warnOnFailure} from '../../domain/minor-failure.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -183,7 +184,11 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     // connected disk, this may be the only chance.
     const reached = new Set(updated.map(({target}) => target.destination.name))
     const bundles = bundleTargets(autopilot.settings).filter(({destination}) => reached.has(destination.name))
-    for (const target of bundles) await refreshBundle(autopilot, target, {run})
+    for (const target of bundles) {
+      const refreshed = await refreshBundle(autopilot, target, {run})
+      warnOnFailure(refreshed, `update the recovery bundle at ${target.destination.name}`, autopilot.installation)
+    }
+
     await probeTargets(autopilot, targets)
     return {run, results: completed}
   }

@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Destination} from '../core/drivers/destination.js'
 import type {FindingDraft, Receipt, Replica} from '../core/state/catalog-records.js'
@@ -81,7 +82,7 @@ export async function reclaimSpace(
 ): Promise<number> {
   const {catalog, drivers, settings, state} = autopilot
   if (!full.destination.prune) return 0
-  await destination.reclaim?.()
+  ignoreFailure(await destination.reclaim?.(), 'deleting backups may still free enough space')
 
   const due: UpdatedTarget[] = []
   for (const target of settings.services.flatMap((service) => (service.backup ? targetsOf(settings, service) : []))) {
@@ -194,7 +195,9 @@ async function maintain(autopilot: Autopilot, updated: readonly UpdatedTarget[])
   const pruned = await prune(autopilot, verified)
   // If the prune failed, it may have found damage in the repository. List the backups again to record which are
   // affected.
-  if (pruned.isErr()) for (const {target} of verified) await scanTarget(autopilot, target)
+  if (pruned.isErr())
+    for (const {target} of verified)
+      ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
   const results = targets.map((target) => {
     const result = failures.get(target) ?? pruned.map((deleted) => deleted.get(target.name) ?? [])
     return [target.name, report(autopilot, target, result)] as const

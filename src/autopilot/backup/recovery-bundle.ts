@@ -1,6 +1,7 @@
 import os from 'node:os'
 import {errAsync, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failAsync, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {DAY_MS, formatDuration} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {withCleanup} from '../core/drivers/payload.js'
@@ -108,7 +109,8 @@ export async function storeFirstBundle(autopilot: Autopilot): Promise<void> {
   const targets = [clusterExport, ...services].map((service) => primaryTarget(settings, service))
   if (targets.some((target) => catalog.replicas(target).length > 0)) return
   const run = newRunId(timing.now(), () => timing.random())
-  await refreshBundle(autopilot, primaryTarget(settings, clusterExport), {run})
+  const stored = await refreshBundle(autopilot, primaryTarget(settings, clusterExport), {run})
+  ignoreFailure(stored, 'the configuration backup tries again and reports its failure')
 }
 
 /**

@@ -1,5 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {addressOf} from '../core/programs/program.js'
 import {validName} from '../core/settings/known-guest.js'
@@ -54,7 +55,7 @@ export async function checkNotAdopting(
   const {catalog, settings} = autopilot
   const service = removedService(name)
   const folder = source.replace(/\/[^/]+\.ya?ml$/, '')
-  await scanTarget(autopilot, primaryTarget(settings, service))
+  ignoreFailure(await scanTarget(autopilot, primaryTarget(settings, service)), 'the scan records its own failure')
   const earlier = fileTargets(settings, service).flatMap((target) => existingReplicas(autopilot, target))
   const isOfFolder = ({components = [], host: address}: Receipt): boolean =>
     address === addressOf(host) && components.some((stored) => [stored.name, ...(stored.paths ?? [])].includes(folder))

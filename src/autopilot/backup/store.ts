@@ -1,5 +1,6 @@
 import {err, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -67,7 +68,8 @@ export function storeReplica<T extends {readonly stored: Listed}>(
     if (sent.isErr() && sent.error.kind === 'no-capacity' && destination.folder !== undefined)
       return err(withSpaceDetails(autopilot, target, destination, sent.error, await free()))
     // The upload failed verification, so older backups may be damaged too. Scan the destination to update their status.
-    if (sent.isErr() && sent.error.kind === 'check-failed') await scanTarget(autopilot, target)
+    if (sent.isErr() && sent.error.kind === 'check-failed')
+      ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
     return sent
   })
 }

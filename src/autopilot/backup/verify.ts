@@ -1,5 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {DAY_MS} from '../../domain/time/duration.js'
 import {fanOut} from '../../services/operation/fan-out.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -59,7 +60,8 @@ export async function refreshTargets(
   }
 
   const unconfirmed = targetsOnSameDevice(autopilot).filter(({name}) => !targets.some((target) => target.name === name))
-  for (const target of unconfirmed) await scanTarget(autopilot, target)
+  for (const target of unconfirmed)
+    ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
   await probeTargets(autopilot, targets, budgetBytes < Infinity)
   if (!signal.aborted) reviewAll(autopilot)
 }
@@ -226,7 +228,7 @@ export function verifyTarget(
 
     if (problems.length === 0) return ok({checked: chosen.map(({id}) => id)})
     // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
-    await scanTarget(autopilot, target)
+    ignoreFailure(await scanTarget(autopilot, target), 'the scan records its own failure')
     const details = {service: target.service.name, damaged: problems.length, checked: chosen.length}
     return fail('check-failed', [...new Set(problems)].join('; '), {hint, details})
   })

@@ -377,6 +377,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const simulator = await simulatorOf(this.environment, settings, this.globals.context)
     const onHosts = settings.services.filter((service) => !isInCluster(service)).map(({name}) => name)
     if (simulator.isOk()) trackTrial(catalogDatabase, onHosts, simulator.value, timing.now())
+    const onWarning = (text: string): void => void this.warning(text)
     const programs = new Programs(
       programEnvironment(this.runtime.env, settings.environment),
       this.signal,
@@ -385,6 +386,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       undefined,
       simulation,
       {folder: await this.stateFolder(settings), results: new Map()},
+      onWarning,
     )
     const {lastWork} = this.interruption
     this.interruption.lastWork = async () => void (await Promise.all([lastWork(), programs.finished()]))
@@ -432,6 +434,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       },
       ssh: async () => (await this.clusterContext(settings)).unwrapOr({ssh: undefined}).ssh,
       auditIgnore: async () => (await this.clusterContext(settings)).unwrapOr(undefined)?.auditIgnore,
+      onWarning,
       waitOptions: (timeout) => this.waitOptions({...flags, timeout}),
     })
     if (this.#isRebuilding) await expectCopyDisks(autopilot)

@@ -62,6 +62,8 @@ export interface Installation extends Wiring {
   readonly progressFolder?: string
   /** Called once per second while transfers are running, and with an empty list after the last one. */
   readonly onProgress?: (transfers: readonly TransferStatus[]) => void
+  /** Told about failures that do not fail a run, such as a snapshot that could not be deleted. */
+  readonly onWarning?: (text: string) => void
   /** The `--file` value to add to commands suggested in alerts. Absent if the config file is at a default path. */
   readonly customFile?: string
   readonly programs: Programs

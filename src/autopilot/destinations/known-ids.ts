@@ -5,6 +5,7 @@ import {Result} from 'neverthrow'
 import * as z from 'zod/mini'
 import type {Autopilot} from '../core/autopilot.js'
 import {StoredValue} from '../core/state/stored-value.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 
 /** The contents of `Installation.destinationsFile`: values by name and key. */
 const fileSchema = z.record(z.string(), z.record(z.string(), z.unknown()))
@@ -38,7 +39,8 @@ export class KnownIds<T> {
     const contents = read(destinationsFile)
     const values = contents[this.name]
     if (JSON.stringify(values?.[key]) === JSON.stringify(value)) return
-    Result.fromThrowable(write)(destinationsFile, {...contents, [this.name]: {...values, [key]: value}})
+    const written = Result.fromThrowable(write)(destinationsFile, {...contents, [this.name]: {...values, [key]: value}})
+    ignoreFailure(written, 'the state database has the value too')
   }
 }
 

@@ -15,6 +15,7 @@ import type {
   ScriptUpdate,
 } from '../core/settings/update.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {namedScript} from '../../domain/shell/script-name.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -142,7 +143,8 @@ export class ProgramInstaller implements Installer {
     if (before.isErr()) return err(before.error)
     if (before.value.trim() === 'gone') {
       if (isScript(update)) return fail('task-failed', 'the update script was interrupted')
-      await this.execute(REMOVE_JOB, [folder])
+      const removed = await this.execute(REMOVE_JOB, [folder])
+      if (removed.isErr()) return err(removed.error)
     }
 
     const script = namedScript('update-job', this.script(folder, only), update.strategy)
@@ -154,7 +156,7 @@ export class ProgramInstaller implements Installer {
       async (failed) => err<string, Failure>(failed),
     )
     if (ended.isErr()) return err(ended.error)
-    await this.execute(REMOVE_JOB, [folder])
+    ignoreFailure(await this.execute(REMOVE_JOB, [folder]), 'the folder is in /run, which a reboot empties')
     const applied = this.read(ended.value)
     if (applied.isErr() || isScript(update)) return applied
     const rebootCheck = namedScript('needs-reboot', PACKAGES[update.strategy].needsRestart)

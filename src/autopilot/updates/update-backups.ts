@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {isTrusted, shortBackupId} from '../backup/catalog/selection.js'
 import {BackupRuns} from '../backup/backup.js'
@@ -67,7 +68,8 @@ export class UpdateBackups {
   async finishInterrupted(parent: string, {name}: ServiceSettings, {signal}: RunOptions): Promise<void> {
     const backupRun = this.autopilot.state.step(parent, name, 'update')?.result?.backupRun
     if (backupRun === undefined) return
-    await this.autopilot.part(BackupRuns).resume(backupRun, {parallel: 1, parent, signal})
+    const resumed = await this.autopilot.part(BackupRuns).resume(backupRun, {parallel: 1, parent, signal})
+    ignoreFailure(resumed, 'the backup run records its own result, and may have ended already')
   }
 
   /** Returns the pre-update backup, if an intact copy of it exists at any destination. */

@@ -12,6 +12,7 @@ import {
 } from '../core/settings/update.js'
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
+import {warnOnFailure} from '../../domain/minor-failure.js'
 import {nextStep} from '../core/alert.js'
 import {Outbox} from '../notifications/outbox.js'
 import type {Step} from '../core/state/state.js'
@@ -138,7 +139,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
   /** Deletes expired snapshots or images of earlier updates. */
   async pruneRollbackPoints(service: ServiceSettings): Promise<void> {
     const updater = await this.autopilot.updaters.of(service)
-    if (updater.isOk()) await this.deleteExpiredRollbackPoints(updater.value)
+    if (updater.isOk()) await this.deleteExpiredRollbackPoints(service, updater.value)
   }
 
   protected notice(result: Result<UpdateResult, Failure>, _name: string, options?: UpdateOptions): Notice | undefined {
@@ -214,7 +215,11 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     forgetSightings(this.autopilot, name, updates)
     // If the update installed nothing, delete its snapshot. Otherwise, `rollback` would return to this snapshot instead
     // of undoing the last real update.
-    if (isUnchanged && wayBack !== undefined) await updater.deleteRollbackPoint(wayBack)
+    if (isUnchanged && wayBack !== undefined) {
+      const deleted = await updater.deleteRollbackPoint(wayBack)
+      warnOnFailure(deleted, `delete the unused rollback point ${wayBack.id} of ${name}`, this.autopilot.installation)
+    }
+
     return {
       service: name,
       run,
@@ -277,7 +282,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     onPhase?.(`${name}: check for updates`)
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
     if (available.isErr()) return err(available.error)
-    await this.deleteExpiredRollbackPoints(updater)
+    await this.deleteExpiredRollbackPoints(service, updater)
     const found = available.value
     const updates = found.filter((update) => isInstallable(update))
     const waiting = nonEmpty(found.filter(({state}) => state === 'waiting'))
@@ -339,13 +344,16 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     )
   }
 
-  /** Deletes expired rollback points. Errors are ignored, because they do not affect the update. */
-  private async deleteExpiredRollbackPoints(updater: Updater): Promise<void> {
-    const {settings, timing} = this.autopilot
+  /** Deletes expired rollback points. A failure only causes a warning, because it does not affect the update. */
+  private async deleteExpiredRollbackPoints({name}: ServiceSettings, updater: Updater): Promise<void> {
+    const {installation, settings, timing} = this.autopilot
     const old = (await updater.rollbackPoints())
       .unwrapOr([])
       .filter(({time}) => timing.now() - time > settings.updates.keepMs)
-    for (const expired of old) await updater.deleteRollbackPoint(expired)
+    for (const expired of old) {
+      const deleted = await updater.deleteRollbackPoint(expired)
+      warnOnFailure(deleted, `delete the expired rollback point ${expired.id} of ${name}`, installation)
+    }
   }
 }
 

@@ -20,6 +20,7 @@ import {approve, approvedDigest, isApproved} from '../../config/project-approval
 import {projectFile} from '../../config/project-file.js'
 import {resolveContext} from '../../config/resolve-context.js'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {decodeText} from '../../domain/text/decode.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {BaseCommand} from '../base-command.js'
@@ -102,7 +103,11 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   protected setApproval(file: string, approved: boolean): ResultAsync<void, Failure> {
     return approve(file, approved ? this.#project?.digest : undefined, this.environment).map(() => {
       // Copy the approved version now, because the autopilot keeps running it after the project changes.
-      if (path.basename(file) === AUTOPILOT_FILE) approvedProject(file, this.environment)?.locate()
+      if (path.basename(file) === AUTOPILOT_FILE)
+        ignoreFailure(
+          approvedProject(file, this.environment)?.locate(),
+          'loading the config file tries again and reports the failure',
+        )
     })
   }
 

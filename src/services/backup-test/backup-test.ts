@@ -6,6 +6,7 @@ import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {excludedDisks} from '../../domain/backup/coverage.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {nameOf, topicOf, type Guest, type GuestRef} from '../../domain/guest.js'
 import type {GuestChoice} from '../../domain/guest/choose.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
@@ -286,8 +287,8 @@ export class BackupTestService extends Service {
         options.onTask?.(upid)
         if (upid === undefined || progress.upid !== undefined) return
         progress.upid = upid
-        // If this fails, the next run waits for the task instead of stopping it.
-        this.options.claims.add({...claim, upid})
+        const saved = this.options.claims.add({...claim, upid})
+        ignoreFailure(saved, 'the next run waits for the task instead of stopping it')
       }
       return plan.restore({...options, onTask}).orTee((failed) => {
         if (isVmidTaken(failed)) progress.conflict = failed

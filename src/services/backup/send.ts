@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {KEEP_RULES, parseRetention} from '../../domain/backup/retention.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure, warnOnFailure} from '../../domain/minor-failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
@@ -119,8 +120,9 @@ export class BackupSubmission extends Service {
   async cancel(upid: string, guest: Guest, {onStep: _, ...quiet}: WaitOptions): Promise<void> {
     const task = parseUpid(upid)
     if (task === undefined) return
-    await this.taskList.stop(task)
-    await this.tasks.wait(upid, `end of the second backup of ${guestLabel(guest)}`, quiet)
+    warnOnFailure(await this.taskList.stop(task), `stop the second backup of ${guestLabel(guest)}`, quiet)
+    const ended = await this.tasks.wait(upid, `end of the second backup of ${guestLabel(guest)}`, quiet)
+    ignoreFailure(ended, 'a stopped task ends with a failure')
   }
 
   /** New backup tasks of the guest, oldest first. */

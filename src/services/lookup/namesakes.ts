@@ -29,8 +29,8 @@ export class NameConflicts extends Service {
     }
     const {clock} = this
     const deadline = clock.now() + RENAME_WAIT_MS
-    await until(poll, {clock, deadline, late: () => ok(other), pauseMs: pollDelay, signal})
-    return other
+    const settled = await until(poll, {clock, deadline, late: () => ok(other), pauseMs: pollDelay, signal})
+    return settled.unwrapOr(other)
   }
 
   private async other(

@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {ENVIRONMENT_FAILURES} from '../../domain/restore-test/blame.js'
 import {CONSOLE_LENGTH, PAUSE_MS, watchBoot, type WatchedGuest} from '../../domain/restore-test/boot-watch.js'
@@ -204,7 +205,8 @@ export class BootService extends Service {
 /** Returns the output of `INIT_STATE_SCRIPT`. Tells a systemd that is still starting not to wait for the network. */
 async function askInit(execute: BootOptions['execute']): Promise<Result<string, Failure>> {
   const answer = await execute(INIT_STATE_SCRIPT)
-  if (answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING) await execute(SKIP_NETWORK_WAIT)
+  if (answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING)
+    ignoreFailure(await execute(SKIP_NETWORK_WAIT), 'this only shortens the boot')
   return answer
 }
 

@@ -4,6 +4,7 @@ import {excludedDisks} from '../../domain/backup/coverage.js'
 import {parseSavedConfig} from '../../domain/backup/saved-config.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {ignoreFailure, warnOnFailure} from '../../domain/minor-failure.js'
 import {guestRef, type Guest} from '../../domain/guest.js'
 import type {VmidSpan} from '../../domain/guest/vmid.js'
 import {isVmidForbidden, isVmidTaken} from '../../repositories/failure.js'
@@ -115,8 +116,12 @@ export class TestGuests extends Service {
   private finishRestores(): ResultAsync<void, Failure> {
     const running = this.pve.service(TaskListService).list({nodes: [], states: ['running'], limit: MAX_TASKS})
     return running.map(async ({tasks}) => {
-      for (const {id, upid} of tasks.filter((task) => RESTORES.has(task.type) && this.isInRange(Number(task.id))))
-        await this.pve.service(TaskService).wait(upid, `restore of the test guest ${id}`, this.access.waitOptions())
+      for (const {id, upid} of tasks.filter((task) => RESTORES.has(task.type) && this.isInRange(Number(task.id)))) {
+        const ended = await this.pve
+          .service(TaskService)
+          .wait(upid, `restore of the test guest ${id}`, this.access.waitOptions())
+        ignoreFailure(ended, 'only the end of the task matters here')
+      }
     })
   }
 
@@ -191,7 +196,11 @@ export class TestGuests extends Service {
       }
       const tagged = await this.withPendingTags(guest)
       // Tagging can fail if the datacenter restricts tags.
-      if (tagged.isErr()) await this.delete({...guest, tags: []})
+      if (tagged.isErr()) {
+        const deleted = await this.delete({...guest, tags: []})
+        warnOnFailure(deleted, `delete the untagged test guest ${guest.vmid}`, this.access.waitOptions())
+      }
+
       return tagged
     }
     const lacks = new Set([
@@ -268,7 +277,8 @@ export class TestGuests extends Service {
   }
 
   private async deleteRemains(guest: GuestAddress, upid: string): Promise<void> {
-    await this.pve.service(TestGuestRemoval).deleteRemains(guest, upid, this.access.waitOptions())
+    const deleted = await this.pve.service(TestGuestRemoval).deleteRemains(guest, upid, this.access.waitOptions())
+    warnOnFailure(deleted, `delete the incomplete test guest ${guest.vmid}`, this.access.waitOptions())
   }
 
   /** Deletes a guest after its restore test, like `TestGuestRemoval.delete`. */

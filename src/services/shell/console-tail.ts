@@ -1,6 +1,7 @@
 import {stripVTControlCharacters} from 'node:util'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {CONSOLE_LENGTH} from '../../domain/restore-test/boot-watch.js'
 import {trimmedLines} from '../../domain/text/lines.js'
@@ -45,7 +46,7 @@ export class ConsoleTail {
 
   async close(): Promise<void> {
     this.end.abort()
-    await this.session
+    ignoreFailure(await this.session, 'a console that cannot be read only leaves the text empty')
   }
 }
 

@@ -2,6 +2,7 @@ import {createHash} from 'node:crypto'
 import {errAsync, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {utf8Text} from '../../domain/text/bytes.js'
 import {failure, type Failure} from '../../domain/failure.js'
+import {warnOnFailure} from '../../domain/minor-failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {isPlainWord} from '../../domain/text/shell-words.js'
 import {Service} from '../service.js'
@@ -94,8 +95,8 @@ export class GuestFileService extends Service {
       waitOptions.onStep?.({text: `copying to ${guestLabel(vm)}`, fraction: at / content.length})
       const appended = await this.shell(vm, APPEND, [part], waitOptions, piece)
       if (appended.isErr()) {
-        // Ignore a failed cleanup, because the original failure is reported.
-        await this.shell(vm, FORGET, [part], {deadline: waitOptions.deadline})
+        const removed = await this.shell(vm, FORGET, [part], {deadline: waitOptions.deadline})
+        warnOnFailure(removed, `delete ${part} in ${guestLabel(vm)}`, waitOptions)
         return appended.map(() => {})
       }
     }

@@ -185,7 +185,8 @@ export class TemplateMaker extends Service {
       const pending = yield* cloneOrCreate(pve, {...vm, marker}, options)
       const {downloads, fresh, task} = yield* waitForTask(pve, pending, options)
       // A VM gets its name when its creation task ends, so a killed build may have appeared only now.
-      await removeAbandoned().orTee(({message}) => options.onWarning?.(message))
+      const removed = await removeAbandoned()
+      if (removed.isErr()) options.onWarning?.(removed.error.message)
       const claimed = await pve.service(NameClaim).settle(fresh, options, {conflicts})
       if (claimed.isErr()) return err({...claimed.error, hint: 'See: homelab proxmox template list'})
 

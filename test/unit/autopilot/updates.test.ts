@@ -8,7 +8,7 @@ import {
   type RollbackPoint,
   updatesText,
 } from '../../../src/autopilot/core/settings/update.js'
-import {failure, type Failure} from '../../../src/domain/failure.js'
+import {fail, failure, type Failure} from '../../../src/domain/failure.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
 import {UpdateRuns} from '../../../src/autopilot/updates/update.js'
@@ -78,11 +78,13 @@ describe('updates', () => {
   let autopilot: StubAutopilot
   let state: AutopilotState
   let told: string[]
+  let warned: string[]
 
   beforeEach(async () => {
     clock = new FakeClock()
     shop = new Shop(clock)
     told = []
+    warned = []
     state = new AutopilotState(await memoryDatabase(), () => clock.now(), process.pid)
     autopilot = open()
   })
@@ -91,6 +93,7 @@ describe('updates', () => {
     new StubAutopilot({
       settings: {services: [service], monitoring: {services: []}, updates: {keepMs: 86_400_000}, ...settings},
       state,
+      onWarning: (text: string) => warned.push(text),
       timing: Object.assign(clock, {random: dice(1).next}),
     })
       .with(Outbox, {queue: ({event}: Alert) => void told.push(event)})
@@ -305,6 +308,16 @@ describe('updates', () => {
     expect(shop.kept).to.deep.equal([kept])
     await run()
     expect(shop.kept).to.deep.equal([])
+  })
+
+  it('a rollback point that cannot be deleted causes a warning, but does not fail the update', async () => {
+    await run()
+    Object.assign(shop, {deleteRollbackPoint: async () => fail('locked', 'the VM is locked')})
+    clock.advance(1)
+    expect(await run()).to.equal('ok')
+    await new UpdateRuns(autopilot).pruneRollbackPoints(service)
+    const warning = `could not delete the expired rollback point ${shop.kept[0]!.id} of shop: the VM is locked`
+    expect(warned).to.deep.equal([warning, warning])
   })
 
   it('the rollback point is deleted even if no further updates are installed', async () => {

@@ -159,6 +159,8 @@ export class Programs {
     readonly simulation: () => SimulatedHosts | undefined = () => undefined,
     /** Cache for program results. If absent, nothing is cached. */
     readonly memory?: ProgramMemory,
+    /** Told about what a failed cleanup has left on a host. */
+    readonly onWarning?: (text: string) => void,
   ) {}
 
   /**
@@ -174,12 +176,22 @@ export class Programs {
       this.limitMs,
       simulation,
       this.memory,
+      this.onWarning,
     )
   }
 
   /** Returns a program runner whose programs keep running after an interruption such as Ctrl-C. */
   uninterruptible(): Programs {
-    return new Programs(this.environment, undefined, false, this.timeoutMs, undefined, this.simulation, this.memory)
+    return new Programs(
+      this.environment,
+      undefined,
+      false,
+      this.timeoutMs,
+      undefined,
+      this.simulation,
+      this.memory,
+      this.onWarning,
+    )
   }
 
   /**
@@ -190,7 +202,19 @@ export class Programs {
     return withTimeLimit(
       limitMs,
       (end) =>
-        work(new Programs(this.environment, end, true, this.timeoutMs, limitMs, this.simulation, this.memory), end),
+        work(
+          new Programs(
+            this.environment,
+            end,
+            true,
+            this.timeoutMs,
+            limitMs,
+            this.simulation,
+            this.memory,
+            this.onWarning,
+          ),
+          end,
+        ),
       this.signal,
     )
   }
@@ -204,7 +228,7 @@ export class Programs {
     signal?.addEventListener('abort', cancel)
     try {
       return await work(
-        new Programs(environment, cancelled.signal, true, timeoutMs, undefined, simulation, memory),
+        new Programs(environment, cancelled.signal, true, timeoutMs, undefined, simulation, memory, this.onWarning),
         cancel,
       )
     } finally {

@@ -5,6 +5,7 @@ import type {ServiceSettings} from '../settings/settings.js'
 import {withExport} from '../settings/target.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {RunKind, Step} from '../state/state.js'
 import {counted} from '../../../domain/text/lines.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
@@ -98,7 +99,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.isReported !== true) this.notifyMissed(run, service, failure('locked', String(result?.message)))
       state.addRun(run, this.kind, names)
-      state.lock(run, runLockName(run))
+      ignoreFailure(state.lock(run, runLockName(run)), 'nobody else knows the new run yet')
     })
     return run
   }
@@ -136,7 +137,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     options: Options,
   ): Promise<RunResult<ResultOf<Kind>>> {
     const {state} = this.autopilot
-    state.lock(run, runLockName(run))
+    ignoreFailure(state.lock(run, runLockName(run)), 'this only marks the run as active; each step takes its own lock')
     const missed = new Map(missedIn(state.steps(run)).map((step) => [step.service, reportedOutage(step)?.name]))
     const results = await fanOut(
       targets,

@@ -2,6 +2,7 @@ import {randomUUID} from 'node:crypto'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../core/drivers/destination.js'
 import type {ArchiveFile, Payload, Stream} from '../../core/drivers/payload.js'
 import type {Label, Summary} from '../../core/state/catalog-records.js'
@@ -172,13 +173,13 @@ function uploadTo(context: UploadContext): Upload {
 
     async close() {
       await list?.close().catch(() => {})
-      // Ignore a failure to delete the unfinished files, because the next upload deletes them.
-      await tryInFolder(at, 'write to', () =>
+      const removed = await tryInFolder(at, 'write to', () =>
         folder.closeAfter(() => {
           const unfinished = folder.names().filter((name) => name.startsWith(`${id}.`) && name.endsWith(UNFINISHED))
           for (const name of unfinished) if (name !== resumable) folder.remove(name)
         }),
       )
+      ignoreFailure(removed, 'the next upload deletes the unfinished files')
     },
   }
 }

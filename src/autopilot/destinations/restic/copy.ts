@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {Payload} from '../../core/drivers/payload.js'
 import {isLoginFor} from '../../core/programs/environment.js'
 import {GONE} from '../../core/programs/stall.js'
@@ -37,9 +38,10 @@ export function copySnapshot(
     if (existing.some(({id}) => id === original.id))
       return fail('config-invalid', `${repository.name} holds the original backup, so it cannot also hold the copy`)
     // Remove earlier copies of this snapshot first. They may be damaged or forged, yet restic would see them and skip
-    // copying. The removal fails on an append-only server, so the copy is also verified later.
+    // copying.
     const similar = existing.filter((other) => isSimilar(other, original))
-    await repository.forget(similar.map(({id}) => id))
+    const forgotten = await repository.forget(similar.map(({id}) => id))
+    ignoreFailure(forgotten, 'an append-only server refuses this, so the copy is verified later')
 
     const copied = await repository.restic.run(['copy', ...transferOptions, original.id], {variables})
     if (copied.isErr()) {

@@ -3,6 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {Result, ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {sha256Of} from '../../core/programs/streams.js'
 import type {BackupSettings} from '../../core/settings/settings.js'
 import {freeBytes} from '../../core/backup-folder.js'
@@ -74,10 +75,10 @@ export class RepositoryFolder {
 
   /**
    * Reserves disk space with a filler file. `restic prune` cannot run on a full disk, so deleting this file makes space
-   * for it. Errors are ignored, because the backup itself might still fit.
+   * for it.
    */
   keepReserve(): void {
-    this.#attempt('write to', () => {
+    const reserved = this.#attempt('write to', () => {
       const neededBytes = this.#filesIn('index').reduce((sum, {sizeBytes}) => sum + sizeBytes, LOCKS_BYTES)
       this.within([], (folder) => {
         if ((folder.stat(RESERVE)?.size ?? 0) >= neededBytes) return
@@ -86,10 +87,12 @@ export class RepositoryFolder {
         folder.replaceText(RESERVE, randomBytes(Math.ceil(1.5 * neededBytes)).toString('base64'))
       })
     })
+    ignoreFailure(reserved, 'the backup itself might still fit')
   }
 
   releaseReserve(): void {
-    this.#attempt('write to', () => this.within([], (folder) => folder.remove(RESERVE)))
+    const removed = this.#attempt('write to', () => this.within([], (folder) => folder.remove(RESERVE)))
+    ignoreFailure(removed, 'restic reports it if space is still missing')
   }
 
   scan(): Result<ScannedFile[], Failure> {

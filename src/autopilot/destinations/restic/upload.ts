@@ -1,6 +1,7 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {KIB} from '../../../domain/units.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FileQuery, Listed, Upload, UploadOptions, WrittenData} from '../../core/drivers/destination.js'
@@ -51,16 +52,20 @@ export function beginUpload(
     const service = storedName(target.service)
     repository.assumeWritable()
     repository.folder?.keepReserve()
-    // When resuming a copy, rebuild the repository index so that restic does not upload the same data again. An
-    // append-only server refuses this, which is harmless.
-    if (options.isResumed && options.original !== undefined) await repository.rebuildIndex()
+    // When resuming a copy, rebuild the repository index so that restic does not upload the same data again.
+    if (options.isResumed && options.original !== undefined)
+      ignoreFailure(
+        await repository.rebuildIndex(),
+        'an append-only server refuses this, which only costs a longer upload',
+      )
     const snapshots = yield* options.isResumed ? repository.snapshots() : repository.recentSnapshots()
     const abandoned = snapshots
       .filter((snapshot) => hasTags(snapshot, UNFINISHED, `service=${service}`) && !hasTags(snapshot, CHECKPOINT))
       .filter((snapshot) =>
         isAbandoned(tagValue(snapshot, 'run') ?? '', Date.parse(snapshot.time), label.run, autopilot),
       )
-    await repository.forget(abandoned.map(({id}) => id))
+    const forgotten = await repository.forget(abandoned.map(({id}) => id))
+    ignoreFailure(forgotten, 'an append-only server refuses this, and the next upload tries again')
     yield* integrity.prepareWrite()
     // Do not replace a damaged snapshot until the repository is repaired. The replacement would reuse the same damaged
     // data, and the old snapshot may still be partly readable.
@@ -206,15 +211,19 @@ function upload(
     const others = snapshots.filter((snapshot) => snapshot.id !== record.id && isBackupOf(snapshot, service))
     const replaced = others.filter(({id}) => id === replaces?.id)
     const checkpoints = snapshots.filter((snapshot) => isCheckpointOf(snapshot, service, label))
-    await repository.forget([...replaced, ...checkpoints].map(({id}) => id))
+    const forgotten = await repository.forget([...replaced, ...checkpoints].map(({id}) => id))
+    ignoreFailure(forgotten, 'an append-only server refuses this, and the new backup is complete')
     // Check older damaged snapshots again. They share data with the new snapshot, so its upload may have repaired them.
     const damaged = integrity.damagedSnapshots()
-    for (const {id} of others) if (id !== replaces?.id && damaged.has(id)) await integrity.checkSnapshot(id)
+    for (const {id} of others)
+      if (id !== replaces?.id && damaged.has(id))
+        ignoreFailure(await integrity.checkSnapshot(id), 'the snapshot stays marked as damaged')
   }
 
   async function close(): Promise<void> {
     // Remove the snapshots of a failed upload, but do not prune their data, so that the next attempt can reuse it.
-    if (repository.checkMarker().isOk()) await repository.forget([...uncommitted])
+    if (repository.checkMarker().isOk())
+      ignoreFailure(await repository.forget([...uncommitted]), 'a later upload removes unfinished snapshots')
     uncommitted.clear()
   }
 

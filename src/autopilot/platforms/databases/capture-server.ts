@@ -2,6 +2,7 @@ import {createHash} from 'node:crypto'
 import {posix} from 'node:path'
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {defined} from '../../../domain/defined.js'
 import {METADATA_FOLDER} from '../../core/drivers/metadata.js'
 import type {Session} from './connect.js'
@@ -29,7 +30,8 @@ export function captureDump(
     yield* host.run('umask 077 && mkdir -p -- "$1"', {args: [target]})
     const dumped = await connection.dump(target)
     if (dumped.isErr()) {
-      await host.run('rm -rf -- "$1"', {args: [target]})
+      const removed = await host.run('rm -rf -- "$1"', {args: [target]})
+      warnOnFailure(removed, `delete the incomplete dump ${target}`, host.programs)
       return err(dumped.error)
     }
 

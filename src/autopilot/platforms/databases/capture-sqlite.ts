@@ -1,5 +1,6 @@
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {containerShell, withScratchContainer, writableMounts, writersOf} from './containers.js'
 import type {Database} from './engine.js'
 import {checkSqlite, copySqlite, hasSqliteTool, JOURNALS, type SqliteCheck} from './engines/sqlite.js'
@@ -71,7 +72,7 @@ export function captureSqlite(database: Database, path: string, stage: Stage): R
     const checked = await withSqliteTool(path, work, host, (shell, file) => copyAndCheck(file, work, shell))
     const placed = await checked.asyncAndThen(() => host.run(MOVE_TO_STAGE, {args: [work, path, folder + path]}))
     // Delete the failed copy, so that it does not use up the space that the next one needs.
-    await host.run('rm -rf -- "$1"', {args: [work]})
+    warnOnFailure(await host.run('rm -rf -- "$1"', {args: [work]}), `delete ${work}`, host.programs)
     const suffixes = (yield* placed).match(/(?<=^suffix).*$/gm) ?? []
     const staged = suffixes.map((suffix) => path + suffix)
     return ok({...outcomeOf(database, yield* checked, stage), method: 'copy' as const, staged})

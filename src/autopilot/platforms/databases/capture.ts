@@ -1,5 +1,6 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {DISPLACED_FOLDER} from '../../core/drivers/metadata.js'
 import {inPhase} from '../../core/programs/progress.js'
 import type {Component} from '../../core/settings/component.js'
@@ -175,7 +176,8 @@ function captureDuringInterruption(
       host.run(COPY, {args: [folder, ...files]}),
     )
     if (copied.isErr()) {
-      await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
+      const removed = await host.run('rm -rf -- "$@"', {args: files.map((file) => folder + file)})
+      warnOnFailure(removed, `delete the incomplete copies in ${folder}`, host.programs)
       const pauseOrStop = interruption.consistency === 'pause' ? 'pause' : 'stop'
       const problem = {
         problem: `cannot ${pauseOrStop} the database server and copy its files: ${copied.error.message}`,

@@ -1,8 +1,9 @@
 import {createHash} from 'node:crypto'
 import {posix} from 'node:path'
-import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {failure, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import {parseDockerJson} from '../docker/containers.js'
 import {isWithin} from '../../core/programs/paths.js'
@@ -180,8 +181,9 @@ export function withScratchContainer<T>(
 }
 
 /** Removes a temporary container. Never fails. */
-export function removeScratchContainer(key: string, host: Shell): ResultAsync<unknown, Failure> {
-  return host.run('docker rm --force --volumes "$1"', {args: [scratchName(key)]}).orElse(() => okAsync(''))
+export async function removeScratchContainer(key: string, host: Shell): Promise<void> {
+  const removed = await host.run('docker rm --force --volumes "$1"', {args: [scratchName(key)]})
+  ignoreFailure(removed, 'the container is usually gone, because it removes itself when its input closes')
 }
 
 function scratchName(key: string): string {

@@ -3,6 +3,7 @@ import path from 'node:path'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {formatSize} from '../../../domain/text/size.js'
@@ -295,7 +296,8 @@ export function extract(
     // restic verifies data before it outputs it, but other backup formats may be verified only at the end. If that
     // verification fails, the files extracted so far cannot be trusted.
     const isUntrusted = unpacked.isErr() && isReplicaAtFault(unpacked.error) && payload.snapshot === undefined
-    if (isUntrusted && wasEmpty) await clearFolder(folder, programs)
+    if (isUntrusted && wasEmpty)
+      warnOnFailure(await clearFolder(folder, programs), `delete the unverified files in ${folder}`, programs)
     // Another tar only complains about an option.
     if (unpacked.isErr()) yield* await checkTar(programs)
     return unpacked

@@ -3,6 +3,7 @@ import os from 'node:os'
 import path from 'node:path'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {Programs} from '../../core/programs/program.js'
 import {isAlive} from '../../../config/process/identity.js'
 import type {AutopilotState} from '../../core/state/state.js'
@@ -47,7 +48,8 @@ export function processFolder({holder}: Pick<AutopilotState, 'holder'>): string 
 export async function unlockFiles(folder: string, programs: Programs): Promise<void> {
   if (!fs.existsSync(folder)) return
   const unlock = {command: 'chmod', args: ['-R', 'u+rwX', '--', folder]}
-  await programs.uninterruptible().within(UNLOCK_MS, (limited) => limited.run(unlock))
+  const unlocked = await programs.uninterruptible().within(UNLOCK_MS, (limited) => limited.run(unlock))
+  ignoreFailure(unlocked, 'a file that stays locked fails the step that reads or deletes it')
 }
 
 /**

@@ -3,6 +3,7 @@ import {posix} from 'node:path'
 import type {Element} from '@xmldom/xmldom'
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {BackupData} from '../../core/drivers/restorer.js'
 import type {TarEntry} from '../../core/programs/tar-entries.js'
@@ -159,7 +160,11 @@ export function createGuest(
     append(placeholder, 'uuid', {}, uuid)
     addMark(placeholder, {folder, run})
     const created = await host.define(placeholder).andThen(() => fill(host, guest, data, run))
-    if (created.isErr()) await deleteGuest(host.uninterruptible(), name)
+    if (created.isErr()) {
+      const deleted = await deleteGuest(host.uninterruptible(), name)
+      warnOnFailure(deleted, `delete the incomplete guest ${name}`, host.programs)
+    }
+
     return created
   })
 }

@@ -1,6 +1,7 @@
 import {randomUUID} from 'node:crypto'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import type {
   RestoreContext,
@@ -109,7 +110,8 @@ export function restoreGuest(
         return host.power(guest, 'stop')
       })
       if (stopped.isErr()) {
-        await host.uninterrupted((lasting) => lasting.delete(imported))
+        const deleted = await host.uninterrupted((lasting) => lasting.delete(imported))
+        warnOnFailure(deleted, `delete the imported guest ${imported}`, host.programs)
         return err<never, RestoreFailure>({...stopped.error, isPartial})
       }
     }
@@ -200,7 +202,8 @@ function unfinished(failed: RestoreFailure, guest: string, staged: string): Rest
  */
 async function abandon({guest, host}: PluginGuest, start: boolean): Promise<RestoreFailure> {
   const leftovers = (await host.guests().unwrapOr([])).filter((name) => name.startsWith(stagedPrefix(guest)))
-  for (const leftover of leftovers) await host.delete(leftover)
+  for (const leftover of leftovers)
+    warnOnFailure(await host.delete(leftover), `delete the imported guest ${leftover}`, host.programs)
   const started = start ? await host.power(guest, 'start') : ok()
   const message = started.isOk()
     ? `the restore was interrupted before it replaced ${guest}, which is unchanged`

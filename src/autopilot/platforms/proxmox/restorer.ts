@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {settingNames} from '../../../domain/backup/root-settings.js'
 import {defined} from '../../../domain/defined.js'
@@ -174,7 +175,13 @@ function restore(
     const {recovery} = request
     const {progress} = context
     if (progress.restored !== undefined) {
-      if (progress.staged !== undefined) await unstage(autopilot, progress.staged)
+      if (progress.staged !== undefined) {
+        const removed = await unstage(autopilot, progress.staged)
+        // The interrupted attempt may have deleted it already.
+        if (removed.isErr() && removed.error.kind !== 'not-found')
+          warnOnFailure(removed, `delete the uploaded archive ${progress.staged}`, autopilot.installation)
+      }
+
       return ok(progress.restored)
     }
 

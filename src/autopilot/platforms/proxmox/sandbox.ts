@@ -1,5 +1,6 @@
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {defined} from '../../../domain/defined.js'
 import {nameOf} from '../../../domain/guest.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
@@ -45,7 +46,7 @@ export function guestTester(service: ServiceSettings, autopilot: Autopilot): Gue
           failed.kind === 'check-failed' ? failed : notTestable(failed),
         )
         const tested = await testVolume(autopilot, volume, request)
-        await unstage(autopilot, volume)
+        warnOnFailure(await unstage(autopilot, volume), `delete the uploaded archive ${volume}`, autopilot.installation)
         const copy = {volume: backup.id, time: new Date(backup.time).toISOString(), sizeBytes: backup.sizeBytes}
         return tested.map((test) => ({...test, backup: copy}))
       }),

@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
@@ -99,7 +100,8 @@ export function stage(
     const receiver = yield* onNode(autopilot, node, nodeCommand('startUpload', volume))
     const sent = await pipeInto(stream, receiver, autopilot.programs)
     if (sent.isErr()) {
-      await runOnNode(autopilot, node, nodeCommand('dropUpload', volume))
+      const dropped = await runOnNode(autopilot, node, nodeCommand('dropUpload', volume))
+      warnOnFailure(dropped, `delete the incomplete upload of ${volume}`, autopilot.installation)
       return err(sent.error)
     }
 

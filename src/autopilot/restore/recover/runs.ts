@@ -1,5 +1,6 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {Desired} from '../../../domain/resource/resource.js'
 import {counted} from '../../../domain/text/lines.js'
 import type {ApplySettings} from '../../../services/resource/kind.js'
@@ -55,7 +56,7 @@ export class RecoveryRuns extends Runs<Target, 'recover', RecoveryOptions> {
     return state.transaction(() => {
       const replaced = unfinishedRecovery(state)
       const run = this.plan(stepsOf(plan).map((name) => ({name})))
-      state.startStep(run, STEPS.plan)
+      ignoreFailure(state.startStep(run, STEPS.plan), 'the step does no work, so it needs no lock')
       state.endStep(run, STEPS.plan, 'ok', {
         plan,
         message: counted(plan.services.length, 'service'),

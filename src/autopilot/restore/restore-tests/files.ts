@@ -4,6 +4,7 @@ import path from 'node:path'
 import {setImmediate} from 'node:timers/promises'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatSize} from '../../../domain/text/size.js'
 import type {FileEntry} from '../../core/state/catalog-records.js'
@@ -44,7 +45,8 @@ export function testInFolder(trial: RunningTest): ResultAsync<TestProof, Failure
     const parent = yield* parentFolder(trial).mapErr((failed) => inPhase('restore', failed))
     const folder = path.join(parent, `homelab-${run}-test-${service.name}`)
     const tested = await restoreAndCheck(trial, folder)
-    await tryFiles(`delete ${folder}`, () => removeFolder(folder, autopilot.programs))
+    const removed = await tryFiles(`delete ${folder}`, () => removeFolder(folder, autopilot.programs))
+    warnOnFailure(removed, 'clean up after the restore test', autopilot.installation)
     return tested
   })
 }

@@ -1,6 +1,7 @@
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {BackupTest} from '../../../domain/restore-test/result.js'
 import {nextScheduled} from '../../../domain/time/schedule.js'
@@ -196,7 +197,8 @@ export class RestoreTests extends ServiceRuns<'restore-test', TestRunOptions> {
     // Delete any test guest left over from an interrupted attempt of this run. It cannot be in use, because a run tests
     // one service at a time.
     const leftovers = await (tester ?? sandbox)?.list((owner) => owner === run).unwrapOr([])
-    for (const leftover of leftovers ?? []) await leftover.delete()
+    for (const leftover of leftovers ?? [])
+      warnOnFailure(await leftover.delete(), `delete an earlier test guest of ${name}`, this.autopilot.installation)
 
     const stopwatch = new Stopwatch(
       () => timing.now(),

@@ -8,6 +8,7 @@ import {runInContainer, type ContainerRun} from '../../../cli/shell/container-sh
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -166,6 +167,6 @@ function run(
   const running = start(['/bin/sh', '-c', WITH_SIGNALS, 'sh', ...program], {stdin: signals()})
   // After Ctrl-C or SIGTERM, wait for the command in the autopilot's container to exit. It still has to clean up and
   // tell the user how to resume.
-  interruption.lastWork = async () => void (await running)
+  interruption.lastWork = async () => ignoreFailure(await running, 'the caller gets the same result')
   return running
 }

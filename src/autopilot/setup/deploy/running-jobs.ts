@@ -1,6 +1,7 @@
 import {err, ok, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {guestLabel} from '../../../domain/guest.js'
 import type {Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
@@ -61,10 +62,8 @@ export function waitForJobs(
   })
 }
 
-/**
- * Lets a deployed autopilot start jobs again. A failure is ignored, because the block on new jobs also expires by
- * itself.
- */
+/** Lets a deployed autopilot start jobs again. Never fails. */
 export async function resumeJobs(inside: DeployedContainer): Promise<void> {
-  await inside.run('resume the jobs', `rm -f ${FOLDER}/${PAUSE_FILE}`)
+  const resumed = await inside.run('resume the jobs', `rm -f ${FOLDER}/${PAUSE_FILE}`)
+  ignoreFailure(resumed, 'the block on new jobs expires by itself')
 }

@@ -12,6 +12,7 @@ import type {StepOutcome} from '../../core/settings/run.js'
 import {type Applied, type AvailableUpdate, updatesText} from '../../core/settings/update.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import {counted} from '../../../domain/text/lines.js'
 import {formatDuration} from '../../../domain/time/duration.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -225,9 +226,8 @@ export class NodeUpgrades extends Runs<UpgradeTarget, 'upgrade', RunOptions> {
 
         case 'restart': {
           enter({phase: 'restart', bootId: step.bootId}, 'restart')
-          // Ignore the result of the reboot command, because the connection may close before it returns. The boot ID
-          // shows whether the node rebooted.
-          await nodes.restart(node, step.bootId)
+          const restarted = await nodes.restart(node, step.bootId)
+          ignoreFailure(restarted, 'the connection may close first; the boot ID shows whether the node rebooted')
           requested = true
           break
         }

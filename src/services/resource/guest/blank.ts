@@ -3,6 +3,7 @@ import {err, ok, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {storageOf} from '../../../domain/device/disks.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {vmidIn, type GuestType} from '../../../domain/guest.js'
 import {isSlot, parseDisk} from '../../../domain/resource/guest/disks.js'
 import {textOf} from '../../../domain/resource/guest/values.js'
@@ -103,7 +104,7 @@ export function createBlank(change: Change, context: WriteContext): ResultAsync<
     if (created.isOk()) return ok(created.value.vmid)
     // After other failures, the task may still need the archive.
     if (type === 'lxc' && (created.error.upid === undefined || created.error.kind === 'task-failed'))
-      await removeEmptyArchive(pve, node, wait)
+      warnOnFailure(await removeEmptyArchive(pve, node, wait), `delete the empty archive on ${node}`, wait)
     return err(created.error)
   })
 }

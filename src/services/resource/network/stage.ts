@@ -1,6 +1,7 @@
 import {err, ok, okAsync, ResultAsync, safeTry, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../../../domain/failure.js'
+import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {Step} from '../../../domain/resource/network/interface-order.js'
 import {
   ANY,
@@ -70,8 +71,8 @@ async function run(
 
     return ok(undefined)
   })
-  // If reverting fails too, the record lets the next run resume.
-  for (const staging of waiting) await takeBack(staging, context, write)
+  for (const staging of waiting)
+    ignoreFailure(await takeBack(staging, context, write), 'the record lets the next run resume')
   return result
 }
 

@@ -4,6 +4,7 @@ import path from 'node:path'
 import {pipeline} from 'node:stream/promises'
 import {okAsync, ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {FileSet} from '../../../core/drivers/payload.js'
 import {sha256Of, type Chunks} from '../../../core/programs/streams.js'
 import {extentsOf, type Take, type TarEntry} from '../../../core/programs/tar-entries.js'
@@ -200,20 +201,21 @@ export class Mirror {
   }
 
   /**
-   * Frees disk space after a backup, by replacing the local copies of the host's files with empty placeholders. Ignores
-   * errors, because the next backup cleans up too.
+   * Frees disk space after a backup, by replacing the local copies of the host's files with empty placeholders.
    */
   async release(): Promise<void> {
-    await this.#try(() => this.#hollow?.())
+    ignoreFailure(await this.#try(() => this.#hollow?.()), 'the next backup cleans up too')
     this.#hollow = undefined
-    await this.#try(() => {
+    const emptied = await this.#try(() => {
       for (const name of fs.readdirSync(this.#incoming)) fs.rmSync(path.join(this.#incoming, name))
     })
+    ignoreFailure(emptied, 'the next backup cleans up too')
   }
 
   /** Deletes the staging folder. Never fails. */
   async remove(): Promise<void> {
-    await this.#try(() => fs.rmSync(this.folder, {recursive: true, force: true}))
+    const removed = await this.#try(() => fs.rmSync(this.folder, {recursive: true, force: true}))
+    ignoreFailure(removed, 'the folder is only a cache')
   }
 
   #incomingFile(number: number): string {

@@ -1,6 +1,7 @@
 import type {IncomingMessage} from 'node:http'
 import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import {redact} from '../../../../domain/text/redact.js'
 import type {Secret} from '../../../../domain/text/secret.js'
 import type {Clock} from '../../../../domain/time/clock.js'
@@ -171,13 +172,14 @@ export class Session {
     )
   }
 
-  /** Logs out. A failure is ignored, because the host ends an idle session by itself. */
+  /** Logs out. */
   async #logOut(): Promise<void> {
     const login = this.#login
     this.#login = undefined
-    await login?.map(({content, cookie}) => {
+    const loggedOut = await login?.map(({content, cookie}) => {
       const call = {action: 'log out', method: 'Logout', target: content.find('sessionManager')!.ref}
       return withTimeLimit(LOGOUT_MS, (signal) => this.soap(call, cookie, signal))
     })
+    ignoreFailure(loggedOut, 'the host ends an idle session by itself')
   }
 }

@@ -1,5 +1,6 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import type {EsxiVmSettings} from '../settings.js'
 import {ROOT_POOL, VM_FOLDER, type Esxi, type ObjectProperties} from './client.js'
 import {formatPath, parsePath, type DatastorePath} from './datastores.js'
@@ -182,7 +183,11 @@ export function register(esxi: Esxi, vmx: DatastorePath, name: string): ResultAs
     if (created === undefined)
       return fail('protocol-error', `${esxi.name} did not return the ID of the newly registered VM`)
     const vm = await refresh(esxi, {name, ref: created.ref})
-    if (vm.isErr() && vm.error.kind === 'not-found') await unregister(esxi, {name, ref: created.ref})
+    if (vm.isErr() && vm.error.kind === 'not-found')
+      ignoreFailure(
+        await unregister(esxi, {name, ref: created.ref}),
+        'at most an invalid inventory entry remains, and the registration fails anyway',
+      )
     return vm
   })
 }

@@ -1,6 +1,7 @@
 import {randomUUID} from 'node:crypto'
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, failAsync, failure, type Failure} from '../../../../domain/failure.js'
+import {warnOnFailure} from '../../../../domain/minor-failure.js'
 import type {Sandbox, TestGuest} from '../../../core/drivers/restorer.js'
 import {notTestable} from '../../../backup/catalog/test-outcome.js'
 import {Esxi} from '../api/client.js'
@@ -53,7 +54,12 @@ export function esxiSandbox(context: Context): Pick<Sandbox, 'list' | 'prepare' 
           }).mapErr((failed) => (failed.kind === 'check-failed' || isBadDisk(failed) ? failed : notTestable(failed)))
           const guest = {...testGuest(context, folder, saved.hadTools), lacks: dropped}
           const registered = await register(esxi, vmx, folder)
-          if (registered.isErr()) await guest.delete()
+          if (registered.isErr())
+            warnOnFailure(
+              await guest.delete(),
+              `delete the test folder ${folder} on ${esxi.name}`,
+              context.autopilot.installation,
+            )
           return registered.map(() => guest)
         })
       return esxi.session.transfer(() => inSession(context, create))

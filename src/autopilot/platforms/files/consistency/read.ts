@@ -2,6 +2,7 @@ import fs from 'node:fs'
 import {err, ok, okAsync, ResultAsync, safeTry, type Err, type Result} from 'neverthrow'
 import {defined} from '../../../../domain/defined.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure, warnOnFailure} from '../../../../domain/minor-failure.js'
 import {withCleanup, type ListedFile, type Payload} from '../../../core/drivers/payload.js'
 import {isWithin} from '../../../core/programs/paths.js'
 import type {Programs} from '../../../core/programs/program.js'
@@ -162,9 +163,16 @@ class ConsistentReader {
   }
 
   async close(): Promise<void> {
-    if (this.#hasFolder) await this.#host.uninterruptible().run('rm -rf -- "$1"', {args: [this.files.folder]})
+    if (this.#hasFolder) {
+      const removed = await this.#host.uninterruptible().run('rm -rf -- "$1"', {args: [this.files.folder]})
+      warnOnFailure(removed, `delete ${this.files.folder}`, this.#host.programs)
+    }
+
     if (this.#healthy.size > 0 && this.#cleanupFailure === undefined)
-      await this.#host.run(AWAIT_HEALTH, {args: [...this.#healthy]})
+      ignoreFailure(
+        await this.#host.run(AWAIT_HEALTH, {args: [...this.#healthy]}),
+        'the containers run again, and their health does not affect the backup',
+      )
   }
 
   /** Watches the files for a second, and returns their latest listing. */

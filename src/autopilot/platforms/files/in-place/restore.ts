@@ -1,5 +1,6 @@
 import {errAsync, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
+import {warnOnFailure} from '../../../../domain/minor-failure.js'
 import type {Payload} from '../../../core/drivers/payload.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
 import {prepareDatabases, type LoadedDatabases} from '../../databases/restore.js'
@@ -123,9 +124,10 @@ function restore(
     const restored = await (loadsFirst ? loading.load() : okAsync()).andThen(() =>
       whileStopped(name, {...steps, start}, replace, () => hasChanged),
     )
-    if (restored.isErr()) await loading.discard()
+    if (restored.isErr())
+      warnOnFailure(await loading.discard(), `delete the temporary database folders of ${name}`, autopilot.installation)
     if (restored.isErr()) return errWithUndo(restored.error, canUndo && hasChanged, name)
-    await journal.complete()
+    warnOnFailure(await journal.complete(), `mark the restore of ${name} as complete`, autopilot.installation)
     const {value: loaded, warnings: started} = restored.value
     const displaced = yield* countDisplaced(site, stores)
     // These steps restore more than files, such as the image versions of containers or the definition of a VM.

@@ -1,5 +1,6 @@
 import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
+import {ignoreFailure} from '../../../../domain/minor-failure.js'
 import {withCleanup} from '../../../core/drivers/payload.js'
 import type {UndoableRestore} from '../../../core/drivers/restorer.js'
 import {removeScratchContainer} from '../../databases/containers.js'
@@ -89,10 +90,11 @@ export function undoRestore(context: Context, id: string): ResultAsync<RestoreEf
         )
         const {warnings} = yield* whileStopped(service.name, steps, revertAll, () => hasChanged)
         yield* journal.removeLast()
-        await removeEmptyStores(
+        const removed = await removeEmptyStores(
           site,
           attempts.flatMap((attempt) => attempt.stores),
         )
+        ignoreFailure(removed, 'only empty folders remain')
         return ok({...NOTHING, displaced: yield* countDisplaced(site, stores), warnings})
       }),
     )

@@ -90,7 +90,8 @@ export class CredentialFiles implements Credentials {
   endSession(id: string, expiresAt: number): void {
     this.#ended.add(id)
     const lines = [...this.#savedLogouts(), [expiresAt, id]].map((words) => words.join(' '))
-    this.#write(ENDED_SESSIONS, lines.join('\n')).orTee(({message}) => this.options.onUnsaved?.(message))
+    const written = this.#write(ENDED_SESSIONS, lines.join('\n'))
+    if (written.isErr()) this.options.onUnsaved?.(written.error.message)
   }
 
   /** Lists all tokens and push (check-in) URLs that can be revoked, without their secrets. */

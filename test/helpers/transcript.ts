@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import os from 'node:os'
 import path from 'node:path'
 import {PassThrough, Readable} from 'node:stream'
 
@@ -317,8 +318,9 @@ function forScripts(key: string, value: unknown): unknown {
 
 /** Masks values that vary between runs. */
 export function steady(text: string): string {
-  // UUIDs come first, because a part of one may look like a date.
+  // The temporary folder and UUIDs come first, because a part of them may look like a date.
   return text
+    .replaceAll(path.join(os.tmpdir(), 'homelab-'), '/tmp/homelab-')
     .replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
     .replaceAll(/rtime=\d+,uid=[a-z2-7]{20}/g, 'rtime=TIME,uid=UID')
     .replaceAll(/[▁▂▃▄▅▆▇█]+/g, '▁▂▃')

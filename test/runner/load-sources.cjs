@@ -5,6 +5,7 @@
 const {createHash} = require('node:crypto')
 const fs = require('node:fs')
 const Module = require('node:module')
+const os = require('node:os')
 const path = require('node:path')
 const {pathToFileURL} = require('node:url')
 // Otherwise esbuild stays in memory, with all it has compiled.
@@ -131,3 +132,6 @@ process.setSourceMapsEnabled(true)
 
 // oclif would lay out help for the terminal that runs the tests.
 process.env.OCLIF_COLUMNS = '80'
+
+// On macOS, the temporary folder is behind a link. Tests compare its paths with those that the program has resolved.
+process.env.TMPDIR = fs.realpathSync(os.tmpdir())

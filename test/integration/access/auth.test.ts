@@ -173,7 +173,7 @@ describe('logging in', () => {
     folder.write('config.yaml', 'contexts: {lab: {endpoints: [other.lan]}}\n')
     const {exitCode, stderr} = await byToken()
     expect(exitCode).to.equal(6)
-    expect(stderr).to.include('')
+    expect(stderr).to.include('context lab already exists for another cluster')
     expect(folder.read()).to.equal('contexts: {lab: {endpoints: [other.lan]}}\n')
   })
 

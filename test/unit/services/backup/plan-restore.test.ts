@@ -1,0 +1,43 @@
+import {expect} from 'chai'
+import {okAsync} from 'neverthrow'
+import type {Backup} from '../../../../src/domain/backup/backup.js'
+import {BackupRepository} from '../../../../src/repositories/storage/backups.js'
+import {BackupInventoryService} from '../../../../src/services/backup/find.js'
+import {RestorePreparation} from '../../../../src/services/backup/plan-restore.js'
+import type {RestoreRequest} from '../../../../src/services/backup/restore-request.js'
+import {Inventory} from '../../../../src/services/lookup/inventory.js'
+import {StubPve} from '../../../helpers/stub-pve.js'
+
+const GIB = 2 ** 30
+const VOLUME = 'pbs:backup/vm/101/2026-01-02T03:04:05Z'
+
+describe('restoring a VM that has more memory than the node has free', () => {
+  function prepare(request: Partial<RestoreRequest>) {
+    const pve = new StubPve()
+    const backup = {volume: VOLUME, storage: 'pbs', node: 'a', type: 'qemu', vmid: 101} as Backup
+    const nodes = [{node: 'a', status: 'online', memoryBytes: 8 * GIB, memoryUsedBytes: 7 * GIB}]
+    const storages = [{storage: 'pbs', node: 'a', available: true, content: ['backup']}]
+    pve.stub(Inventory).resources.returns(okAsync({nodes, storages, guests: []} as never))
+    pve.stub(BackupInventoryService).find.returns(okAsync(backup))
+    pve.stub(BackupRepository).config.returns(okAsync('name: db\nmemory: 4096\n'))
+    return pve.service(RestorePreparation).prepare({
+      backup: VOLUME,
+      places: {},
+      inPlace: false,
+      stop: false,
+      safetyCopy: false,
+      live: false,
+      settings: {storage: {from: new Map()}, options: {}},
+      ...request,
+    })
+  }
+
+  it('is allowed if the VM stays stopped', async () => {
+    for (const request of [{}, {start: false}]) expect((await prepare(request))._unsafeUnwrap().node).to.equal('a')
+  })
+
+  it('is refused if the VM will start', async () => {
+    for (const request of [{start: true}, {live: true}, {isIsolatedLater: true}] as const)
+      expect((await prepare(request))._unsafeUnwrapErr().message).to.contain('memory')
+  })
+})

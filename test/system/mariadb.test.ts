@@ -128,7 +128,7 @@ describeAsRoot('MariaDB dumps', () => {
     }
   }
 
-  it('restores the data, stored programs and accounts of a MariaDB server from a repeatable dump', async () => {
+  it('restores the data, stored programs and accounts of a MariaDB server from a repeatable dump @smoke', async () => {
     const {contents, folder} = await dump()
     assert.deepEqual(contents.tables, {...APP_TABLES, 'other-äpp.odd` name': 1})
     assert.equal(contents.skipped, undefined)

@@ -298,7 +298,7 @@ describe('restic repositories', () => {
     expect((await extract(repository, receipt)).result.isOk()).to.equal(true)
   })
 
-  it('a truncated pack stays damaged until a backup stores its data again', async () => {
+  it('a truncated pack stays damaged until a backup stores its data again @smoke', async () => {
     const repository = lab.create('main')
     const receipt = await backUp(repository)
     lab.damage(repository, 'truncate')

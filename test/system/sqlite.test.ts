@@ -77,7 +77,7 @@ describe('SQLite databases', () => {
     })
   }
 
-  it('a closed database comes back byte for byte, and nothing is left beside the original', async () => {
+  it('a closed database comes back byte for byte, and nothing is left beside the original @smoke', async () => {
     sql(file, `pragma journal_mode = wal; ${ROWS}`)
     const root = await backUpAndExtract()
     expect(fs.readFileSync(root + file).equals(fs.readFileSync(file))).to.equal(true)
@@ -135,7 +135,7 @@ describe('SQLite databases', () => {
     expect(problems()).to.deep.equal([])
   })
 
-  it('a restore test fails if rows are missing', async () => {
+  it('a restore test fails if rows are missing @smoke', async () => {
     sql(file, ROWS)
     const root = await backUpAndExtract()
     sql(root + file, 'delete from t where rowid > 10')

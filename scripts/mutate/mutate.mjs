@@ -3,7 +3,7 @@
  *
  *     npm run mutate -- --seed 7 [--seed 8] [--count 30] [--under src/services/backup] [--jobs 2]
  *
- * The same seed gives the same faults as long as the sources are the same. Each fault is tried with the unit, contract and command tests that run something in
+ * The same seed gives the same faults as long as the sources are the same. Each fault is tried with the unit, contract and integration tests that run something in
  * the changed file, quick ones first; a run that hangs counts as noticed. Started by root, the tests run without rights, and some are left out for that reason. Exit: 0 all were noticed; 1 some were not; 2 it could not be tried.
  */
 import {execFileSync, spawn} from 'node:child_process'
@@ -17,10 +17,12 @@ import {faultsIn, typeChecker} from './faults.mjs'
 
 /** A run counts as hung if it takes this much longer than without a mutation. */
 const HANG_MS = 120_000
-/** Two stages, quick tests first. Omits the simulator and connection tests, which cover little other code. */
+/** Linux limits an argument to 128 KiB, so one `--grep` cannot hold the titles of all integration tests. */
+const TITLES_PER_RUN = 300
+/** Two stages, quick tests first. The first omits the simulator and connection tests, which cover little other code. */
 const TESTS = [
   filesOf('quick').filter((file) => /^test\/(?:contract|unit\/(?!simulator|proxmox)\w+)\//.test(file)),
-  filesOf('integration').filter((file) => !file.startsWith('test/e2e/')),
+  filesOf('integration'),
 ]
 
 const {values: options} = parseArgs({
@@ -120,12 +122,18 @@ function testsFor(tests, changed) {
   return [...new Set(importers.flatMap((file) => running(file)))]
 }
 
+/** Splits tests into runs of mocha, the quickest first. */
+function* runsOf(tests) {
+  for (const stage of TESTS.keys()) {
+    const left = tests.filter((test) => test.stage === stage).toSorted((a, b) => a.duration - b.duration)
+    while (left.length > 0) yield {stage, chosen: left.splice(0, stage === 0 ? Infinity : TITLES_PER_RUN)}
+  }
+}
+
 /** The test that fails in a copy, or undefined when all pass. */
 async function noticedBy(copy, tests) {
-  for (const stage of TESTS.keys()) {
-    const chosen = tests.filter((test) => test.stage === stage).toSorted((a, b) => a.duration - b.duration)
-    if (chosen.length === 0) continue
-    // Command tests are slow, so only the relevant ones run. The other tests are too many to select by title.
+  for (const {chosen, stage} of runsOf(tests)) {
+    // Integration tests are slow, so only the relevant ones run. The other tests are too many to select by title.
     const titles = chosen.map(({title}) => title.replaceAll(/[$()*+.?[\\\]^{|}]/g, String.raw`\$&`))
     const only = stage === 0 ? [] : ['--grep', `^(${titles.join('|')})$`]
     const usualMs = chosen.reduce((sum, {duration}) => sum + duration, 0)

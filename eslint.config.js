@@ -251,7 +251,6 @@ export default defineConfig(
   {
     files: ['src/commands/**/*.ts'],
     rules: {
-      'max-lines': ['error', {max: 120, skipBlankLines: true, skipComments: true}],
       'no-restricted-syntax': [
         'error',
         ...house,

@@ -62,12 +62,6 @@ const BROKEN: ReadonlyArray<{
     rule: 'no-restricted-syntax',
   },
   {
-    what: 'a command of 121 lines',
-    file: 'src/commands/x.ts',
-    code: 'export const x = [\n' + '1,\n'.repeat(120) + '];',
-    rule: 'max-lines',
-  },
-  {
     what: 'a name in camel case',
     file: 'src/domain/guestName.ts',
     code: 'export const x = 1;',

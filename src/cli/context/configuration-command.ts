@@ -25,7 +25,6 @@ import {decodeText} from '../../domain/text/decode.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {BaseCommand} from '../base-command.js'
 import {approvalLines, contextRow, currentOf, type CheckedLogin, type ContextRow} from './fields.js'
-import {ListCommand} from '../list-command.js'
 import {loginFrom, type LoginFlagValues} from './login-flags.js'
 import {endpointOf} from './login.js'
 
@@ -223,11 +222,5 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
       endpoints: connection.endpoints.list().map(({url}) => url),
       durationMs,
     }
-  }
-}
-
-export abstract class ConfigurationListCommand<Row extends object> extends ListCommand<Row> {
-  protected configuration(): ResultAsync<Configuration, Failure> {
-    return loadConfiguration(this.environment)
   }
 }

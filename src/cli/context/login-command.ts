@@ -38,7 +38,10 @@ export interface LoginCommandFlags extends LoginFlagValues {
   readonly use: boolean
 }
 
-/** Creates a context with a login. Nothing is saved until the server has accepted the login. */
+/**
+ * Creates a context with a login. Nothing is saved until the server has accepted the login. This is separate from
+ * `auth login`, because commands must not import `config` or `proxmox`.
+ */
 export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   protected async login(url: string, flags: LoginCommandFlags): Promise<LoggedIn> {
     this.#checkFlags(flags)

@@ -74,3 +74,8 @@ export async function watch(
 
   return {state, ...(errand !== undefined && {errand})}
 }
+
+/** Stops this process, as Ctrl-Z does in a shell. */
+export function suspend(): void {
+  process.kill(process.pid, 'SIGTSTP')
+}

@@ -1,7 +1,8 @@
-import {contextColumns, contextRow, currentOf, type ContextRow} from '../../cli/context/fields.js'
-import {ConfigurationListCommand} from '../../cli/context/configuration-command.js'
+import {contextColumns, type ContextRow} from '../../cli/context/fields.js'
+import {listContexts} from '../../cli/context/list.js'
+import {ListCommand} from '../../cli/list-command.js'
 
-export default class ContextList extends ConfigurationListCommand<ContextRow> {
+export default class ContextList extends ListCommand<ContextRow> {
   static override hiddenAliases = ['context:ls']
   static override examples = ['<%= config.bin %> <%= command.id %>', '<%= config.bin %> <%= command.id %> -o name']
   static override summary = 'List contexts.'
@@ -10,8 +11,6 @@ export default class ContextList extends ConfigurationListCommand<ContextRow> {
   protected readonly noun = 'contexts'
 
   protected fetch() {
-    return this.configuration().map((configuration) =>
-      Object.values(configuration.contexts).map((context) => contextRow(context, currentOf(configuration))),
-    )
+    return listContexts(this.environment)
   }
 }

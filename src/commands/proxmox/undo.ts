@@ -1,11 +1,21 @@
 import {Args, Flags} from '@oclif/core'
+import {Result} from 'neverthrow'
 
+import type {ChangeFlags} from '../../cli/change.js'
 import {alwaysWaitFlags, confirmFlags, dryRunFlag} from '../../cli/flags.js'
-import {UndoCommand} from '../../cli/history/undo-command.js'
+import {HistoryStore} from '../../cli/history/store.js'
+import {readHistory} from '../../cli/history/view.js'
+import {asTime} from '../../cli/output/human.js'
 import {restartFlag} from '../../cli/resource/flags.js'
+import {appliedText, planView} from '../../cli/resource/plan-text.js'
+import {ResourceCommand} from '../../cli/resource/resource-command.js'
+import {EXIT_CODES} from '../../domain/failure.js'
+import {latestUndoable, type HistoryRecord} from '../../domain/history/record.js'
 import {HistoryUndoService} from '../../services/history/undo.js'
+import type {Plan} from '../../services/operation/plan.js'
+import type {Applied, Diff} from '../../services/resource/apply.js'
 
-export default class Undo extends UndoCommand {
+export default class Undo extends ResourceCommand {
   static override summary = 'Revert a configuration change made from this machine.'
   static override description = [
     'The command shows its plan, asks for confirmation, and restores the settings that a command in `homelab proxmox history` changed. Without an ID, it reverts the latest change, and each further run goes one step back. To redo a change, undo its undo.',
@@ -33,6 +43,8 @@ export default class Undo extends UndoCommand {
     ...alwaysWaitFlags,
   }
 
+  #records: readonly HistoryRecord[] = []
+
   async run() {
     const {args, flags} = await this.parse(Undo)
     const record = await this.findRecord(args.id)
@@ -40,5 +52,57 @@ export default class Undo extends UndoCommand {
     const settings = {...(await this.applySettings()), restart: flags.restart}
     const plan = await this.unwrap((await this.use(HistoryUndoService)).plan(record, onConflict, settings))
     return this.revert(record, plan, flags)
+  }
+
+  /**
+   * Finds a history record, or ends the command.
+   * @param id default: the latest change that was not reverted yet
+   */
+  private async findRecord(id: string | undefined): Promise<HistoryRecord> {
+    if (id !== undefined && !/^\d+$/.test(id))
+      this.fail('usage', `invalid ID "${id}"`, {hint: 'Use a number from the first column of: homelab proxmox history'})
+    const {endpoints} = await this.settings()
+    this.#records = this.unwrap(readHistory(new HistoryStore(this.environment), endpoints, (text) => this.note(text)))
+    const record =
+      id === undefined ? latestUndoable(this.#records) : this.#records.find((known) => known.id === Number(id))
+    const missing = id === undefined ? 'there is no change to undo' : `change ${id} not found`
+    if (record === undefined) this.fail('not-found', missing, {hint: 'See: homelab proxmox history'})
+    this.note(`change ${record.id}: ${record.command}, ${asTime(record.startedAt)}`)
+    return record
+  }
+
+  private async revert(record: HistoryRecord, plan: Plan<Diff, Applied>, flags: ChangeFlags): Promise<object> {
+    this.undoOf = record.id
+    const result = await this.applyPlan(plan, flags, 'Make')
+    if (flags['dry-run'] === true) return result
+    const applied = result as Applied
+    // A deletion is irreversible itself, but it reverts the creation completely.
+    const kept = plan.preview.resources.filter(({action}) => action !== 'delete')
+    const notUndone = kept.flatMap(({irreversible = [], title}) => irreversible.map((part) => `${title}: ${part}`))
+    const isImpossible = !plan.changes && applied.ok && notUndone.length > 0
+    // A failed undo stays the latest change. Otherwise a retry would revert an earlier, unrelated change.
+    if (isImpossible) this.endWith(EXIT_CODES.refused)
+    else if (applied.ok) await this.markUndone(record)
+    const text = isImpossible
+      ? 'nothing could be undone. To undo an earlier change, pass its ID from: homelab proxmox history'
+      : appliedText(applied) + (notUndone.length === 0 ? '' : '; some parts could not be undone')
+    return this.present(
+      {undoOf: record.id, ...applied, ok: applied.ok && !isImpossible, notUndone},
+      planView(text, applied.applied),
+    )
+  }
+
+  /** Marks a record as undone. Reverting an undo removes the mark from the original record. */
+  private async markUndone(record: HistoryRecord): Promise<void> {
+    const store = new HistoryStore(this.environment)
+    const {undoneAt: _, ...original} = this.#records.find(({id}) => id === record.undoOf) ?? record
+    const written = Result.fromThrowable(
+      () => {
+        store.write(original)
+        store.write({...record, undoneAt: new Date(this.runtime.now()).toISOString()})
+      },
+      (error) => (error as NodeJS.ErrnoException).code,
+    )()
+    if (written.isErr()) await this.warning(`cannot mark the change as undone in ${store.folder} (${written.error})`)
   }
 }

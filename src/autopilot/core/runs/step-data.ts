@@ -5,6 +5,7 @@ import type {FailureKind} from '../../../domain/failure.js'
  * `declare module`:
  * - `progress` is saved while a step runs, so that it can be resumed. It is `never` if the kind saves none.
  * - `result` replaces the progress when the step succeeds, and is what `--json` prints.
+ * @public Tells knip to keep the export, which `declare module` needs.
  */
 export interface RunData {}
 

@@ -58,6 +58,7 @@ function configurationOf(settings: AutopilotSettings): object {
   const {
     approved: _approved,
     clusterExport: _service,
+    clusterName,
     deploy,
     esxiHosts,
     hasSystemFiles,
@@ -67,9 +68,10 @@ function configurationOf(settings: AutopilotSettings): object {
     ...rest
   } = exports
   assertComplete(rest)
+  const connection = login === undefined ? {context: context ?? 'current'} : loginOf(login)
   const checks = new Map(monitoring.services.map((service) => [service.name, service]))
   return {
-    hypervisor: login === undefined ? {context: context ?? 'current'} : loginOf(login),
+    hypervisor: {...connection, cluster: clusterName && {name: clusterName}},
     esxi_hosts: esxiHosts?.map((host) => esxiHostOf(host)),
     timezone: timeZone,
     environment,
@@ -120,12 +122,14 @@ function storageOf(backup: BackupSettings): object {
   const {backend, compression, compressionLevel, nodePaths, path, repository, repositoryPassword, ...more} = backup
   const {
     fallbackCompression: _fallback,
+    isShared,
     maxAgeMs,
     readBack,
     retention,
     root,
     schedule,
     server,
+    serverLogin,
     storage,
     variables,
     ...rest
@@ -146,8 +150,8 @@ function storageOf(backup: BackupSettings): object {
     max_age: maxAgeMs && time(maxAgeMs),
     read_back:
       readBack && ('share' in readBack ? `${Number((readBack.share * 100).toFixed(4))}%` : formatSize(readBack.bytes)),
-    proxmox_backup_server: server,
-    direct_storage: isDirect ? {path, node_paths: nodePaths} : undefined,
+    proxmox_backup_server: server && {...server, ...serverLogin, password: hidden(serverLogin?.password)},
+    direct_storage: isDirect ? {path, shared: isShared, node_paths: nodePaths} : undefined,
     retention: Object.fromEntries(Object.entries(retention).map(([unit, count]) => [`keep_${unit}`, count])),
   }
 }

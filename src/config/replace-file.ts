@@ -9,8 +9,8 @@ type Access = Pick<fs.Stats, 'gid' | 'mode' | 'uid'>
  * @throws errors of the file system
  */
 export function replaceFile(file: string, text: string, unique: string, access?: Access): void {
-  const there = fs.statSync(file, {throwIfNoEntry: false})
-  if (there !== undefined && !there.isFile() && !there.isDirectory()) {
+  const existing = fs.statSync(file, {throwIfNoEntry: false})
+  if (existing !== undefined && !existing.isFile() && !existing.isDirectory()) {
     fs.writeFileSync(file, text)
     return
   }

@@ -102,10 +102,10 @@ function firstPlaces(steps) {
   const made = new Set()
   for (const step of steps.filter(({url}) => url)) {
     const [, node, type, vmid, rest = ''] = /^\/nodes\/(n\d)\/(qemu|lxc)\/(\d+)(\/[^?]*)?/.exec(step.url) ?? []
-    const isThere =
+    const exists =
       step.status === 200 &&
       (step.method === 'GET' ? /^\/(config|migrate|pending|status\/current)$/ : /^\/(clone|migrate)$/).test(rest)
-    if (isThere && !made.has(vmid)) {
+    if (exists && !made.has(vmid)) {
       const told = step.json.data?.status ?? {0: 'stopped', 1: 'running'}[step.json.data?.running]
       note(vmid, {node, type, ...(told !== undefined && {status: told})})
     }
@@ -131,8 +131,8 @@ function namedFiles(steps) {
     if (status !== 200 || node === undefined || (ended.get(json?.data) ?? 'OK') !== 'OK') continue
     for (const value of Object.values(form ?? {})) {
       const [volid, storage, content] = /^([\w-]+):(iso|vztmpl)\/[^,]+/.exec(String(value)) ?? []
-      const isThere = recordedCluster.volumes.some((volume) => volume.volid === volid && volume.node === node)
-      if (volid && storage !== 'shared' && !isThere)
+      const exists = recordedCluster.volumes.some((volume) => volume.volid === volid && volume.node === node)
+      if (volid && storage !== 'shared' && !exists)
         volids.set(`${node} ${volid}`, {...(content === 'iso' ? image : template), content, volid, node})
     }
   }

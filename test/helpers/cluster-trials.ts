@@ -128,7 +128,7 @@ export function drainTrial(seed: number, small: boolean): Promise<string[]> {
     cluster.requests.length = 0
     const parallel = ['--parallel', String(die.between(1, 4))]
     const drained = await run('drain', node, '--yes', ...parallel, ...flags)
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     const after = states(oracle)
     if (!plan.possible) {
       if (
@@ -272,7 +272,7 @@ function canLeave(
 /** Checks the memory of every node on each request. */
 function watchMemory({cluster, faults, oracle}: Trial, ceiling: number): void {
   const before = new Map(oracle.nodes().map((node) => [node, oracle.promised(node)]))
-  cluster.meddle = () => {
+  cluster.intercept = () => {
     for (const [node, bytes] of before) {
       const now = oracle.promised(node)
       if (now > bytes && now > ceiling * oracle.total(node)) faults.push(`the memory of ${node} is beyond the ceiling`)

@@ -22,7 +22,7 @@ export interface SentRequest {
 }
 
 /** Decides how to interrupt a request. Returning undefined lets it through. */
-export type Meddle = (request: SentRequest, query: string) => Interruption | undefined
+export type Interceptor = (request: SentRequest, query: string) => Interruption | undefined
 
 /** A simulated cluster over real HTTPS, and commands that talk to it. */
 export interface TestCluster {
@@ -32,14 +32,14 @@ export interface TestCluster {
   /** Every request that has arrived, in order. */
   readonly requests: SentRequest[]
   /** Set to break requests. */
-  meddle: Meddle | undefined
+  intercept: Interceptor | undefined
   run(argv: readonly string[], options?: RunOptions): RunningCommand
   stop(): Promise<void>
 }
 
 export async function startCluster(options: SimulatorOptions = {}): Promise<TestCluster> {
   const requests: SentRequest[] = []
-  const cluster = {requests, meddle: undefined as Meddle | undefined}
+  const cluster = {requests, intercept: undefined as Interceptor | undefined}
   const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-cluster-'))
   const haRequests = path.join(folder, 'ha')
   const simulator: Simulator = await startSimulator({
@@ -56,7 +56,7 @@ export async function startCluster(options: SimulatorOptions = {}): Promise<Test
 
         const request = {method, path: to.replace(/^\/api2\/json/, '')}
         requests.push(request)
-        return cluster.meddle?.(request, query)
+        return cluster.intercept?.(request, query)
       },
     },
   })

@@ -13,7 +13,7 @@ const TIMES = 6
 const ALL = 0.97
 /** Extends the interruption window past the transfer by this share, to also hit verification and pruning. */
 const AFTERWARDS = 0.5
-const LOOK_MS = 5
+const POLL_MS = 5
 
 export const ROUTES = ['files to a folder', 'files to a repository', 'one repository to another'] as const
 export type CopyRoute = (typeof ROUTES)[number]
@@ -162,19 +162,19 @@ async function copying(
   const {afterBytes = ALL * size, afterMs = Number.POSITIVE_INFINITY} = interruption ?? {}
   let isInterrupted = false
   let arrivedAt: number | undefined
-  const look = setInterval(() => {
+  const pollTimer = setInterval(() => {
     const arrived =
       place === 'cloud' ? lab.s3.received - before : unfinished(lab).reduce((sum, partial) => sum + partial.size, 0)
     if (arrived >= afterBytes) arrivedAt ??= performance.now()
     if (arrivedAt === undefined || performance.now() - arrivedAt < afterMs) return
-    clearInterval(look)
+    clearInterval(pollTimer)
     isInterrupted = true
     interruption?.begin(child.pid!)
-  }, LOOK_MS)
+  }, POLL_MS)
   const exitCode = await new Promise<number | null>((resolve, reject) => {
     child.on('error', reject).on('exit', resolve)
   })
-  clearInterval(look)
+  clearInterval(pollTimer)
   return {exitCode, isInterrupted, afterMs: performance.now() - (arrivedAt ?? performance.now())}
 }
 

@@ -106,16 +106,16 @@ export class TestDocker {
 
   /** Publishes an image under the registry's second host name, so that the local tag stays unchanged. */
   publish(name: string, {health, runs, version}: TestImage): void {
-    const there = `localhost:${this.#port}/${name}`
+    const registryTag = `localhost:${this.#port}/${name}`
     const changes = [
       'ENTRYPOINT ["/busybox", "sh", "-c"]',
       `CMD ${JSON.stringify([runs])}`,
       `LABEL org.opencontainers.image.version=${version}`,
       ...(health === undefined ? [] : [`HEALTHCHECK --interval=100ms --retries=2 CMD ["/busybox", "${health}"]`]),
     ]
-    this.run('docker', 'import', ...changes.flatMap((line) => ['--change', line]), this.at('root.tar'), there)
-    this.run('docker', 'push', '--quiet', there)
-    this.run('docker', 'image', 'rm', there)
+    this.run('docker', 'import', ...changes.flatMap((line) => ['--change', line]), this.at('root.tar'), registryTag)
+    this.run('docker', 'push', '--quiet', registryTag)
+    this.run('docker', 'image', 'rm', registryTag)
   }
 
   /** Returns the version of the image that Compose would start. */

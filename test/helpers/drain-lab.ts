@@ -55,7 +55,7 @@ export class Mortal {
     private readonly after: boolean,
   ) {}
 
-  look<T>(see: () => T): T {
+  read<T>(see: () => T): T {
     if (this.#dead) throw new Killed()
     return see()
   }
@@ -218,9 +218,9 @@ export class DrainLab {
   /** The services of a process. */
   process(mortal: Mortal): {drains: DrainService; returns: ReturnService} {
     const cluster = {
-      resources: () => mortal.look(() => okAsync(this.resources())),
+      resources: () => mortal.read(() => okAsync(this.resources())),
       status: () =>
-        mortal.look(() =>
+        mortal.read(() =>
           okAsync({
             cluster: {name: 'lab', quorate: this.quorate},
             members: [...this.nodes.keys()].map((node) => ({node, online: !this.offline.has(node)})),
@@ -228,7 +228,7 @@ export class DrainLab {
         ),
     }
     const statusOf = (ref: LabGuest) =>
-      mortal.look(() => {
+      mortal.read(() => {
         const guest = this.at(ref)
         return guest === undefined
           ? errAsync(failure('not-found', 'Configuration file does not exist'))
@@ -236,18 +236,18 @@ export class DrainLab {
       })
     const guests = {
       status: statusOf,
-      config: () => mortal.look(() => okAsync({})),
+      config: () => mortal.read(() => okAsync({})),
       start: (ref: LabGuest) => mortal.act(() => this.switch(ref, 'running')),
       shutdown: (ref: LabGuest) => mortal.act(() => this.switch(ref, 'stopped')),
     }
     const migrations = {
       check: (ref: LabGuest) =>
-        mortal.look(() => okAsync({running: ref.status === 'running', localDisks: [], localResources: []})),
+        mortal.read(() => okAsync({running: ref.status === 'running', localDisks: [], localResources: []})),
       migrate: (ref: LabGuest, request: MoveRequest) => mortal.act(() => this.migrate(ref, request)),
     }
     const taskList = {
       recent: () =>
-        mortal.look(() => {
+        mortal.read(() => {
           this.pass()
           return okAsync(
             [...this.#tasks.values()].map(({node, over, type, upid, vmid}) => ({
@@ -262,13 +262,13 @@ export class DrainLab {
           )
         }),
       status: ({upid}: Upid) =>
-        mortal.look(() => {
+        mortal.read(() => {
           this.pass()
           const running = this.#tasks.get(upid)?.over === false
           return okAsync({running, ...(!running && {exitStatus: 'OK'}), startedAt: new Date(0)})
         }),
-      log: () => mortal.look(() => okAsync([])),
-      list: () => mortal.look(() => okAsync([])),
+      log: () => mortal.read(() => okAsync([])),
+      list: () => mortal.read(() => okAsync([])),
     }
     const pve = new StubPve(this.clock)
       .with(Inventory, {...cluster, current: cluster.resources})
@@ -280,14 +280,14 @@ export class DrainLab {
       .with(TaskRepository, taskList)
       .with(ReleaseGate, {release: () => okAsync('9.2')})
       .with(PlacementFactsService, {
-        read: () => mortal.look(() => okAsync(this.facts())),
+        read: () => mortal.read(() => okAsync(this.facts())),
         complete: () => okAsync(this.facts()),
         replicaNodes: () => okAsync(new Map()),
       })
     const settings: DrainSettings = {
       journals: () => ({
         read: () =>
-          mortal.look(() => ok(this.journal === undefined ? undefined : (JSON.parse(this.journal) as DrainJournal))),
+          mortal.read(() => ok(this.journal === undefined ? undefined : (JSON.parse(this.journal) as DrainJournal))),
         write: (journal) =>
           mortal.act(() => {
             this.journal = JSON.stringify(journal)

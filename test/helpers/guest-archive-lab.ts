@@ -17,7 +17,7 @@ export class GuestArchiveLab {
   constructor(readonly cluster: TestCluster) {
     const script = `#!/bin/sh\ntest "$1" = path && printf '%s\\n' "${this.folder}/\${2##*/}"\n`
     fs.writeFileSync(this.at('pvesm'), script, {mode: 0o755})
-    cluster.meddle = () => this.#look()
+    cluster.intercept = () => this.#syncArchives()
   }
 
   at(name: string): string {
@@ -52,7 +52,7 @@ export class GuestArchiveLab {
   }
 
   /** Creates files for new backups, and lists every file in the folder as Proxmox VE does. */
-  #look(): undefined {
+  #syncArchives(): undefined {
     for (const volume of [...this.#volumes.values()].filter(
       ({volid}) => /vzdump/.test(volid) && volid.endsWith(this.#end),
     )) {

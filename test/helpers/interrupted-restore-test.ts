@@ -25,12 +25,12 @@ export async function interruptedRestoreTest(lab: UpdateLab, seed: number): Prom
     stdio: 'ignore',
   })
   let left = 1 + Math.floor(next() * MAX_REQUESTS)
-  cluster.meddle = (request) => {
+  cluster.intercept = (request) => {
     if (--left === 0) child.kill('SIGKILL')
     return guests.follow(request)
   }
   await once(child, 'exit')
-  cluster.meddle = guests.follow
+  cluster.intercept = guests.follow
   const {exitCode, stdout} = await lab.start('restore-test', 'db')
   expect(exitCode, `seed ${seed}: ${stdout}`).to.equal(0)
   expect(

@@ -18,7 +18,7 @@ export async function interruptedUpdate(lab: UpdateLab, seed: number): Promise<v
   for (;;) {
     const running = lab.start(...argv)
     let left = interrupted.length < 3 ? 1 + Math.floor(next() * MAX_REQUESTS) : Number.POSITIVE_INFINITY
-    lab.cluster.meddle = (request) => {
+    lab.cluster.intercept = (request) => {
       if (--left === 0) running.signal('SIGINT')
       return lab.guests.follow(request)
     }

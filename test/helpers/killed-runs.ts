@@ -74,11 +74,11 @@ class KilledRuns {
     for (const stream of [child.stdout, child.stderr]) stream.setEncoding('utf8').on('data', (part) => (text += part))
     const kill = (): boolean => child.kill('SIGKILL')
     let left = isKilled ? this.random.between(1, MAX_REQUESTS) : Number.POSITIVE_INFINITY
-    this.cluster.meddle = () => void (--left === 0 && kill())
+    this.cluster.intercept = () => void (--left === 0 && kill())
     const timer = isKilled ? setTimeout(kill, this.random.between(500, MAX_MS)) : undefined
     const exitCode = await new Promise<number | null>((resolve) => child.on('close', resolve))
     clearTimeout(timer)
-    this.cluster.meddle = undefined
+    this.cluster.intercept = undefined
     return {exitCode, text}
   }
 

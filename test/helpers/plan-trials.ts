@@ -40,7 +40,7 @@ export function tryPlans(seed: number): string[] {
     const {groups, placed} = mostThatLeave(facts, policy, new Set(leaving))
     const moved = new Set(
       plan.moves
-        .filter(({manner}) => manner !== 'offline')
+        .filter(({manner: mode}) => mode !== 'offline')
         .map(({vmid}) =>
           Math.min(
             ...tiedTo(vmid, facts)
@@ -64,7 +64,7 @@ function drainFaults(
   policy: PlacementPolicy,
   leaving: ReadonlySet<string>,
   plan: MovePlan,
-  manner: 'fail' | 'leave' | 'shutdown',
+  whenBlocked: 'fail' | 'leave' | 'shutdown',
 ): string[] {
   const faults: string[] = []
   const moved = new Map(plan.moves.map(({to, vmid}) => [vmid, to]))
@@ -85,9 +85,10 @@ function drainFaults(
     const {lock, status} = facts.guests.find((guest) => guest.vmid === vmid)!
     return lock !== undefined || status === 'paused'
   })
-  const bearable = {fail: stuck.length === 0, leave: true, shutdown: stubborn.length === 0}[manner]
+  const bearable = {fail: stuck.length === 0, leave: true, shutdown: stubborn.length === 0}[whenBlocked]
   if (plan.possible !== bearable) faults.push('possible says the wrong thing')
-  if (plan.shutdowns.length !== (manner === 'shutdown' ? stuck.length - stubborn.length : 0)) faults.push('shutdowns')
+  if (plan.shutdowns.length !== (whenBlocked === 'shutdown' ? stuck.length - stubborn.length : 0))
+    faults.push('shutdowns')
   if (plan.blocked.some(({reason}) => reason === '')) faults.push('a guest is blocked without a reason')
   for (const {afterBytes, beforeBytes, ceilingBytes = 0, node, peakBytes} of plan.nodes) {
     if (peakBytes > Math.max(ceilingBytes, beforeBytes) || afterBytes > peakBytes) faults.push(`memory of ${node}`)

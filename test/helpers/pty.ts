@@ -8,7 +8,7 @@ export class PtySession {
   output = ''
   readonly exited: Promise<number | null>
   readonly #child: ChildProcess
-  readonly #looks = new Set<() => void>()
+  readonly #listeners = new Set<() => void>()
   #read = 0
 
   /** @param line for `sh -c` */
@@ -24,7 +24,7 @@ export class PtySession {
     for (const stream of [this.#child.stdout, this.#child.stderr]) {
       stream?.on('data', (bytes: Buffer) => {
         this.output += bytes.toString('utf8')
-        for (const look of this.#looks) look()
+        for (const listener of this.#listeners) listener()
       })
     }
 
@@ -41,19 +41,19 @@ export class PtySession {
   /** Waits for text after the previous match, and returns the output before it. Rejects if the command exits first. */
   sees(text: RegExp | string): Promise<string> {
     return new Promise((resolve, reject) => {
-      const look = (): void => {
+      const listener = (): void => {
         const rest = this.output.slice(this.#read)
         const found = typeof text === 'string' ? rest.indexOf(text) : rest.search(text)
         if (found === -1) return
         const length = typeof text === 'string' ? text.length : (text.exec(rest)?.[0].length ?? 0)
         this.#read += found + length
-        this.#looks.delete(look)
+        this.#listeners.delete(listener)
         resolve(rest.slice(0, found + length))
       }
 
       void this.exited.then(() => reject(new Error(`not seen: ${String(text)}, but: ${JSON.stringify(this.output)}`)))
-      this.#looks.add(look)
-      look()
+      this.#listeners.add(listener)
+      listener()
     })
   }
 

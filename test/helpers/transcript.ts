@@ -170,7 +170,7 @@ async function endsWithout(
   const attempt = async (interrupted?: string) => {
     const sent = new Set<string>()
     const changes: string[] = []
-    cluster.meddle = ({method, path}) => {
+    cluster.intercept = ({method, path}) => {
       const request = steady(`${method} ${decodeURIComponent(path)}`).replace(/(?<=\/nodes\/)[^/]+/, '*')
       // A request counts as distinct before and after each change.
       const key = `${changes.length} ${request}`
@@ -182,7 +182,7 @@ async function endsWithout(
       return `${key}${LOST}` === interrupted ? {drop: 'after'} : undefined
     }
     const {exitCode} = await run()
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     if (changes.length > 0) await again()
     return {sent, end: [`exit ${exitCode}`, ...changes].join(', ')}
   }

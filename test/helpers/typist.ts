@@ -27,7 +27,7 @@ export class Typist implements RawStreams {
 
   onInput(take: (bytes: Uint8Array | undefined) => Promise<void>): () => void {
     this.#take = take
-    this.#look()
+    this.#answerPrompts()
     return () => {
       this.#take = undefined
     }
@@ -38,7 +38,7 @@ export class Typist implements RawStreams {
     this.pauses++
     return new Promise((resolve) => {
       setImmediate(() => {
-        this.#look()
+        this.#answerPrompts()
         resolve()
       })
     })
@@ -56,7 +56,7 @@ export class Typist implements RawStreams {
     while (!this.shown.includes(text)) await new Promise(setImmediate)
   }
 
-  #look(): void {
+  #answerPrompts(): void {
     const [next] = this.#script
     if (!next || !this.#take) return
     const at = this.shown.indexOf(next[0], this.#seen)
@@ -64,6 +64,6 @@ export class Typist implements RawStreams {
     this.#seen = at + next[0].length
     this.#script.shift()
     void this.#take(next[1] === undefined ? undefined : Buffer.from(next[1]))
-    this.#look()
+    this.#answerPrompts()
   }
 }

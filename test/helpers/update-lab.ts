@@ -46,7 +46,7 @@ export class UpdateLab {
     const guests = await UpdatingGuests.start()
     const cluster = await startCluster({speed})
     cluster.simulator.world.guestSystem = guests.system
-    cluster.meddle = guests.follow
+    cluster.intercept = guests.follow
     return new UpdateLab(cluster, guests, speed)
   }
 

@@ -121,7 +121,7 @@ class UpgradeLab {
     }
     return {
       inspect: async (name): Promise<NodeView> =>
-        mortal.look(() => {
+        mortal.read(() => {
           const node = on(name)
           const members = [...this.nodes].map(([nodeName, {offUntil}]) => ({
             node: nodeName,
@@ -145,7 +145,7 @@ class UpgradeLab {
           }
         }),
       available: async (name) =>
-        mortal.look(() => on(name).map(({updated}) => (updated ? [] : [{name: 'pve-manager'}]))),
+        mortal.read(() => on(name).map(({updated}) => (updated ? [] : [{name: 'pve-manager'}]))),
       drain: async (name) => {
         safe(name, 'draining')
         mortal.act(() => this.pass(this.random() * 5 * MINUTE_MS))

@@ -14,7 +14,7 @@ const SIZE = Number(process.env['SOAK_MIB'] ?? 2048)
 /** This share of the second archive is different, in pieces of so many MiB. */
 const CHANGED = 0.05
 const PIECE = 2
-const LOOK_MS = 50
+const SAMPLE_MS = 50
 /** The default size of the pack files in a remote repository. */
 const PACK_MIB = 64
 /** restic holds one pack in memory for each of its two S3 connections. The rest is for Node.js and restic themselves. */
@@ -30,7 +30,7 @@ class Needs {
   files = 0
 
   /** @param group the id of their process group */
-  look(group: number): void {
+  sample(group: number): void {
     let files = 0
     for (const pid of fs.readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
       try {
@@ -96,7 +96,7 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
       })
       let printed = ''
       child.stdout!.setEncoding('utf8').on('data', (text: string) => (printed += text))
-      const timer = setInterval(() => needs.look(child.pid!), LOOK_MS)
+      const timer = setInterval(() => needs.sample(child.pid!), SAMPLE_MS)
       const code = await new Promise((resolve) => child.on('close', resolve))
       clearInterval(timer)
       expect(code, printed).to.equal(0)

@@ -65,7 +65,7 @@ class Lab {
   answer(matches: (request: SentRequest) => boolean, answer: Partial<Answer> & {readonly data?: unknown}): void {
     const {data, ...rest} = answer
     const body = JSON.stringify({data: data ?? null})
-    this.cluster.meddle = (request) =>
+    this.cluster.intercept = (request) =>
       matches(request)
         ? {answer: {status: 200, reason: 'OK', contentType: 'application/json;charset=UTF-8', body, ...rest}}
         : undefined
@@ -83,7 +83,7 @@ class Lab {
   }
 
   async heal(): Promise<void> {
-    this.cluster.meddle = undefined
+    this.cluster.intercept = undefined
     this.now = () => Date.now()
     await this.cluster.simulator.faults.clear()
     fs.rmSync(this.at('bin'), {recursive: true, maxRetries: 10})
@@ -102,7 +102,7 @@ const isContent = ({method, path: target}: SentRequest): boolean => method === '
 /** The request for the backup arrives when the guest has just left the node. */
 function migrateMeanwhile(lab: Lab): void {
   let done = false
-  lab.cluster.meddle = (request) => {
+  lab.cluster.intercept = (request) => {
     if (done || !isVzdump(request)) return undefined
     done = true
     const argv = ['proxmox', 'vm', 'migrate', '100', '--to', 'pve2', '--with-local-disks', '--yes']

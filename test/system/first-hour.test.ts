@@ -132,7 +132,7 @@ describe('the first hour', () => {
     const guests = await UpdatingGuests.start()
     const cluster = await startCluster({speed: 100, fixture: houseWith(services - 1)})
     cluster.simulator.world.guestSystem = guests.system
-    cluster.meddle = guests.follow
+    cluster.intercept = guests.follow
     guests.add(SHOP, GOOD)
     fs.mkdirSync(path.join(home, 'photos/trip'), {recursive: true})
     fs.writeFileSync(path.join(home, 'photos/trip/2.jpg'), PICTURE)

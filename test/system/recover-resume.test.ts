@@ -50,12 +50,12 @@ describe('a recovery that is killed while Proxmox VE restores a guest', function
     expect(rebuilt.archives.names()).to.have.length(1)
 
     // An attempt that cannot list the storage with the archive must not download it to another one.
-    const {meddle} = rebuilt.cluster
+    const {intercept} = rebuilt.cluster
     const answer = {status: 500, reason: "storage 'nas' is not online", body: '{"data":null}'}
-    rebuilt.cluster.meddle = (request, ...rest) =>
-      meddle?.(request, ...rest) ?? (request.path.endsWith('/storage/nas/content') ? {answer} : undefined)
+    rebuilt.cluster.intercept = (request, ...rest) =>
+      intercept?.(request, ...rest) ?? (request.path.endsWith('/storage/nas/content') ? {answer} : undefined)
     expect((await rebuilt.run(recover)).exitCode).not.to.equal(0)
-    rebuilt.cluster.meddle = meddle
+    rebuilt.cluster.intercept = intercept
     const {exitCode, stdout: report} = await rebuilt.run(recover)
     expect(arrivals).to.have.length(1)
     expect(rebuilt.archives.names()).to.deep.equal([])

@@ -48,7 +48,7 @@ describe('autopilot serve', () => {
     const backups = (): number =>
       cluster.requests.filter(({method, path: target}) => method === 'POST' && target.endsWith('/vzdump')).length
     // The first process never learns that the backup has ended.
-    cluster.meddle = ({path: target}) => (isHeld && target.includes('/tasks/') ? {drop: 'before'} : undefined)
+    cluster.intercept = ({path: target}) => (isHeld && target.includes('/tasks/') ? {drop: 'before'} : undefined)
     const first = await serve()
     const {run} = (await first('runs', {kind: 'backup', services: ['db']})) as {run: string}
     while (backups() === 0) await new Promise((resolve) => void setTimeout(resolve, 20))

@@ -136,7 +136,7 @@ services:
       // Each request is executed, but the process that sent it is killed when the response arrives.
       const requests: string[] = []
       let deadly = 0
-      cluster.meddle = ({method, path: target}) => {
+      cluster.intercept = ({method, path: target}) => {
         // Validation in the container tries SSH, which the simulator answers.
         if (method === 'GET' || target.startsWith('/simulator/')) return undefined
         requests.push(steady(`${method} ${target}`))

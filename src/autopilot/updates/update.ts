@@ -189,13 +189,13 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       enter(progress, 'run health checks')
       const problem = await this.waitUntilHealthy(name, updater, options.signal)
       if (options.signal.aborted) return fail('interrupted', 'interrupted')
-      const {problem: failed, wayBack} = progress
+      const {problem: failed, wayBack: rollbackPoint} = progress
       if (problem === undefined) {
         // If an update failed but the service still works, do not roll back. That would only lose the data written
         // since the snapshot.
         return failed === undefined
           ? ok(await this.finish(run, name, updater, progress))
-          : err(notInstalled(name, failed, wayBack))
+          : err(notInstalled(name, failed, rollbackPoint))
       }
 
       progress = {...progress, phase: 'rollBack', problem: failed === undefined ? problem : `${problem} (${failed})`}
@@ -207,7 +207,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
   /** Records a successful update, and returns its result. */
   private async finish(run: string, name: string, updater: Updater, progress: Progress): Promise<UpdateResult> {
     const {state} = this.autopilot
-    const {backup, backupRun, isUnchanged = false, updates, waiting = [], warnings, wayBack} = progress
+    const {backup, backupRun, isUnchanged = false, updates, waiting = [], warnings, wayBack: rollbackPoint} = progress
     const left = (state.updates().get(name) ?? []).filter(
       (update) => !isInstallable(update) && update.state !== 'waiting',
     )
@@ -215,16 +215,20 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     forgetSightings(this.autopilot, name, updates)
     // If the update installed nothing, delete its snapshot. Otherwise, `rollback` would return to this snapshot instead
     // of undoing the last real update.
-    if (isUnchanged && wayBack !== undefined) {
-      const deleted = await updater.deleteRollbackPoint(wayBack)
-      warnOnFailure(deleted, `delete the unused rollback point ${wayBack.id} of ${name}`, this.autopilot.installation)
+    if (isUnchanged && rollbackPoint !== undefined) {
+      const deleted = await updater.deleteRollbackPoint(rollbackPoint)
+      warnOnFailure(
+        deleted,
+        `delete the unused rollback point ${rollbackPoint.id} of ${name}`,
+        this.autopilot.installation,
+      )
     }
 
     return {
       service: name,
       run,
       updates,
-      ...defined({wayBack: isUnchanged ? undefined : wayBack?.id, backup, backupRun, warnings}),
+      ...defined({wayBack: isUnchanged ? undefined : rollbackPoint?.id, backup, backupRun, warnings}),
       ...(waiting.length > 0 && {waiting}),
     }
   }
@@ -238,19 +242,19 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     options: RunOptions,
   ): Promise<Failure> {
     const {name} = service
-    const {problem = '', wayBack} = progress
-    if (wayBack === undefined) return cannotUndo(service, problem)
+    const {problem = '', wayBack: rollbackPoint} = progress
+    if (rollbackPoint === undefined) return cannotUndo(service, problem)
     const phase = progress.phase === 'rolledBack' ? 'rolledBack' : 'rollBack'
     const isLate = this.autopilot.timing.now() - progress.begunAt > MAX_ROLLBACK_AGE_MS
     if (isLate && phase === 'rollBack' && progress.restore === undefined)
-      return tooLateToRollBack(name, problem, wayBack)
+      return tooLateToRollBack(name, problem, rollbackPoint)
     options.onPhase?.(`${name}: undo the update`)
     const confirmRestore = async (): Promise<boolean> => !isLate
     const rollback = await this.rollBackTo(
       run,
       service,
       updater,
-      {...progress, phase, wayBack},
+      {...progress, phase, wayBack: rollbackPoint},
       {...options, confirmRestore},
     )
     if (options.signal.aborted) return failure('interrupted', 'interrupted')
@@ -321,12 +325,18 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
 
     onPhase?.(`${name}: create a rollback point`)
     const kept = await updater.createRollbackPoint(run)
-    return kept.map((wayBack) => ({
+    return kept.map((rollbackPoint) => ({
       phase: 'apply',
       updates,
       isLimited,
       begunAt: autopilot.timing.now(),
-      ...defined({wayBack, waiting, warnings: nonEmpty(warnings), backup: backup?.id, backupRun: backup?.run}),
+      ...defined({
+        wayBack: rollbackPoint,
+        waiting,
+        warnings: nonEmpty(warnings),
+        backup: backup?.id,
+        backupRun: backup?.run,
+      }),
     }))
   }
 

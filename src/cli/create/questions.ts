@@ -224,10 +224,10 @@ function sourceQuestions({catalogue, images, resources, type}: WizardContext, fi
         ask: 'From which template?',
         async choices(answers) {
           const all = [...templates, ...(await files.on(first(answers, '--node')))]
-          const there = all.filter(({value}, at) => all.findIndex((other) => other.value === value) === at)
-          const others = (await catalogue()).filter(({value}) => !there.some((choice) => choice.value === value))
+          const downloaded = all.filter(({value}, at) => all.findIndex((other) => other.value === value) === at)
+          const others = (await catalogue()).filter(({value}) => !downloaded.some((choice) => choice.value === value))
           for (const {value} of others) toDownload.add(value)
-          return [...there, ...others.map((choice) => ({...choice, text: `${choice.text} (download)`}))]
+          return [...downloaded, ...others.map((choice) => ({...choice, text: `${choice.text} (download)`}))]
         },
       },
       {key: '--download', follows: (answers) => (toDownload.has(first(answers, 'template') ?? '') ? ['yes'] : [])},
@@ -316,19 +316,19 @@ function accessQuestions({keys, resources, type}: WizardContext): readonly Quest
 }
 
 function storageChoices({resources, type}: WizardContext, node: string, isClone: boolean): Choice[] {
-  const there = resources.storages.filter((storage) => storage.node === node)
-  const suitable = (storage: (typeof there)[number]): string | undefined =>
+  const nodeStorages = resources.storages.filter((storage) => storage.node === node)
+  const suitable = (storage: (typeof nodeStorages)[number]): string | undefined =>
     !storage.available ? 'not active' : holdsDisksOf(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
   return [
     ...(isClone ? [{value: '', text: 'Same as the template'}] : []),
-    ...there
+    ...nodeStorages
       .toSorted((a, b) => Number(suitable(a) !== undefined) - Number(suitable(b) !== undefined))
       .map((storage): Choice => {
         const free = (storage.totalBytes ?? 0) - (storage.usedBytes ?? 0)
         const nodes = resources.storages.filter((other) => other.storage === storage.storage).map((other) => other.node)
         return {
           value: storage.storage,
-          text: `${storage.storage.padEnd(widest(there.map((entry) => entry.storage)))}  ${formatSize(free)} free, ${storage.shared ? 'shared' : 'local'}`,
+          text: `${storage.storage.padEnd(widest(nodeStorages.map((entry) => entry.storage)))}  ${formatSize(free)} free, ${storage.shared ? 'shared' : 'local'}`,
           details: `${storage.type ?? 'unknown type'} on ${nodes.join(', ')}`,
           obstacle: suitable(storage),
         }

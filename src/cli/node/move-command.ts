@@ -43,6 +43,6 @@ export function section<G extends GuestRef>(
 }
 
 /** Describes a move after the guest's name, e.g. `: pve1 -> pve2, online, 2.0 GiB`. */
-export function moveText({from, manner, memoryBytes, to}: Omit<PlannedMove, 'copies'>): string {
-  return `: ${from} -> ${to}, ${manner}${memoryBytes > 0 ? `, ${formatSize(memoryBytes)}` : ''}`
+export function moveText({from, manner: mode, memoryBytes, to}: Omit<PlannedMove, 'copies'>): string {
+  return `: ${from} -> ${to}, ${mode}${memoryBytes > 0 ? `, ${formatSize(memoryBytes)}` : ''}`
 }

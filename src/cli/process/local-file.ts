@@ -62,9 +62,9 @@ export function localSink(runtime: Runtime, file: string, sourceName: string): R
 
 async function openSink(runtime: Runtime, file: string, sourceName: string): Promise<OpenedSink> {
   const given = path.resolve(runtime.cwd, file)
-  const there = await statOf(given)
-  const full = there?.isDirectory() ? path.join(given, sourceName) : given
-  const old = full === given ? there : await statOf(full)
+  const existing = await statOf(given)
+  const full = existing?.isDirectory() ? path.join(given, sourceName) : given
+  const old = full === given ? existing : await statOf(full)
   const direct = old !== undefined && !old.isFile()
   const part = `${full}.homelab-${runtime.random().toString(36).slice(2, 10)}`
   const handle = direct

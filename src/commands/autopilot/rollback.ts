@@ -35,11 +35,11 @@ export default class AutopilotRollback extends AutopilotCommand {
     const autopilot = await this.open()
     const updater = await this.unwrap(autopilot.updaters.of(service!))
     const runs = autopilot.part(RollbackRuns)
-    const wayBack = await this.unwrap(runs.find(service!, updater))
+    const rollbackPoint = await this.unwrap(runs.find(service!, updater))
     if (flags['dry-run']) {
-      const backup = autopilot.part(UpdateBackups).find(wayBack.run, service!)
-      const time = new Date(wayBack.time).toISOString()
-      const lines = [`would ${rollbackText(args.service, wayBack)}`]
+      const backup = autopilot.part(UpdateBackups).find(rollbackPoint.run, service!)
+      const time = new Date(rollbackPoint.time).toISOString()
+      const lines = [`would ${rollbackText(args.service, rollbackPoint)}`]
       if (backup !== undefined) {
         const action = flags['restore-data'] ? 'restore' : 'offer to restore'
         lines.push(
@@ -50,7 +50,7 @@ export default class AutopilotRollback extends AutopilotCommand {
       const preview = {
         dryRun: true,
         service: args.service,
-        wayBack: wayBack.id,
+        wayBack: rollbackPoint.id,
         time,
         ...(backup && {backup: backup.id}),
       }
@@ -63,9 +63,9 @@ export default class AutopilotRollback extends AutopilotCommand {
       const question = `The rollback of ${args.service} failed: ${problem}. Restore ${backup}, and move the current data aside?`
       return this.prompt.confirm(question, '--restore-data').unwrapOr(false)
     }
-    await confirm(this, `Do you want to ${rollbackText(args.service, wayBack)}?`, flags)
+    await confirm(this, `Do you want to ${rollbackText(args.service, rollbackPoint)}?`, flags)
     return this.report(autopilot, 1, ROLLBACKS, (onDone, onPhase) =>
-      runs.returnTo(service!, wayBack, {parallel: 1, signal: this.signal, onDone, onPhase, confirmRestore}),
+      runs.returnTo(service!, rollbackPoint, {parallel: 1, signal: this.signal, onDone, onPhase, confirmRestore}),
     )
   }
 }

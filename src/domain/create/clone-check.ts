@@ -131,31 +131,31 @@ function targetObstacle(question: CloneFacts, {nodes, storages}: ClusterResource
   const away = target !== source.node
   if (storage !== undefined) {
     for (const on of new Set([source.node, target])) {
-      const there = seen(on, storage)
+      const targetStorage = seen(on, storage)
       const able = storages.filter((entry) => entry.node === on && entry.available && holdsDisksOf(entry, source.type))
       const hint = `Storages on ${on}: ${able.map((entry) => entry.storage).join(', ') || 'none'}`
-      if (there === undefined) {
+      if (targetStorage === undefined) {
         return refused('storage-not-on-node', `storage ${storage} is not on node ${on}`, {
           hint,
           details: {storage, node: on},
         })
       }
 
-      if (!there.available) {
+      if (!targetStorage.available) {
         return refused('storage-inactive', `storage ${storage} is not active on node ${on}`, {
           hint,
           details: {storage, node: on},
         })
       }
 
-      if (!holdsDisksOf(there, source.type)) {
+      if (!holdsDisksOf(targetStorage, source.type)) {
         return refused('storage-content', `storage ${storage} does not hold disks of ${guestNoun(source.type)}s`, {
           hint,
           details: {storage, node: on},
         })
       }
 
-      if (away && !there.shared) {
+      if (away && !targetStorage.shared) {
         return refused('local-storage', `storage ${storage} is local to each node, but the clone goes to ${target}`, {
           hint: 'Use a shared storage, or clone it here and migrate the clone',
           details: {storage, node: on},

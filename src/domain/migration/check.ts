@@ -54,8 +54,9 @@ export function memoryObstacle(
   policy: PlacementPolicy,
 ): string | undefined {
   if (bytes === 0) return undefined
-  const there = nodes.find((entry) => entry.node === node)
-  if (there?.memoryBytes === undefined || there.memoryUsedBytes === undefined) return `the memory of ${node} is unknown`
-  const left = there.memoryBytes * policy.memoryCeiling - there.memoryUsedBytes - coming
+  const targetNode = nodes.find((entry) => entry.node === node)
+  if (targetNode?.memoryBytes === undefined || targetNode.memoryUsedBytes === undefined)
+    return `the memory of ${node} is unknown`
+  const left = targetNode.memoryBytes * policy.memoryCeiling - targetNode.memoryUsedBytes - coming
   return left >= bytes ? undefined : `${node}: ${memoryShortage(left, bytes, policy)}`
 }

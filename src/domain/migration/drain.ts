@@ -207,7 +207,7 @@ export function fitSavedPlan(
 
 function stepOf({
   copies,
-  manner,
+  manner: mode,
   memoryBytes,
   to,
   with: company,
@@ -217,7 +217,7 @@ function stepOf({
     action: 'move',
     ...guestRef(move),
     to,
-    manner,
+    manner: mode,
     memoryBytes,
     ...(copies !== undefined && {copies: true}),
     ...(company !== undefined && {with: company}),
@@ -225,12 +225,12 @@ function stepOf({
 }
 
 function moveOf(step: MoveStep, from: string): DrainMove {
-  const {copies, manner, memoryBytes, to, with: company} = step
+  const {copies, manner: mode, memoryBytes, to, with: company} = step
   return {
     ...guestRef(step),
     from,
     to,
-    manner,
+    manner: mode,
     memoryBytes,
     ...(copies === true && {copies}),
     ...(company !== undefined && {with: company}),

@@ -25,8 +25,8 @@ export function explainGuest(
   const rejected: Rejection[] = []
   for (const [number, node] of board.nodes.entries()) {
     const here = node === guest.node
-    const there = board.index.node(node)
-    const off = there === undefined ? undefined : nodeObstacle(there)
+    const nodeEntry = board.index.node(node)
+    const off = nodeEntry === undefined ? undefined : nodeObstacle(nodeEntry)
     const reason = here ? unit.out[number] : (off ?? anchor ?? board.obstacle(unit, number))
     if (reason !== undefined) {
       rejected.push({

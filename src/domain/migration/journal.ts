@@ -78,13 +78,13 @@ export function stepsToResume({node, steps}: DrainJournal, guests: readonly Wher
   })
 }
 
-function moveState({manner, state}: MoveStep, guest: Where, home: string): DrainStepState | undefined {
+function moveState({manner: mode, state}: MoveStep, guest: Where, home: string): DrainStepState | undefined {
   if (state === 'begun') return 'begun'
   const stopped = guest.status === 'stopped'
   if (guest.node !== home) return state === 'planned' ? undefined : 'done'
-  if (state === 'planned') return stopped === (manner === 'offline') ? 'planned' : undefined
+  if (state === 'planned') return stopped === (mode === 'offline') ? 'planned' : undefined
   // A container's restart may have been interrupted while it was moving back.
-  return state === 'returning' && stopped && manner === 'restart' ? 'begun' : undefined
+  return state === 'returning' && stopped && mode === 'restart' ? 'begun' : undefined
 }
 
 function shutdownState({state}: ShutdownStep, guest: Where, home: string): DrainStepState | undefined {

@@ -151,8 +151,8 @@ export function haReturns(
 /** Why a guest that was shut down cannot be started on its present node. Memory is no reason: it ran there before. */
 function startObstacle(board: ClusterCapacity, guest: PlacementGuest): string | undefined {
   const node = board.whereIs(guest.vmid) ?? guest.node
-  const there = board.index.node(node)
-  const out = there === undefined ? 'no such node' : nodeObstacle(there)
+  const nodeEntry = board.index.node(node)
+  const out = nodeEntry === undefined ? 'no such node' : nodeObstacle(nodeEntry)
   if (out !== undefined) return `${node}: ${out}`
   return guest.lock === undefined ? undefined : `it is locked (${guest.lock})`
 }

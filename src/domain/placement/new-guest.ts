@@ -45,10 +45,11 @@ export function placeGuest(requirements: GuestRequirements, resources: ClusterRe
 /** Why the storages of a node are not suitable; undefined if they are. Free space is checked on the node. */
 export function missing(needs: readonly StorageNeed[], seen: readonly NodeStorage[]): string | undefined {
   for (const {content, storage} of needs) {
-    const there = seen.find((entry) => entry.storage === storage)
-    if (there === undefined) return `storage ${storage} not available`
-    if (!there.available) return `storage ${storage} not active`
-    if (!allowsContent(there.content, content)) return `storage ${storage} does not allow ${CONTENT_WORDS[content]}`
+    const nodeStorage = seen.find((entry) => entry.storage === storage)
+    if (nodeStorage === undefined) return `storage ${storage} not available`
+    if (!nodeStorage.available) return `storage ${storage} not active`
+    if (!allowsContent(nodeStorage.content, content))
+      return `storage ${storage} does not allow ${CONTENT_WORDS[content]}`
   }
 
   return undefined

@@ -164,13 +164,13 @@ export function reachObstacle(
   policy: PlacementPolicy,
   leaving?: ReadonlySet<string>,
 ): string | undefined {
-  const there = index.node(node)
-  if (there === undefined) return 'no such node'
-  const out = nodeObstacle(there)
+  const targetNode = index.node(node)
+  if (targetNode === undefined) return 'no such node'
+  const out = nodeObstacle(targetNode)
   if (out !== undefined) return out
   if (leaving?.has(node) === true) return 'its guests are being moved away'
   if (guest.node !== node) {
-    const lack = lackOf(guest, there, index, policy) ?? snapshotMigrationBlocker(guest, index, node)
+    const lack = lackOf(guest, targetNode, index, policy) ?? snapshotMigrationBlocker(guest, index, node)
     if (lack !== undefined) return lack
   }
 

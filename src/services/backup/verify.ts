@@ -106,10 +106,10 @@ export class BackupVerification extends Service {
       return ok({...made(guest, state, found.value, report), warnings: [warning]})
     }
 
-    const looked = found.isOk()
+    const finding = found.isOk()
       ? `storage ${state.storage} has no new backup of the guest`
       : 'the storage cannot be listed'
-    return fail('outcome-unknown', `${failed.message}; ${looked}`, {
+    return fail('outcome-unknown', `${failed.message}; ${finding}`, {
       ...(failed.hint !== undefined && {hint: failed.hint}),
       upid,
       details: {...failed.details, vmid: guest.vmid, storage: state.storage},

@@ -48,13 +48,13 @@ export class DiskPlaceService extends Service {
         .andThen(() => readRequestedDisk(guest, settings, desired))
         .asyncAndThen((spec): ResultAsync<PlannedChange, Failure> => {
           const held = spec.source.kind === 'volume' ? diskWithVolume(type, settings, spec.source.volume) : undefined
-          if (held !== undefined && !held.unused) return this.alreadyThere(target, held, spec, desired)
+          if (held !== undefined && !held.unused) return this.planForAttached(target, held, spec, desired)
           return diskToKeep(target, spec, desired).asyncAndThen((kept) =>
             kept === undefined
               ? this.check(target, spec, desired)
                   .map((placed) => this.planned(target, placed, desired))
                   .andThen((planned) => this.withRootRoute(target, planned, ssh))
-              : this.alreadyThere(target, kept, spec, desired),
+              : this.planForAttached(target, kept, spec, desired),
           )
         })
     })
@@ -75,7 +75,7 @@ export class DiskPlaceService extends Service {
     })
   }
 
-  private alreadyThere(
+  private planForAttached(
     {guest}: DeviceTarget,
     held: GuestDisk,
     spec: DiskSpec,

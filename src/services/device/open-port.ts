@@ -67,15 +67,15 @@ export class OpenPortService extends Service {
     if (rules.isErr()) return err(rules.error)
     const gaps = await this.gaps(guest)
     if (gaps.isErr()) return err(gaps.error)
-    const isThere = rules.value.some((rule) => isSame(rule, parameters))
-    const creation = isThere ? undefined : await this.entries.planCreate(RULE, place, '', {parameters})
+    const ruleExists = rules.value.some((rule) => isSame(rule, parameters))
+    const creation = ruleExists ? undefined : await this.entries.planCreate(RULE, place, '', {parameters})
     if (creation?.isErr() === true) return err(creation.error)
 
     const result = (missing: readonly FirewallGap[]): OpenPort => ({
       ...guestRef(guest),
       port: text,
       ...(from !== undefined && {from}),
-      changed: !isThere || (enable && gaps.value.length > 0),
+      changed: !ruleExists || (enable && gaps.value.length > 0),
       effective: missing.length === 0,
       missing,
     })
@@ -83,7 +83,7 @@ export class OpenPortService extends Service {
     return ok(
       makePlan<OpenPort, OpenPort>({
         preview: result(gaps.value.map(({gap}) => gap)),
-        changes: !isThere || steps.length > 0,
+        changes: !ruleExists || steps.length > 0,
         // Enabling a firewall blocks every connection that no rule allows, so it needs confirmation.
         destructive: steps.length > 0,
         apply: (options) =>

@@ -98,8 +98,8 @@ export class FileTransfers extends Service {
     if (now.isErr()) return err({...now.error, upid})
     if (now.value === undefined)
       return fail('task-failed', `the task ended with OK, but ${label} does not exist`, {upid})
-    return checkSize(arrival, now.value, upid).map((there) => ({
-      ...fileFrom(there, place),
+    return checkSize(arrival, now.value, upid).map((stored) => ({
+      ...fileFrom(stored, place),
       changed: true,
       task: task.value,
     }))
@@ -133,14 +133,14 @@ export class FileTransfers extends Service {
 }
 
 /** Fails if the stored file has an unexpected size, even if its task succeeded. */
-function checkSize(arrival: FileTransfer, there: Volume, upid?: string): Result<Volume, Failure> {
+function checkSize(arrival: FileTransfer, stored: Volume, upid?: string): Result<Volume, Failure> {
   const {place, sizeBytes} = arrival
-  if (sizeBytes === undefined || there.sizeBytes === undefined || there.sizeBytes === sizeBytes) return ok(there)
-  const label = fileLabel({...place, volume: there.volume})
-  return fail('task-failed', `${label} has ${there.sizeBytes} bytes instead of ${sizeBytes}`, {
+  if (sizeBytes === undefined || stored.sizeBytes === undefined || stored.sizeBytes === sizeBytes) return ok(stored)
+  const label = fileLabel({...place, volume: stored.volume})
+  return fail('task-failed', `${label} has ${stored.sizeBytes} bytes instead of ${sizeBytes}`, {
     hint: `To delete it: ${deleteCommand(arrival)}`,
     ...defined({upid}),
-    details: {reason: 'size-differs', volume: there.volume, sizeBytes: there.sizeBytes, wantedBytes: sizeBytes},
+    details: {reason: 'size-differs', volume: stored.volume, sizeBytes: stored.sizeBytes, wantedBytes: sizeBytes},
   })
 }
 

@@ -175,7 +175,7 @@ export class FileDownloadService extends Service {
     const existing = await this.arrivals.findExisting(download)
     if (existing.isErr()) return err(existing.error)
     const present = existing.value
-    if (present !== undefined && !isSame(download, present)) return err(alreadyThere(download, present))
+    if (present !== undefined && !isSame(download, present)) return err(alreadyExists(download, present))
     const space = present === undefined ? await this.arrivals.checkFreeSpace(place, sizeBytes ?? 0) : ok(undefined)
     if (space.isErr()) return err(space.error)
     const changes = present === undefined
@@ -223,24 +223,24 @@ export class FileDownloadService extends Service {
  * True if an existing file matches the download. Catalogue templates have their version in the name. Other files are
  * compared by size, and match a required checksum only with `keepExisting`.
  */
-function isSame({checksum, from, keepExisting, sizeBytes, task}: PlannedDownload, there: Volume): boolean {
+function isSame({checksum, from, keepExisting, sizeBytes, task}: PlannedDownload, existing: Volume): boolean {
   if (task.type === 'download' && !/^https?:/i.test(from)) return true
-  if (keepExisting === true) return sizeBytes === undefined || there.sizeBytes === sizeBytes
-  return checksum === undefined && sizeBytes !== undefined && there.sizeBytes === sizeBytes
+  if (keepExisting === true) return sizeBytes === undefined || existing.sizeBytes === sizeBytes
+  return checksum === undefined && sizeBytes !== undefined && existing.sizeBytes === sizeBytes
 }
 
-function alreadyThere(download: PlannedDownload, there: Volume): Failure {
+function alreadyExists(download: PlannedDownload, existing: Volume): Failure {
   const {checksum, place, sizeBytes} = download
-  const {volume} = there
+  const {volume} = existing
   const difference =
-    sizeBytes !== undefined && there.sizeBytes !== undefined && sizeBytes !== there.sizeBytes
-      ? ` with ${formatSize(there.sizeBytes)} instead of ${formatSize(sizeBytes)}`
+    sizeBytes !== undefined && existing.sizeBytes !== undefined && sizeBytes !== existing.sizeBytes
+      ? ` with ${formatSize(existing.sizeBytes)} instead of ${formatSize(sizeBytes)}`
       : checksum === undefined
         ? ''
         : ', and the checksum of an existing file cannot be checked'
   return failure('already-exists', `${fileLabel({...place, volume})} already exists${difference}`, {
     hint: `Choose another name with --name, or delete the file first: ${deleteCommand(download)}`,
-    details: {volume, ...defined({sizeBytes: there.sizeBytes, urlSizeBytes: sizeBytes})},
+    details: {volume, ...defined({sizeBytes: existing.sizeBytes, urlSizeBytes: sizeBytes})},
   })
 }
 

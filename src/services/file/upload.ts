@@ -114,7 +114,7 @@ export class FileUploadService extends Service {
     }
 
     const refusal =
-      (before !== undefined && !request.overwrite ? alreadyThere(upload, before) : undefined) ??
+      (before !== undefined && !request.overwrite ? alreadyExists(upload, before) : undefined) ??
       (await this.forbidden(upload)) ??
       (request.ignoreSpace ? undefined : await this.checkFreeSpace({...upload, before}))
     if (refusal !== undefined) return err(refusal)
@@ -257,7 +257,7 @@ async function digestFor({name, source}: Upload): Promise<Result<Checksum, Failu
   }
 }
 
-function alreadyThere({content, name, place}: FileTransfer, {createdAt, sizeBytes}: Volume): Failure {
+function alreadyExists({content, name, place}: FileTransfer, {createdAt, sizeBytes}: Volume): Failure {
   const volume = volumeId(content, place, name)
   const size = sizeBytes === undefined ? '' : ` (${formatSize(sizeBytes)})`
   return failure('already-exists', `${fileLabel({...place, volume})} already exists${size}`, {

@@ -176,7 +176,7 @@ export class DeleteService extends Service {
     const what = `the backup of ${guestLabel(guest)}`
     return until<Result<void, Failure>>(
       async () => {
-        const config = await followingMigration(this.cluster, guest, (there) => this.guests.config(there))
+        const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
         if (config.isErr()) return err(config.error)
         if (config.value['lock'] !== 'backup') return ok(undefined)
         waitOptions.onStep?.({text: `waiting for ${what}`})
@@ -189,7 +189,7 @@ export class DeleteService extends Service {
   /** Fails if the VMID was reused by another guest while the command waited for confirmation. */
   private async otherGuest(guest: Guest): Promise<Failure | undefined> {
     const {name, type, vmid} = guest
-    const config = await followingMigration(this.cluster, guest, (there) => this.guests.config(there))
+    const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
     const now = config.isOk() ? (config.value.name ?? config.value.hostname) : undefined
     if (name === undefined || now === undefined || now === name) return undefined
     return failure('conflict', `${guestNoun(type)} ${vmid} is no longer called ${name}, but ${String(now)}`, {
@@ -264,7 +264,8 @@ export class DeleteService extends Service {
     const {cluster, guests, pve} = this
     const {purge, unreferencedDisks} = options
     const task = {node: guest.node, type: guest.type === 'qemu' ? 'qmdestroy' : 'vzdestroy', vmid: guest.vmid}
-    const send = () => followingMigration(cluster, guest, (there) => guests.delete(there, {purge, unreferencedDisks}))
+    const send = () =>
+      followingMigration(cluster, guest, (located) => guests.delete(located, {purge, unreferencedDisks}))
     return startTask(pve, task, send, {
       signal,
       // Check before a retry, because the VMID may belong to another guest by then.

@@ -67,14 +67,14 @@ export class PowerService extends Service {
   /** Plans an action. Reads the status from the guest's node, because the list of resources can be ten seconds old. */
   plan(verb: PowerVerb, guest: Guest, options: PowerOptions): ResultAsync<Plan<PowerPreview, GuestChange>, Failure> {
     if (guest.template) return errAsync(templateRefusal(verb, guest))
-    return followingMigration(this.cluster, guest, (there) =>
-      this.guests.current(there).map((now) => ({there, now})),
-    ).andThen(({now, there}) => {
+    return followingMigration(this.cluster, guest, (located) =>
+      this.guests.current(located).map((now) => ({located, now})),
+    ).andThen(({now, located}) => {
       const {status} = now
-      if (mustResume(verb, status)) return errAsync(resumeInstead(there, status))
+      if (mustResume(verb, status)) return errAsync(resumeInstead(located, status))
       const goal = goalOf(verb, options)
-      if (status === 'stopped' && status !== goal && needsRunning(verb, there))
-        return this.planElsewhere(verb, there, options)
+      if (status === 'stopped' && status !== goal && needsRunning(verb, located))
+        return this.planElsewhere(verb, located, options)
       const changed = REPEATABLE.has(verb) || status !== goal
       const {force, timeoutSeconds, toDisk} = options
       const nativeOptions = {
@@ -86,9 +86,11 @@ export class PowerService extends Service {
         makePlan<PowerPreview, GuestChange>({
           preview: {status, changed},
           changes: changed,
-          commands: [{node: there.node, command: guestCommand(there.type, verb, [there.vmid], nativeOptions)}],
+          commands: [{node: located.node, command: guestCommand(located.type, verb, [located.vmid], nativeOptions)}],
           apply: (waitOptions) =>
-            changed ? this.change(verb, there, {...options, now}, waitOptions) : okAsync(changeOf(there, goal, false)),
+            changed
+              ? this.change(verb, located, {...options, now}, waitOptions)
+              : okAsync(changeOf(located, goal, false)),
         }),
       )
     })

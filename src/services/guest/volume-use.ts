@@ -40,7 +40,7 @@ export class VolumeUseService extends Service {
       guests,
       (guest) => guestLabel(guest),
       (guest) =>
-        limit.run(guest.node, async () => followingMigration(cluster, guest, (there) => configs.settings(there))),
+        limit.run(guest.node, async () => followingMigration(cluster, guest, (located) => configs.settings(located))),
       {parallel: PARALLEL},
     )
     const users: VolumeUser[] = []

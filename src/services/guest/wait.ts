@@ -74,7 +74,7 @@ interface Wait {
 
 /** Waits until guests meet conditions. */
 export class WaitService extends Service {
-  private readonly look = this.pve.service(GuestChecks)
+  private readonly checks = this.pve.service(GuestChecks)
   private readonly limit = new NodeLimit()
 
   /**
@@ -157,9 +157,9 @@ export class WaitService extends Service {
         deadline,
         signal,
         late: (why) => err(this.unfinished(wait, why)),
-        pauseMs(looks) {
+        pauseMs(polls) {
           onStep?.({text: `${guest.name ?? guest.vmid}: wait for ${missing(wait)}`})
-          return Math.min(pollIntervalMs ?? pollDelay(looks), deadline - clock.now())
+          return Math.min(pollIntervalMs ?? pollDelay(polls), deadline - clock.now())
         },
       },
     )
@@ -173,7 +173,7 @@ export class WaitService extends Service {
     this.follow(wait, now.value)
 
     const verdicts: Verdict[] = []
-    const checker = this.look.at(wait.guest, now.value, wait.waitOptions, wait.request.addresses)
+    const checker = this.checks.at(wait.guest, now.value, wait.waitOptions, wait.request.addresses)
     for (const condition of wait.request.conditions) {
       const seen =
         evaluateStatus(condition, now.value, wait.request) ??

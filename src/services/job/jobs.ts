@@ -149,7 +149,7 @@ export class BackupJobService extends Service {
       .andThen(() => ResultAsync.combine([this.jobs.list(), this.cluster.resources('vm')]))
       .andThen(([jobs, {guests}]) => {
         const job = jobs.find((candidate) => candidate.id === id)
-        if (job === undefined) return err(notThere(id, isNew))
+        if (job === undefined) return err(missingAfterWrite(id, isNew))
         const left = jobDifferences(job.options, parameters, unset)
         if (left.length > 0) return err(changedConcurrently(id, left))
         return ok({...viewOf(job, guests), changed, changes, warnings})
@@ -276,7 +276,7 @@ function exists(id: string): Failure {
   })
 }
 
-function notThere(id: string, created: boolean): Failure {
+function missingAfterWrite(id: string, created: boolean): Failure {
   return created
     ? failure('outcome-unknown', `cannot find the new backup job ${id}`, {
         hint: 'To list the jobs: homelab proxmox job list',

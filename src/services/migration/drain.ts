@@ -115,9 +115,9 @@ export class DrainService extends Service {
     const moving = (journal?.steps ?? []).filter(({state}) => state === 'begun' || state === 'returning')
     const settled = await this.watch.settled(new Set(moving.map(({vmid}) => vmid)), waitOptions)
     if (settled.isErr()) return err(settled.error)
-    const looked = await this.facts.read((guest) => guest.node === node, node)
-    if (looked.isErr()) return err(looked.error)
-    const facts = looked.value
+    const factsRead = await this.facts.read((guest) => guest.node === node, node)
+    if (factsRead.isErr()) return err(factsRead.error)
+    const facts = factsRead.value
     const kept = journal === undefined ? [] : stepsToResume(journal, facts.guests)
     const resumed = openSteps(kept).length > 0
     if (resumed && options.plan !== undefined) {

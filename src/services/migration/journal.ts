@@ -40,8 +40,8 @@ export class JournalKeeper {
   }
 
   private checkOwnership(): Result<void, Failure> {
-    return this.store.read().andThen((there) =>
-      there?.run === this.current.run
+    return this.store.read().andThen((stored) =>
+      stored?.run === this.current.run
         ? ok(undefined)
         : fail('conflict', `another process has taken over the drain of ${this.current.node}`, {
             hint: 'Wait for that process; it also tracks the moves that were started here',

@@ -149,10 +149,10 @@ export class JournalledMoves extends Service {
   /** Starts a container whose move was interrupted between its shutdown and its start. */
   private async arrived(
     guest: Guest,
-    {begun, manner}: JournalledMove,
+    {begun, manner: mode}: JournalledMove,
     node = guest.node,
   ): Promise<Result<string, Failure>> {
-    if (!begun || manner !== 'restart') return ok(node)
+    if (!begun || mode !== 'restart') return ok(node)
     const started = await this.powers.power('start', {...guest, node}, {}, this.settings.waitOptions)
     if (started.isOk()) return ok(node)
     return err((await this.watch.classifyFailure(started.error, guest, false)).failure)

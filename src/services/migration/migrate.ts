@@ -177,9 +177,9 @@ export class MigrateService extends Service {
       waitOptions,
     )
     if (sent.isErr()) return err(sent.error)
-    const manner = moveModeOf(guest.type, running)
+    const mode = moveModeOf(guest.type, running)
     if (waitOptions.detach === true)
-      return ok({...changeOf(guest, stateOf(candidate), true), from: guest.node, manner, upid: sent.value})
+      return ok({...changeOf(guest, stateOf(candidate), true), from: guest.node, manner: mode, upid: sent.value})
     waitOptions.onStep?.({text: what})
     const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
     if (ended.isErr()) return err(withCause(ended.error))
@@ -187,7 +187,7 @@ export class MigrateService extends Service {
       sent.value.split(':')[5] === 'hamigrate'
         ? await this.arrival(candidate, target, what, sent.value, waitOptions)
         : await this.verifyOnTarget(guest, target, what)
-    return arrived.asyncAndThen((now) => this.settled(now, candidate, ended.value, manner))
+    return arrived.asyncAndThen((now) => this.settled(now, candidate, ended.value, mode))
   }
 
   /**
@@ -239,11 +239,11 @@ export class MigrateService extends Service {
     now: Guest,
     {guest, running}: MoveCandidate,
     task: TaskReport,
-    manner: MoveMode,
+    mode: MoveMode,
   ): ResultAsync<MovedGuest, Failure> {
     const found = this.guests.status(now).orElse(orUnknown)
     return found.andThen((status) => {
-      const moved: MovedGuest = {...changeOf(now, status, true), from: guest.node, manner, task}
+      const moved: MovedGuest = {...changeOf(now, status, true), from: guest.node, manner: mode, task}
       return running && status === 'stopped'
         ? failAsync('task-failed', `${guestLabel(now)} is on ${now.node}, but not running`, {
             hint: `To start it: homelab proxmox ${topicOf(now.type)} start ${now.vmid}`,

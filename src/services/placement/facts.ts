@@ -53,7 +53,7 @@ export class PlacementFactsService extends Service {
     ).andThen((resources) => this.complete(resources, concerned))
   }
 
-  /** Like `look`, with resources that were already read. */
+  /** Like `read`, with resources that were already read. */
   complete(resources: ClusterResources, concerned: GuestFilter): ResultAsync<PlacementFacts, Failure> {
     const online = new Set(resources.nodes.filter(({status}) => status === 'online').map(({node}) => node))
     const chosen = resources.guests.filter((guest) => online.has(guest.node) && concerned(guest))
@@ -126,7 +126,7 @@ export class PlacementFactsService extends Service {
   private configs(guests: readonly Guest[]): ResultAsync<Map<number, Record<string, unknown>>, Failure> {
     const reads = guests.map((guest) =>
       this.limit.run(guest.node, () =>
-        followingMigration(this.cluster, guest, (there) => this.guests.config(there)).map(
+        followingMigration(this.cluster, guest, (located) => this.guests.config(located)).map(
           (config) => [guest.vmid, config] as const,
         ),
       ),

@@ -120,7 +120,7 @@ export class SnapshotCreateService extends Service {
         this.pve,
         guest,
         TASKS,
-        (there) => this.#snapshots.create(there, {name, ram, ...(description !== undefined && {description})}),
+        (located) => this.#snapshots.create(located, {name, ram, ...(description !== undefined && {description})}),
         waitOptions,
       )
       if (waitOptions.detach === true) return ok({...change, upid})
@@ -153,8 +153,8 @@ export class SnapshotCreateService extends Service {
     })
   }
 
-  async #obstacle(look: SnapshotState, name: string, ram: boolean): Promise<Failure | undefined> {
-    const {config, guest, set} = look
+  async #obstacle(state: SnapshotState, name: string, ram: boolean): Promise<Failure | undefined> {
+    const {config, guest, set} = state
     const known = templateObstacle(guest, config) ?? nameTaken(guest, set, name) ?? lockObstacle(guest, config)
     if (known !== undefined) return known
     const possible = await this.#snapshots.hasFeature(guest)

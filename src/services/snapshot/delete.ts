@@ -36,7 +36,7 @@ export interface SnapshotPruning extends SnapshotDeletion {
 
 /** The inputs of one snapshot deletion. */
 interface Removal {
-  readonly look: SnapshotState
+  readonly state: SnapshotState
   readonly remove: readonly Snapshot[]
   readonly force: boolean
 }
@@ -71,7 +71,7 @@ export class SnapshotDeleteService extends Service {
         else remove.push(yield* found)
       }
 
-      return this.#planRemoval({look: state, remove, force}, missing.length > 0 ? {missing} : {})
+      return this.#planRemoval({state, remove, force}, missing.length > 0 ? {missing} : {})
     })
   }
 
@@ -90,7 +90,7 @@ export class SnapshotDeleteService extends Service {
       const zone = timeZone ?? nodeZone ?? fallbackZone
       const decisions = decidePruning(state.set.snapshots, request, this.#serverClock.now(), zone)
       const remove = decisions.flatMap(({mark, snapshot}) => (mark === 'remove' ? [snapshot] : []))
-      return this.#planRemoval({look: state, remove, force: false}, {decisions})
+      return this.#planRemoval({state, remove, force: false}, {decisions})
     })
   }
 
@@ -98,8 +98,8 @@ export class SnapshotDeleteService extends Service {
     removal: Removal,
     more: More,
   ): Result<Plan<More & SnapshotDeletion, DeletedSnapshots>, Failure> {
-    const {force, look, remove} = removal
-    const {config, guest} = look
+    const {force, state, remove} = removal
+    const {config, guest} = state
     const refusal = remove.length === 0 ? undefined : lockObstacle(guest, config)
     if (refusal !== undefined) return err(refusal)
     return ok(
@@ -121,7 +121,7 @@ export class SnapshotDeleteService extends Service {
    * as deleted if it is no longer in the list.
    */
   async #delete(
-    {force, look: {guest, status}, remove}: Removal,
+    {force, state: {guest, status}, remove}: Removal,
     waitOptions: ApplyOptions,
   ): Promise<Result<DeletedSnapshots, Failure>> {
     const change = changeOf(guest, status, remove.length > 0)
@@ -176,7 +176,13 @@ export class SnapshotDeleteService extends Service {
   }
 
   #send(guest: Guest, name: string, force: boolean, waitOptions: WaitOptions): Promise<Result<string, Failure>> {
-    return startGuestTask(this.pve, guest, TASKS, (there) => this.#snapshots.delete(there, name, force), waitOptions)
+    return startGuestTask(
+      this.pve,
+      guest,
+      TASKS,
+      (located) => this.#snapshots.delete(located, name, force),
+      waitOptions,
+    )
   }
 
   async #zoneOf(node: string): Promise<string | undefined> {

@@ -105,7 +105,7 @@ export class SnapshotRollbackService extends Service {
         this.pve,
         guest,
         TASKS,
-        (there) => this.#snapshots.rollback(there, name, run),
+        (located) => this.#snapshots.rollback(located, name, run),
         waitOptions,
       )
       if (waitOptions.detach === true) return ok({...change, upid})
@@ -212,7 +212,7 @@ export class SnapshotRollbackService extends Service {
     const {cluster, guests, taskList, clock: timing} = this
     const what = `${guestLabel(guest)} to be ${run ? 'running' : 'stopped'}`
     for (let quiet = 0; ; quiet++) {
-      const now = await followingMigration(cluster, guest, (there) => guests.status(there))
+      const now = await followingMigration(cluster, guest, (located) => guests.status(located))
       reportAnswer(waitOptions, what, now)
       if (now.isErr() && !isOutcomeUnknown(now.error)) return err(now.error)
       if (now.isOk() && (now.value === 'stopped') !== run) return ok(now.value)

@@ -95,7 +95,7 @@ export class StorageChangeService extends Service {
           ([definitions, resources]) => {
             const {storage, type, values} = checked
             const existing = definitions.find((definition) => definition.storage === storage)
-            if (existing !== undefined && !matchesDefinition(existing, checked)) return err(alreadyThere(existing))
+            if (existing !== undefined && !matchesDefinition(existing, checked)) return err(alreadyExists(existing))
             const changes = existing === undefined
             return membersFrom(values['nodes'], resources)
               .andThen((nodes) => baseProblem(values, definitions).map(() => nodes))
@@ -336,7 +336,7 @@ function isSet(definition: StorageDefinition, option: string): boolean {
   }
 }
 
-function alreadyThere({enabled, storage, type}: StorageDefinition): Failure {
+function alreadyExists({enabled, storage, type}: StorageDefinition): Failure {
   return failure(
     'already-exists',
     `storage "${storage}" already exists with other settings (type ${type}${enabled ? '' : ', disabled'})`,

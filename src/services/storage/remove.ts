@@ -170,7 +170,7 @@ export class StorageRemovalService extends Service {
       guests,
       (guest) => guestLabel(guest),
       (guest) =>
-        limit.run(guest.node, async () => followingMigration(cluster, guest, (there) => devices.settings(there))),
+        limit.run(guest.node, async () => followingMigration(cluster, guest, (located) => devices.settings(located))),
       {parallel, signal},
     )
     for (const [index, result] of done.entries()) {

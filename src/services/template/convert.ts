@@ -63,7 +63,7 @@ export class TemplateService extends Service {
     const {node, type, vmid} = guest
     const task = {node, vmid, type: type === 'qemu' ? 'qmtemplate' : 'vztemplate'}
     const known = await knownTasks(this.pve, task)
-    const convert = () => followingMigration(cluster, guest, (there) => guests.convertToTemplate(there))
+    const convert = () => followingMigration(cluster, guest, (located) => guests.convertToTemplate(located))
     const sent = await startTask(this.pve, {...task, known}, convert, waitOptions)
     if (sent.isErr()) return err(sent.error)
     // For a container the server returns no UPID, although a task runs.

@@ -146,7 +146,7 @@ function untilGone({node, world}: Call, {vmid, node: place, run}: GuestRecord): 
   let leave = (): void => {}
   const ended = new Promise<void>((resolve) => {
     const watch = world.clock.every(WATCH_SECONDS, () => {
-      if (isStillThere(world, {vmid, node: place, startedAt: run?.startedAt, from: node})) return
+      if (isStillReachable(world, {vmid, node: place, startedAt: run?.startedAt, from: node})) return
       watch.cancel()
       resolve()
     })
@@ -155,7 +155,7 @@ function untilGone({node, world}: Call, {vmid, node: place, run}: GuestRecord): 
   return {ended, leave: () => leave()}
 }
 
-function isStillThere(
+function isStillReachable(
   world: World,
   {from, node, startedAt, vmid}: {vmid: number; node: string; startedAt: number | undefined; from: string},
 ): boolean {

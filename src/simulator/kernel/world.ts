@@ -267,12 +267,12 @@ export class World {
   }
 
   /** A node that is disconnected from the others cannot reach the quorum device either. */
-  private isMajority(from: string, isThere: (node: NodeRecord) => boolean): boolean {
+  private isMajority(from: string, isPresent: (node: NodeRecord) => boolean): boolean {
     const members = this.members()
     const {quorumDevice: device} = this.meta
     const more = device === undefined ? 0 : device.algorithm === 'lms' ? Math.max(1, members.length - 1) : 1
     const isReached = device?.connected === true && this.store.of('nodes').get(from)?.connected === true
-    return members.filter((node) => isThere(node)).length + (isReached ? more : 0) > (members.length + more) / 2
+    return members.filter((node) => isPresent(node)).length + (isReached ? more : 0) > (members.length + more) / 2
   }
 
   /** True if the other nodes see this one as a member of the cluster. Changes are noticed with a delay. */

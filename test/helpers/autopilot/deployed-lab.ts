@@ -48,8 +48,8 @@ export class DeployedLab {
   private constructor(readonly cluster: TestCluster) {
     this.archives = new StorageLab(cluster)
     this.archives.contents = Buffer.from('H4sIAAAAAAAAA0tJLEkEAGPz860EAAAA', 'base64')
-    const createFiles = cluster.meddle
-    cluster.meddle = (request, query) => this.#listStagedArchives() ?? createFiles?.(request, query)
+    const createFiles = cluster.intercept
+    cluster.intercept = (request, query) => this.#listStagedArchives() ?? createFiles?.(request, query)
     this.#replaceContainer()
     this.#replaceSsh()
   }

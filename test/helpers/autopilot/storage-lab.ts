@@ -47,7 +47,7 @@ export class StorageLab {
   constructor(readonly cluster: TestCluster) {
     const pvesm = `#!/bin/sh\nprintf '%s\\n' "${this.folder}/\${2##*/}"\n`
     fs.writeFileSync(path.join(this.folder, 'pvesm'), pvesm, {mode: 0o755})
-    cluster.meddle = () => this.#createFiles()
+    cluster.intercept = () => this.#createFiles()
   }
 
   autopilot(): Autopilot {

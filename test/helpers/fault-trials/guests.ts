@@ -81,10 +81,10 @@ const FAULTS: readonly GuestFault[] = [
   {
     name: 'the connection is lost',
     before({cluster}) {
-      cluster.meddle = ({method}) => (method === 'POST' ? {drop: 'before'} : undefined)
+      cluster.intercept = ({method}) => (method === 'POST' ? {drop: 'before'} : undefined)
     },
     after({cluster}) {
-      cluster.meddle = undefined
+      cluster.intercept = undefined
     },
     names: () => ['connection', 'reach', 'answer'],
   },

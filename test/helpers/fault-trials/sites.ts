@@ -94,7 +94,7 @@ async function guestSite(die: Dice, destination: DestinationName, role: Role): P
 
   // The simulator has no files, so each new volume gets one before the next request is answered.
   let data = ''
-  cluster.meddle = () => {
+  cluster.intercept = () => {
     const volumes = world.store.of('volumes')
     for (const volume of [...volumes.values()]) {
       if (volume.content !== 'backup' || fs.existsSync(fileOf(volume.volid))) continue

@@ -18,7 +18,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       lab = await startCreationLab(pveVersion)
     })
     afterEach(() => {
-      lab.cluster.meddle = undefined
+      lab.cluster.intercept = undefined
       lab.reset()
     })
     after(() => lab.stop())
@@ -55,7 +55,7 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
       expect(checked.exitCode).to.equal(10)
       expect(checked.json().privileges).to.deep.include({privilege: 'VM.Config.CPU', path: '/vms', granted: false})
       const forbidden = {status: 403, reason: 'Permission check failed', body: ''}
-      lab.cluster.meddle = (request) => (request.path.endsWith('/clone') ? {answer: forbidden} : undefined)
+      lab.cluster.intercept = (request) => (request.path.endsWith('/clone') ? {answer: forbidden} : undefined)
       const {hint} = (await lab.run('proxmox vm create -f cores.yaml', {env})).json().error
       expect(hint).to.contain('VM.Config.CPU').and.to.contain("auth role 'proxmox vm create -f cores.yaml")
     })

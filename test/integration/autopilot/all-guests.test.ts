@@ -100,13 +100,13 @@ describe('an autopilot config file with guests: all', () => {
   })
 
   it('guests stay listed with an unknown state while the cluster is unreachable', async () => {
-    cluster.meddle = () => ({drop: 'before'})
+    cluster.intercept = () => ({drop: 'before'})
     expect((await homelab('autopilot', 'backup', 'run')).exitCode, 'nothing is known yet').to.equal(3)
     expect((await homelab('autopilot', 'validate')).exitCode, 'the file is valid').to.equal(0)
     expect((await homelab('autopilot', 'validate', '--online')).exitCode).to.equal(3)
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     await backUp()
-    cluster.meddle = () => ({drop: 'before'})
+    cluster.intercept = () => ({drop: 'before'})
     const rows = await status()
     expect([...rows.keys()]).to.have.members(['db', 'git', 'dns', 'proxy'])
     for (const row of rows.values()) expect(row).to.include({backup: 'unverified', state: 'unknown'})

@@ -150,7 +150,7 @@ describe('autopilot', () => {
   it('backup list shows the recorded backups while the cluster is unreachable', async () => {
     fs.writeFileSync(file(), JSON.stringify({backup: {storage: 'nas'}, services: [{name: 'db', type: 'vm'}]}))
     await run('backup', 'run')
-    cluster.meddle = () => ({drop: 'before'})
+    cluster.intercept = () => ({drop: 'before'})
     const {exitCode, result, stderr} = await run('backup', 'list')
     expect([exitCode, result.length]).to.deep.equal([0, 1])
     expect(stderr).to.contain('warning: db: ')

@@ -21,7 +21,7 @@ describe('copies at other destinations', () => {
   beforeEach(async () => {
     cluster = await startCluster()
     // As on a real cluster, a copy is younger than its backup.
-    cluster.meddle = ({method, path: to}) =>
+    cluster.intercept = ({method, path: to}) =>
       void (method === 'POST' && to.endsWith('/vzdump') && cluster.simulator.advance(2))
     home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-copies-'))
     day = 0
@@ -378,7 +378,7 @@ describe('copies at other destinations', () => {
     it('the survival of copies is not assessed while the cluster is unreachable', async () => {
       configure({storage: 'nas'}, db)
       await backUp(0)
-      cluster.meddle = () => ({drop: 'before'})
+      cluster.intercept = () => ({drop: 'before'})
       const {exitCode, result} = await run('status', '--lost', 'nas')
       expect([exitCode, result.error?.code]).to.deep.equal([3, 'unreachable'])
     })

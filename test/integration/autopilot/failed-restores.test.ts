@@ -125,9 +125,9 @@ describe('following the hints of a failed restore', () => {
       it('ends with a running guest after Ctrl-C', async () => {
         await backUp('nas')
         const running = start(inPlace)
-        cluster.meddle = (request) => {
+        cluster.intercept = (request) => {
           if (request.method !== 'POST' || !/\/(?:lxc|qemu)$/.test(request.path)) return undefined
-          cluster.meddle = undefined
+          cluster.intercept = undefined
           return {holdRequest: async () => running.signal('SIGINT')}
         }
         const {exitCode, json} = await running

@@ -69,12 +69,12 @@ describe('everyday tasks for one guest', () => {
 
   it('keeps nothing of a download that ends early', async () => {
     await backUpAndBreakFile('pbs')
-    cluster.meddle = ({path: requested}) => (requested.endsWith('/download') ? {truncate: true} : undefined)
+    cluster.intercept = ({path: requested}) => (requested.endsWith('/download') ? {truncate: true} : undefined)
     const cut = await cluster.run(['proxmox', 'backup', 'files', 'db', '/etc/app.conf', '--to', work])
     expect(cut.exitCode).not.to.equal(0)
     expect(cluster.requests.filter((request) => request.path.endsWith('/download'))).to.have.length(1)
 
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     await cluster.simulator.faults.add({kind: 'backup-damage', vmid: VMID, storage: 'pbs', damage: 'bit-flip'})
     for (const wanted of ['/etc/app.conf', '/etc'])
       expect((await run(`proxmox backup files db ${wanted} --to .`, 10)).error.message).to.contain('is incomplete')

@@ -50,10 +50,10 @@ describeDestinationContract(
       },
       remove: ({id}) => lab.remove(id),
       disconnect() {
-        const {meddle} = lab.cluster
+        const {intercept} = lab.cluster
         const answer = {status: 500, reason: "storage 'nas' is not online", contentType: '', body: ''}
-        lab.cluster.meddle = (request) => (request.path.includes('/storage/nas/') ? {answer} : undefined)
-        return () => void (lab.cluster.meddle = meddle)
+        lab.cluster.intercept = (request) => (request.path.includes('/storage/nas/') ? {answer} : undefined)
+        return () => void (lab.cluster.intercept = intercept)
       },
       cleanUp: () => lab.stop(),
     }

@@ -39,7 +39,7 @@ describe('API requests of the autopilot', () => {
 
   async function autopilot(...argv: string[]) {
     const paths: string[] = []
-    cluster.meddle = (request, query) => {
+    cluster.intercept = (request, query) => {
       const sent = `${request.path}?${query}`
       paths.push(sent)
       return failing?.test(sent) === true ? {drop: 'before'} : undefined

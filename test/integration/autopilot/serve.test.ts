@@ -21,7 +21,7 @@ describe('autopilot serve', () => {
 
   /** Starts `serve`, reads its first lines of output, and stops it. */
   async function serve(
-    look: (lines: string) => unknown,
+    onListening: (lines: string) => unknown,
     env: Record<string, string> = {},
     runtime: RunOptions['runtime'] = {},
     isTTY = true,
@@ -38,7 +38,7 @@ describe('autopilot serve', () => {
       void ended.then(({stderr}) => resolve(stderr))
     })
     try {
-      await look(await listening)
+      await onListening(await listening)
     } finally {
       stop()
     }

@@ -434,7 +434,7 @@ describe('backup audit', () => {
     })
     await fault({kind: 'fail', path: `${DNS}/interfaces`, status: 501, text: 'Method not implemented', times: 'always'})
     const problems: string[] = []
-    cluster.meddle = (request, query) => {
+    cluster.intercept = (request, query) => {
       const params = Object.fromEntries(new URLSearchParams(query))
       if (!/\/notifications\/|\/interfaces$/.test(request.path))
         problems.push(...requestProblems('7.4', {...request, params}))
@@ -443,7 +443,7 @@ describe('backup audit', () => {
     expect(await audit()).to.deep.include({exitCode: 0, findings: [], skipped: []})
     expect(problems).to.deep.equal([])
 
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     await send('PUT', JOB, {delete: 'mailto'})
     const {findings} = await audit()
     expect(findings.map(({code}) => code)).to.deep.equal(['no-notification'])

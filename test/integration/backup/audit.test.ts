@@ -150,7 +150,7 @@ for (const pveVersion of RELEASES) {
     it('the audit does not report ok for a backup whose owner cannot be read', async () => {
       await done('backup', 'run', 'git', '--storage', 'nas')
       const answer = {status: 500, reason: 'unable to extract', contentType: '', body: ''}
-      cluster.meddle = ({path}) => (path.includes('extractconfig') ? {answer} : undefined)
+      cluster.intercept = ({path}) => (path.includes('extractconfig') ? {answer} : undefined)
       expect(await rowOf('git')).to.include({state: 'unknown'})
       const {exitCode, subjectOf} = await doctor()
       expect([exitCode, subjectOf('not checked on git')]).to.deep.equal([10, 'backups'])

@@ -106,7 +106,7 @@ describe('backup test in an overcommitted home, with a token and without SSH', f
     const {id} = await leave(100)
     await faults.add({kind: 'task-hang', type: 'qmrestore'})
     const restoring = new Promise<void>((resolve) => {
-      lab.cluster.meddle = (request) => void (request.path.includes('qmrestore') && resolve())
+      lab.cluster.intercept = (request) => void (request.path.includes('qmrestore') && resolve())
     })
     const testing = test('docker')
     await restoring

@@ -18,13 +18,13 @@ describe('a killed backup test', () => {
     const env = {...lab.cluster.env, HOME: lab.folder.path, HOMELAB_CONFIG_DIR: lab.folder.path}
     const child = spawn(RUNTIME, [PROGRAM, ...COMMAND.split(' ')], {env, stdio: 'ignore'})
     let requests = 0
-    lab.cluster.meddle = ({method}) => {
+    lab.cluster.intercept = ({method}) => {
       if (requests > 0 || method !== 'GET') requests++
       if (requests === killAt) child.kill('SIGKILL')
       return undefined
     }
     await once(child, 'close')
-    lab.cluster.meddle = undefined
+    lab.cluster.intercept = undefined
     return requests
   }
 

@@ -148,7 +148,7 @@ describe('backup test', function () {
       const before = lab.state()
       await lab.cluster.simulator.faults.add({kind: 'task-hang', type: 'qmrestore'})
       const restoring = new Promise<void>((resolve) => {
-        lab.cluster.meddle = (request) => void (request.path.includes('qmrestore') && resolve())
+        lab.cluster.intercept = (request) => void (request.path.includes('qmrestore') && resolve())
       })
       const running = lab.run('backup test db --yes')
       await restoring
@@ -164,7 +164,7 @@ describe('backup test', function () {
     it('a test that loses its VMID to another client takes the next one, and leaves that guest alone', async () => {
       const {guests} = lab.state()
       const stranger = {...guests.find(({vmid}) => vmid === 100)!, vmid: 900_000, config: {memory: 128}, run: undefined}
-      lab.cluster.meddle = ({method, path: requested}) => {
+      lab.cluster.intercept = ({method, path: requested}) => {
         if (method === 'POST' && requested.endsWith('/qemu'))
           lab.cluster.simulator.world.store.of('guests').put(900_000, stranger as never)
         return undefined

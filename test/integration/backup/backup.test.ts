@@ -191,7 +191,7 @@ for (const pveVersion of RELEASES) {
       for (let round = 0; round < 3; round++) await made('git', '--storage', 'nas')
       const volumes = [...stores().of('volumes').values()].filter(({content}) => content === 'backup')
       const marks = volumes.map(({ctime, volid}) => ({volid, ctime, vmid: 101, type: 'qemu', mark: 'remove'}))
-      cluster.meddle = ({method, path}) =>
+      cluster.intercept = ({method, path}) =>
         method === 'GET' && path.endsWith('/prunebackups')
           ? {
               answer: {
@@ -203,7 +203,7 @@ for (const pveVersion of RELEASES) {
             }
           : undefined
       const {exitCode, result} = await backup('prune', 'git', '--storage', 'nas', '--keep-last', '2', '--yes')
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       expect(exitCode).to.equal(8)
       expect(result.error.details.reason).to.equal('retention-differs')
       expect((await backup('list', 'git')).result).to.have.length(3)

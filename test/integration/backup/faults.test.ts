@@ -55,9 +55,9 @@ class Scene {
   }
 
   /** Does something to the first requests of a kind, or beside them. */
-  meddle(matches: (request: SentRequest) => boolean, interruption: () => Interruption | undefined, times = 1): void {
+  intercept(matches: (request: SentRequest) => boolean, interruption: () => Interruption | undefined, times = 1): void {
     let left = times
-    this.cluster.meddle = (request) => (matches(request) && left-- > 0 ? interruption() : undefined)
+    this.cluster.intercept = (request) => (matches(request) && left-- > 0 ? interruption() : undefined)
   }
 
   move(): void {
@@ -114,7 +114,7 @@ const TROUBLES: readonly Trouble[] = [
     backups: 1,
     tasks: 1,
     arrange: (scene) =>
-      scene.meddle(isVzdump, () => {
+      scene.intercept(isVzdump, () => {
         scene.move()
         return undefined
       }),
@@ -216,7 +216,7 @@ const TROUBLES: readonly Trouble[] = [
     backups: 0,
     tasks: 0,
     arrange: (scene) =>
-      scene.meddle(isVzdump, () => ({
+      scene.intercept(isVzdump, () => ({
         answer: {status: 200, reason: 'OK', contentType: JSON_TYPE, body: '{"data":"OK"}'},
       })),
   },
@@ -226,7 +226,7 @@ const TROUBLES: readonly Trouble[] = [
     backups: 0,
     tasks: 1,
     arrange: (scene) =>
-      scene.meddle(
+      scene.intercept(
         isContent,
         () => {
           for (const volume of scene.backups())
@@ -256,7 +256,7 @@ const TROUBLES: readonly Trouble[] = [
     expected: 'made',
     backups: 1,
     tasks: 1,
-    arrange: (scene) => scene.meddle(isStatus, () => ({drop: 'before'}), 3),
+    arrange: (scene) => scene.intercept(isStatus, () => ({drop: 'before'}), 3),
   },
   {
     name: 'the list of the storage fails after the backup',
@@ -264,7 +264,7 @@ const TROUBLES: readonly Trouble[] = [
     backups: 1,
     tasks: 1,
     arrange(scene) {
-      scene.cluster.meddle = (request) =>
+      scene.cluster.intercept = (request) =>
         isContent(request) && scene.tasks().length > 0
           ? {answer: {status: 500, reason: 'connection timed out', contentType: JSON_TYPE, body: '{"data":null}'}}
           : undefined
@@ -279,7 +279,7 @@ const TROUBLES: readonly Trouble[] = [
       const release = await scene.occupy()
       await scene.begin(scene.guest.vmid, scene.storage)
       // Once it is waited for.
-      scene.meddle(isStatus, () => {
+      scene.intercept(isStatus, () => {
         release()
         return undefined
       })
@@ -310,7 +310,7 @@ describe('backups with injected faults', () => {
       })
 
       afterEach(async () => {
-        cluster.meddle = undefined
+        cluster.intercept = undefined
         await cluster.simulator.faults.clear()
         await cluster.simulator.reset()
       })

@@ -35,9 +35,9 @@ describe('Ctrl-C while a running VM is overwritten', () => {
   ) => {
     const argv = ['autopilot', 'backup', 'restore', 'db', '--in-place', '--yes', '--json']
     const running = cluster.run(argv, {configDir: folder.path})
-    cluster.meddle = (request) => {
+    cluster.intercept = (request) => {
       if (!at(request)) return undefined
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       return {holdRequest: () => first().then(() => stop(running))}
     }
     const {exitCode, json, stderr} = await running

@@ -206,7 +206,7 @@ for (const pveVersion of RELEASES) {
 
     it('a job update detects a concurrent change', async () => {
       await job(...NIGHTLY)
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (method === 'PUT') setImmediate(() => kept().update('nightly', {schedule: '05:00'}))
         return undefined
       }
@@ -217,12 +217,12 @@ for (const pveVersion of RELEASES) {
 
     it('job creation checks the result if the response is lost', async () => {
       let lost = 0
-      cluster.meddle = ({method}) => (method === 'GET' || lost++ > 0 ? undefined : {drop: 'after'})
+      cluster.intercept = ({method}) => (method === 'GET' || lost++ > 0 ? undefined : {drop: 'after'})
       const {exitCode, result} = await job(...NIGHTLY)
       expect(exitCode).to.equal(0)
       expect(result).to.include({id: 'nightly', changed: true})
       lost = 0
-      cluster.meddle = ({method}) => (method === 'GET' || lost++ > 0 ? undefined : {drop: 'before'})
+      cluster.intercept = ({method}) => (method === 'GET' || lost++ > 0 ? undefined : {drop: 'before'})
       const second = await job('create', 'db', '--id', 'other', '--schedule', 'daily', '--storage', 'nas')
       expect(second.exitCode).to.equal(0)
       expect(kept().has('other')).to.equal(true)

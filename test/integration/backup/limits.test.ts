@@ -12,7 +12,7 @@ describe('a backup at the retention limit, without Datastore.Allocate', () => {
 
   function refuseUnprotecting(): void {
     const answer = {status: 403, reason: 'Permission check failed', contentType: '', body: ''}
-    lab.cluster.meddle = ({method}) => (method === 'PUT' ? {answer} : undefined)
+    lab.cluster.intercept = ({method}) => (method === 'PUT' ? {answer} : undefined)
   }
 
   beforeEach(async () => {
@@ -46,7 +46,7 @@ describe('a backup at the retention limit, without Datastore.Allocate', () => {
     const scratch = guestService('scratch', 'vm')
     refuseUnprotecting()
     expect((await lab.backUp(scratch)).receipt.warnings?.join()).to.contain('still protected')
-    lab.cluster.meddle = () => undefined
+    lab.cluster.intercept = () => undefined
     const {receipt} = await lab.backUp(scratch)
     expect(protections()).to.deep.equal([false, false, false])
 

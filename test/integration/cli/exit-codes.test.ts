@@ -178,7 +178,7 @@ describe('waiting', () => {
 
   it('a wait survives a broken connection', async () => {
     let cuts = 0
-    cluster.meddle = ({path}) => (/\/tasks\/.*\/status/.test(path) && cuts++ < 3 ? {drop: 'before'} : undefined)
+    cluster.intercept = ({path}) => (/\/tasks\/.*\/status/.test(path) && cuts++ < 3 ? {drop: 'before'} : undefined)
     const running = cluster.run([...CREATE, '--json'])
     await arrived(cluster, /\/tasks\/.*\/status/)
     await cluster.simulator.advance(3600)

@@ -26,12 +26,12 @@ describe('a pipeline', () => {
     ['lxc', ['debian-12', '--storage', 'nas']],
   ] as const) {
     it(`repeating ${noun} create --if-not-exists --start gives a running guest, even if the first start failed`, async () => {
-      cluster.meddle = ({path}) =>
+      cluster.intercept = ({path}) =>
         path.endsWith('/status/start') ? {answer: {status: 500, reason: 'no more memory', body: ''}} : undefined
       const create = () => run(noun, 'create', 'web', ...source, ...AGAIN)
       expect((await create()).exitCode).to.equal(1)
       expect((await create()).exitCode, 'still impossible').to.equal(1)
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       const planned = await run(noun, 'create', 'web', ...source, ...AGAIN, '--dry-run')
       expect(planned.result).to.include({dryRun: true, changed: true, status: 'stopped'})
       const started = await create()
@@ -99,9 +99,9 @@ describe('a pipeline', () => {
     const NEVER = ['--start', '--wait-for', 'http://127.0.0.1:1/', '--rm-on-failure']
     /** Sends the signal at the first request that fits. */
     const interrupt = (running: RunningCommand, signal: 'SIGINT' | 'SIGTERM', fits: (path: string) => boolean) => {
-      cluster.meddle = ({path}) => {
+      cluster.intercept = ({path}) => {
         if (!fits(path)) return undefined
-        cluster.meddle = undefined
+        cluster.intercept = undefined
         running.signal(signal)
         return undefined
       }

@@ -84,14 +84,14 @@ describe('a script', () => {
   })
 
   it('does not take a guest that may be hidden for absent', async () => {
-    cluster.meddle = (request) => (request.path === '/access/permissions' ? answer({'/vms': {}}) : undefined)
+    cluster.intercept = (request) => (request.path === '/access/permissions' ? answer({'/vms': {}}) : undefined)
     expect((await run('vm delete gone --if-exists --yes')).exitCode).to.equal(4)
   })
 
   it('needs only the privileges that list all backups to skip an absent one', async () => {
     const exitCodeWith = async (guestPrivileges: object) => {
       const held = {'/storage': {'Datastore.AllocateSpace': 1}, '/vms': guestPrivileges}
-      cluster.meddle = (request) => (request.path === '/access/permissions' ? answer(held) : undefined)
+      cluster.intercept = (request) => (request.path === '/access/permissions' ? answer(held) : undefined)
       return (await run('backup delete gone@latest --if-exists --yes')).exitCode
     }
 
@@ -101,7 +101,7 @@ describe('a script', () => {
 
   it('does not take a guest of an offline node for absent', async () => {
     const nameless = {id: 'qemu/900', type: 'qemu', vmid: 900, node: 'pve9', status: 'unknown'}
-    cluster.meddle = (request) => (request.path === '/cluster/resources' ? answer([nameless]) : undefined)
+    cluster.intercept = (request) => (request.path === '/cluster/resources' ? answer([nameless]) : undefined)
     for (const line of ['vm delete gone', 'snapshot delete gone clean', 'backup delete gone@latest'])
       expect((await run(`${line} --if-exists --yes`)).exitCode, line).to.equal(5)
   })
@@ -113,7 +113,7 @@ describe('a script', () => {
 
     const upid = `UPID:${node}:00000001:00000001:00000001:vzdump::root@pam:`
     let reads = 0
-    cluster.meddle = (request) => {
+    cluster.intercept = (request) => {
       if (request.path.endsWith('/103/config') && ++reads === 5) guests().update('103', {config})
       if (!request.path.endsWith('/tasks')) return undefined
       return answer([{upid, node, type: 'vzdump', id: '', user: 'root@pam', starttime: 1, pid: 1, pstart: 1}])

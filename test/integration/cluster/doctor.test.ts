@@ -124,9 +124,9 @@ describe('doctor', () => {
     it(`exits with 10 if the check ${check} cannot read ${request}`, async () => {
       await run(['proxmox', 'job', 'create', 'git', '--schedule', '02:00', '--storage', 'nas'])
       const answer = {status: 500, reason: 'broken', contentType: '', body: ''}
-      cluster.meddle = ({path}) => (path.includes(request) ? {answer} : undefined)
+      cluster.intercept = ({path}) => (path.includes(request) ? {answer} : undefined)
       const {exitCode, findings, summary} = await examine(['--check', check])
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       expect(findings[0]).to.include({check, unchecked: true})
       expect(summary).to.include({problems: 0, unchecked: findings.length})
       expect(exitCode).to.equal(10)

@@ -84,7 +84,7 @@ for (const pveVersion of RELEASES) {
 
     it('a quorum device is ignored for a login that may not read it', async () => {
       await start(pair)
-      cluster.meddle = ({path}) =>
+      cluster.intercept = ({path}) =>
         path === '/cluster/config/qdevice'
           ? {
               answer: {

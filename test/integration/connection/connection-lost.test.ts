@@ -14,7 +14,7 @@ describe('a connection that is lost during a wait', () => {
   /** Drops the first requests. Each request is tried three times before it counts as failed. */
   const dropFirst = (part: string, count: number) => {
     let requested = 0
-    cluster.meddle = ({method, path}) =>
+    cluster.intercept = ({method, path}) =>
       method === 'GET' && path.includes(part) && ++requested <= count ? {drop: 'before'} : undefined
   }
   const reported = (stderr: string) => stderr.split('\n').filter((line) => line.startsWith('connection '))

@@ -29,7 +29,7 @@ describe('a multi-step operation', () => {
     it(`an operation completes when the first request of every step ${accident}`, async () => {
       const web = `web-${index}`
       let seen = new Set<string>()
-      cluster.meddle = ({method, path}) => {
+      cluster.intercept = ({method, path}) => {
         const step = `${method} ${path.split('?')[0]}`
         if (method === 'GET' || seen.has(step)) return undefined
         seen.add(step)

@@ -107,7 +107,7 @@ for (const pveVersion of RELEASES) {
       const together = new Promise<void>((resolve) => {
         begin = resolve
       })
-      cluster.meddle = ({path}) => {
+      cluster.intercept = ({path}) => {
         if (!path.endsWith('/201/clone')) return undefined
         if (++arrived === 3) begin()
         return {holdRequest: () => together}
@@ -143,7 +143,7 @@ for (const pveVersion of RELEASES) {
         ['lxc', 'dns'],
       ] as const) {
         let lost = 0
-        cluster.meddle = ({method, path}) =>
+        cluster.intercept = ({method, path}) =>
           method === 'POST' && path.endsWith('/clone') && lost++ === 0 ? {drop: 'after'} : undefined
         cluster.requests.length = 0
         const {exitCode, result} = await run(noun, 'clone', source, `${source}-copy`)

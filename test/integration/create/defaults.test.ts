@@ -144,12 +144,12 @@ describe('usable new guests', () => {
   })
 
   it('--if-not-exists sets the defaults of an unfinished clone', async () => {
-    cluster.meddle = (request) =>
+    cluster.intercept = (request) =>
       request.method !== 'GET' && request.path.endsWith('/700/config')
         ? {answer: {status: 500, reason: 'broken', body: ''}}
         : undefined
     await cluster.run(['proxmox', ...CLONE.split(' ')])
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     const {json, stderr} = await run(`${CLONE} --if-not-exists`)
     expect(json().resumed).to.equal(true)
     expect(stderr).to.contain('~/.ssh/id_ed25519.pub')
@@ -173,7 +173,7 @@ describe('usable new guests', () => {
 
   it('--start fails if the guest has stopped again', async () => {
     const answer = {status: 200, reason: 'OK', body: JSON.stringify({data: {status: 'stopped'}})}
-    cluster.meddle = (request) => (request.path.endsWith('/700/status/current') ? {answer} : undefined)
+    cluster.intercept = (request) => (request.path.endsWith('/700/status/current') ? {answer} : undefined)
     expect((await cluster.run(['proxmox', ...CLONE.split(' '), '--start'])).exitCode).to.equal(7)
   })
 

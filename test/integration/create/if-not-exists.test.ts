@@ -53,7 +53,7 @@ describe('--if-not-exists', () => {
   it('boots the image of a template without the login of its clones', async () => {
     // A build that can neither shut down nor delete its VM leaves it as it was booted.
     const refusal = {answer: {status: 403, reason: 'Permission check failed', body: ''}}
-    cluster.meddle = (request) => (/\/8200(?:\/status\/shutdown)?$/.test(request.path) ? refusal : undefined)
+    cluster.intercept = (request) => (/\/8200(?:\/status\/shutdown)?$/.test(request.path) ? refusal : undefined)
     await run(`template build lab-1 --vmid 8200 --user alice --ssh-key ${local('key.pub', KEY)} --poll-interval 10ms`)
     const {config} = (await run('vm show 8200')).json()
     expect(writes().some((request) => request.path.endsWith('/shutdown'))).to.equal(true)

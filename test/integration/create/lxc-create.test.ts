@@ -188,7 +188,7 @@ for (const pveVersion of RELEASES) {
       it(`creates one container if the response is lost ${moment} acting`, async () => {
         await start()
         let lost = 0
-        cluster.meddle = ({method, path}) =>
+        cluster.intercept = ({method, path}) =>
           method === 'POST' && path.endsWith('/lxc') && lost++ === 0 ? {drop: moment} : undefined
         const {exitCode, result} = await create('web', 'debian-12', ...ON_LVM)
         expect(exitCode).to.equal(0)

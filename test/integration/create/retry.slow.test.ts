@@ -14,7 +14,7 @@ describe('retrying a creation with --if-not-exists', () => {
     lab = await startCreationLab('9.2')
   })
   afterEach(() => {
-    lab.cluster.meddle = undefined
+    lab.cluster.intercept = undefined
     lab.reset()
   })
   after(() => lab.stop())
@@ -44,9 +44,9 @@ describe('retrying a creation with --if-not-exists', () => {
 
   /** Runs a command whose configure step fails. */
   async function leaveUnfinished(line: string): Promise<void> {
-    lab.cluster.meddle = (request) => (isConfigure(request) ? {answer: BROKEN} : undefined)
+    lab.cluster.intercept = (request) => (isConfigure(request) ? {answer: BROKEN} : undefined)
     const {exitCode, json} = await run(line)
-    lab.cluster.meddle = undefined
+    lab.cluster.intercept = undefined
     expect(exitCode).to.equal(1)
     expect(json().error.hint).to.contain('again with --if-not-exists')
   }
@@ -74,12 +74,12 @@ describe('retrying a creation with --if-not-exists', () => {
           lab.reset()
           let seen = 0
           // No later request arrives, as if the command had been killed.
-          cluster.meddle = (request) => {
+          cluster.intercept = (request) => {
             if (seen > index) return {answer: BROKEN}
             return isWrite(request) && seen++ === index ? fault : undefined
           }
           expect((await run(line)).exitCode, title).not.to.equal(0)
-          cluster.meddle = undefined
+          cluster.intercept = undefined
           const retried = await run(line)
           expect(retried.exitCode, `${title}: ${retried.stdout}`).to.equal(0)
           expect(retried.stdout, title).not.to.contain('differences')
@@ -107,9 +107,9 @@ describe('retrying a creation with --if-not-exists', () => {
       await run(line)
       const expected = endState()
       lab.reset()
-      lab.cluster.meddle = (request) => {
+      lab.cluster.intercept = (request) => {
         if (!isConfigure(request)) return undefined
-        lab.cluster.meddle = undefined
+        lab.cluster.intercept = undefined
         return {drop: 'after'}
       }
       expect((await run(line)).exitCode).to.equal(0)
@@ -173,7 +173,7 @@ describe('retrying a creation with --if-not-exists', () => {
 
   it('succeeds with a warning if the login may do every step but not remove the mark', async () => {
     const forbidden = {status: 403, reason: 'Permission check failed (/vms/104, VM.Config.Options)', body: ''}
-    lab.cluster.meddle = (request) => (isConfigure(request) ? {answer: forbidden} : undefined)
+    lab.cluster.intercept = (request) => (isConfigure(request) ? {answer: forbidden} : undefined)
     const {exitCode, json} = await run('vm create web ubuntu-22.04 --start')
     expect(exitCode).to.equal(0)
     expect(json().warnings.at(-1)).to.contain('VM.Config.Options')

@@ -64,7 +64,7 @@ describe('creating guests from a template on local storage', () => {
     reset = keepState(cluster)
   })
   afterEach(() => {
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     reset()
   })
   after(() => cluster.stop())
@@ -80,12 +80,12 @@ describe('creating guests from a template on local storage', () => {
       reset()
       let seen = 0
       // The server carries out this write, and then nothing arrives, as if the command had been killed.
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (seen > index) return {answer: BROKEN}
         return method !== 'GET' && seen++ === index ? {replace: BROKEN} : undefined
       }
       expect((await run(line)).exitCode, path).not.to.equal(0)
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       await succeed(`${line} --if-not-exists`)
       expect(nodes(), path).to.have.members(NODES)
       expect(
@@ -133,7 +133,7 @@ describe('creating guests from a template on local storage', () => {
 
   it("keeps clones on the template's node if the login may only migrate other guests", async () => {
     const answer = {status: 200, reason: 'OK', body: JSON.stringify({data: {'/vms/9000': {'VM.Migrate': 1}}})}
-    cluster.meddle = ({path}) => (path.endsWith('/access/permissions') ? {answer} : undefined)
+    cluster.intercept = ({path}) => (path.endsWith('/access/permissions') ? {answer} : undefined)
     expect((await run(SPREAD)).stderr).to.match(/all guests are placed on pve1.*VM.Migrate/)
     expect((await run('vm create web base --node pve2')).json().error.message).to.contain('VM.Migrate')
     expect(nodes()).to.deep.equal(['pve1', 'pve1', 'pve1'])
@@ -156,7 +156,7 @@ describe('creating guests from a template on local storage', () => {
       ['pve2', /qmigrate.*status$/, problems],
       ['pve2', /start$/, BROKEN],
     ] as const) {
-      cluster.meddle = ({path}) => (request.test(path) && nodes().includes(node) ? {answer} : undefined)
+      cluster.intercept = ({path}) => (request.test(path) && nodes().includes(node) ? {answer} : undefined)
       const {json} = await run('vm create web base --node pve2 --start --rm-on-failure')
       expect(json().error.message).to.contain('was removed')
       expect(nodes()).to.deep.equal([])

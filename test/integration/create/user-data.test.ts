@@ -107,10 +107,10 @@ describe('vm create --user-data', () => {
     let failures = 0
     for (let exitCode = -1; exitCode !== 0; failures++) {
       let writes = 0
-      server.cluster.meddle = ({method, path}) =>
+      server.cluster.intercept = ({method, path}) =>
         method !== 'GET' && !/agent|termproxy/.test(path) && writes++ >= failures ? BROKEN : undefined
       ;({exitCode} = await server.run(CREATE, SETUP))
-      server.cluster.meddle = undefined
+      server.cluster.intercept = undefined
       const again = await server.run(`${CREATE} --if-not-exists`, SETUP)
       expect(again.exitCode, again.stderr).to.equal(0)
       expect(await token('web')).to.equal(SECRET)
@@ -122,9 +122,9 @@ describe('vm create --user-data', () => {
   })
 
   it('does not finish a VM without its file, or one that was started without it', async () => {
-    server.cluster.meddle = ({path}) => (path.endsWith('/cloudinit/dump') ? BROKEN : undefined)
+    server.cluster.intercept = ({path}) => (path.endsWith('/cloudinit/dump') ? BROKEN : undefined)
     await server.run(CREATE, SETUP)
-    server.cluster.meddle = undefined
+    server.cluster.intercept = undefined
     expect((await server.run('vm create web debian-12 --if-not-exists')).exitCode).to.equal(6)
     await server.run('vm start web')
     expect((await server.run(`${CREATE} --if-not-exists`, SETUP)).exitCode).to.equal(6)

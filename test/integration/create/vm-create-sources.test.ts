@@ -6,7 +6,7 @@ import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type Meddle, type TestCluster, pveFor} from '../../helpers/cluster.js'
+import {startCluster, type Interceptor, type TestCluster, pveFor} from '../../helpers/cluster.js'
 import {vmRequest} from '../../helpers/vm-request.js'
 import {planGuests} from '../../../src/services/create/create.js'
 import {VMS} from '../../../src/services/create/vm.js'
@@ -18,7 +18,7 @@ const IMAGE = Buffer.alloc(5000, 7)
 const SHA256 = createHash('sha256').update(IMAGE).digest('hex')
 
 /** Breaks the first request that fits. */
-function once(fits: (request: Parameters<Meddle>[0]) => boolean, what: ReturnType<Meddle>): Meddle {
+function once(fits: (request: Parameters<Interceptor>[0]) => boolean, what: ReturnType<Interceptor>): Interceptor {
   let done = false
   return (request) => {
     if (done || !fits(request)) return undefined
@@ -27,8 +27,9 @@ function once(fits: (request: Parameters<Meddle>[0]) => boolean, what: ReturnTyp
   }
 }
 
-const isCreate = ({method, path: at}: Parameters<Meddle>[0]) => method === 'POST' && /^\/nodes\/\w+\/qemu$/.test(at)
-const isDownload = ({method, path: at}: Parameters<Meddle>[0]) => method === 'POST' && at.endsWith('/download-url')
+const isCreate = ({method, path: at}: Parameters<Interceptor>[0]) =>
+  method === 'POST' && /^\/nodes\/\w+\/qemu$/.test(at)
+const isDownload = ({method, path: at}: Parameters<Interceptor>[0]) => method === 'POST' && at.endsWith('/download-url')
 
 for (const pveVersion of RELEASES) {
   describe(`vm create from other sources than templates, on Proxmox VE ${pveVersion}`, () => {
@@ -182,14 +183,14 @@ for (const pveVersion of RELEASES) {
       // Looking for a task takes seconds of real time: one release is enough for the second half.
       const drops = pveVersion !== '8.4' ? (['after', 'before'] as const) : (['after'] as const)
       for (const drop of drops) {
-        cluster.meddle = once(isCreate, {drop})
+        cluster.intercept = once(isCreate, {drop})
         const {json, exitCode} = await create(`web-${drop}`, '--empty', '--node', 'pve3')
         expect(exitCode, drop).to.equal(0)
         expect((await named(`^web-${drop}$`)).map(({vmid}) => vmid)).to.deep.equal([json().vmid])
       }
 
       for (const drop of drops) {
-        cluster.meddle = once(isDownload, {drop})
+        cluster.intercept = once(isDownload, {drop})
         const url = image.replace('debian-12', drop)
         const {json, exitCode} = await create(`image-${drop}`, '--image', url, '--node', 'pve3')
         expect(exitCode, JSON.stringify(json())).to.equal(0)
@@ -288,7 +289,7 @@ for (const pveVersion of RELEASES) {
 
     it('reports which of several VMs failed, and removes the unfinished ones', async () => {
       const before = (await named('.')).length
-      cluster.meddle = once(({method, path: at}) => method === 'POST' && at.endsWith('/status/start'), {
+      cluster.intercept = once(({method, path: at}) => method === 'POST' && at.endsWith('/status/start'), {
         answer: {status: 500, reason: 'start failed: no more memory', body: ''},
       } as never)
       const {json, exitCode} = await create(
@@ -304,7 +305,7 @@ for (const pveVersion of RELEASES) {
     })
 
     it('starts no further creation after a failure with --fail-fast', async () => {
-      cluster.meddle = once(isCreate, {answer: {status: 500, reason: 'out of luck', body: ''}} as never)
+      cluster.intercept = once(isCreate, {answer: {status: 500, reason: 'out of luck', body: ''}} as never)
       const {json, exitCode} = await create(
         ...['work', '--empty', '--node', 'pve3', '--count', '3', '--parallel', '1', '--fail-fast'],
       )

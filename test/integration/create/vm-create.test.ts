@@ -130,7 +130,7 @@ describe('vm create on a cluster', () => {
 
   it('picks another VMID if someone takes the suggested one', async () => {
     let rivals = 0
-    cluster.meddle = ({method, path}) => {
+    cluster.intercept = ({method, path}) => {
       // A rival who is always a little quicker, three times.
       if (method === 'POST' && path.endsWith('/clone') && rivals < 3) {
         rivals++
@@ -191,7 +191,7 @@ describe('vm create on a cluster', () => {
 
   it('adopts its task when the answer to the clone is lost', async () => {
     let cut = false
-    cluster.meddle = ({method, path}) => {
+    cluster.intercept = ({method, path}) => {
       if (cut || method !== 'POST' || !path.endsWith('/clone')) return undefined
       cut = true
       return {drop: 'after'}
@@ -204,7 +204,7 @@ describe('vm create on a cluster', () => {
 
   it('sends the clone again when it was lost before the server acted', async () => {
     let cut = false
-    cluster.meddle = ({method, path}) => {
+    cluster.intercept = ({method, path}) => {
       if (cut || method !== 'POST' || !path.endsWith('/clone')) return undefined
       cut = true
       return {drop: 'before'}
@@ -216,7 +216,7 @@ describe('vm create on a cluster', () => {
   })
 
   it('reports or removes the VM if a later step fails', async () => {
-    cluster.meddle = ({method, path}) =>
+    cluster.intercept = ({method, path}) =>
       method === 'POST' && path.endsWith('/status/start')
         ? ({answer: {status: 500, reason: 'start failed: no more memory', body: ''}} as never)
         : undefined

@@ -27,7 +27,7 @@ describe('vm import', () => {
   })
 
   beforeEach(async () => {
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     await cluster.simulator.reset()
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-import-'))
     expect((await run(ADD, PASSWORD)).exitCode).to.equal(0)
@@ -56,9 +56,9 @@ describe('vm import', () => {
 
   /** Calls `act` before the first request that matches. */
   function beforeFirst(matches: (request: SentRequest) => boolean, act: () => void): void {
-    cluster.meddle = (request) => {
+    cluster.intercept = (request) => {
       if (!matches(request)) return undefined
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       act()
       return undefined
     }
@@ -66,12 +66,12 @@ describe('vm import', () => {
 
   /** Calls `act` when the import task has ended, before the command learns that. */
   function afterCopy(act: () => void): void {
-    cluster.meddle = (request) => {
+    cluster.intercept = (request) => {
       if (!isPoll(request)) return undefined
       return {
         async holdAnswer() {
           if (imported()?.config['scsi1'] === undefined) return
-          cluster.meddle = undefined
+          cluster.intercept = undefined
           act()
         },
       }

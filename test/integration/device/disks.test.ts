@@ -219,7 +219,7 @@ describe('disks', () => {
       [200, ['lxc', 'disk', 'move', 'dns', 'rootfs', 'tank']],
     ] as const) {
       let changes = 0
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (method !== 'GET')
           guests.update(vmid, {config: {...config(vmid), description: `${argv.join(' ')} ${++changes}`}})
         return undefined
@@ -236,10 +236,10 @@ describe('disks', () => {
   it('follows a guest that migrates between the check and the change', async () => {
     await open('files')
     const guests = cluster.simulator.world.store.of('guests')
-    cluster.meddle = ({method, path}) => {
+    cluster.intercept = ({method, path}) => {
       // The guest list still shows the old node.
       if (method === 'GET' && path.includes('/pending')) {
-        cluster.meddle = undefined
+        cluster.intercept = undefined
         guests.update(200, {node: 'pve2', config: {...config(200), rootfs: 'files:200/vm-200-disk-0.raw,size=8G'}})
       }
 
@@ -247,9 +247,9 @@ describe('disks', () => {
     }
     const added = await done('lxc', 'disk', 'add', 'dns', 'files:1GiB', '--mount', '/data')
     expect(added).to.include({node: 'pve2', key: 'mp0', changed: true})
-    cluster.meddle = ({method}) => {
+    cluster.intercept = ({method}) => {
       if (method !== 'GET') {
-        cluster.meddle = undefined
+        cluster.intercept = undefined
         guests.update(100, {node: 'pve2'})
       }
 
@@ -300,13 +300,13 @@ describe('disks', () => {
   it('lists the visible disks, and marks the others as unknown', async () => {
     await open('thin')
     await done('vm', 'disk', 'detach', 'web', 'scsi0')
-    cluster.meddle = ({path}) =>
+    cluster.intercept = ({path}) =>
       path.includes('/content') ? {answer: {status: 403, reason: 'Permission check failed', body: ''}} : undefined
     const [unused] = await done('vm', 'disk', 'list', 'web')
     expect(unused).to.include({key: 'unused0', kind: 'unused', storage: 'thin'}).and.not.to.have.property('sizeBytes')
     const gone = await done('vm', 'disk', 'remove', 'web', 'unused0', '--yes')
     expect(gone).not.to.have.property('destroyed')
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     expect(volumes(100)).to.deep.equal([])
   })
 })

@@ -100,7 +100,7 @@ describe('NICs', () => {
 
   it('skips the bridge check if the login cannot see the bridges', async () => {
     await open()
-    cluster.meddle = ({path}) =>
+    cluster.intercept = ({path}) =>
       path.includes('/network') ? {answer: {status: 403, reason: 'Permission check failed', body: ''}} : undefined
     expect(await done('vm', 'nic', 'add', 'web', 'bridge=vmbr0')).to.include({changed: true})
   })
@@ -114,7 +114,7 @@ describe('NICs', () => {
       [200, ['lxc', 'nic', 'set', 'dns', 'net0', '--vlan', '5']],
       [200, ['lxc', 'nic', 'remove', 'dns', 'net0']],
     ] as const) {
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (method !== 'GET') guests.update(vmid, {config: {...config(vmid), description: argv.join(' ')}})
         return undefined
       }

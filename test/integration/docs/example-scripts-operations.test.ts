@@ -50,7 +50,7 @@ describe('example scripts for containers and daily operations', () => {
   it('throwaway-docker returns the exit code of the check, and always deletes its container', async () => {
     const before = scripts.guests()
     let configAtReboot: GuestConfig | undefined
-    scripts.cluster.meddle = (request) => {
+    scripts.cluster.intercept = (request) => {
       if (request.path.endsWith('/104/status/reboot')) configAtReboot = guest(104).config
       return undefined
     }
@@ -140,7 +140,7 @@ describe('example scripts for containers and daily operations', () => {
   it('power-failure stops all guests before the nodes, and forces a slow one', async () => {
     guests().update(101, {behaviour: {...guest(101).behaviour, shutdownSeconds: 3600}})
     const runningAtNodeShutdown: number[][] = []
-    scripts.cluster.meddle = (request) => {
+    scripts.cluster.intercept = (request) => {
       if (request.method === 'POST' && /^\/nodes\/\w+\/status$/.test(request.path))
         runningAtNodeShutdown.push(runningVmids())
       return undefined

@@ -118,7 +118,7 @@ for (const pveVersion of RELEASES) {
 
       it('keeps the text when the configuration was changed meanwhile, and overwrites nothing', async () => {
         const guests = cluster.simulator.world.store.of('guests')
-        cluster.meddle = ({method}) => {
+        cluster.intercept = ({method}) => {
           if (method === 'PUT') guests.update(103, {config: {...guests.get(103)!.config, onboot: 0}})
           return undefined
         }

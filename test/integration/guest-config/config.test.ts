@@ -217,7 +217,7 @@ for (const pveVersion of RELEASES) {
         release = resolve
       })
       // Only a write proves that the answer to the read before it has arrived.
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (method !== 'PUT') return undefined
         if (++writers === 2) release()
         return {holdRequest: () => bothHaveRead}
@@ -247,7 +247,7 @@ for (const pveVersion of RELEASES) {
     for (const method of ['GET', 'PUT']) {
       it(`follows a guest that moves before the ${method} arrives`, async () => {
         const guests = cluster.simulator.world.store.of('guests')
-        cluster.meddle = (request) => {
+        cluster.intercept = (request) => {
           if (
             request.method === method &&
             /\/qemu\/103\/config$/.test(request.path) &&
@@ -272,11 +272,11 @@ for (const pveVersion of RELEASES) {
     })
 
     it('checks whether a change was applied if the response is lost', async () => {
-      cluster.meddle = ({method}) => (method === 'PUT' ? {drop: 'after'} : undefined)
+      cluster.intercept = ({method}) => (method === 'PUT' ? {drop: 'after'} : undefined)
       const done = await run(['vm', 'config', 'set', 'scratch', 'cores=5'])
       expect(done.exitCode).to.equal(0)
       expect(done.result).to.include({changed: true})
-      cluster.meddle = ({method}) => (method === 'PUT' ? {drop: 'before'} : undefined)
+      cluster.intercept = ({method}) => (method === 'PUT' ? {drop: 'before'} : undefined)
       const undone = await run(['vm', 'config', 'set', 'scratch', 'cores=6'])
       expect(undone.exitCode).to.equal(12)
       expect(guestCalled('scratch').config['cores']).to.equal(5)

@@ -87,7 +87,7 @@ for (const pveVersion of RELEASES) {
           ({config}) => (config['name'] ?? config['hostname']) === name,
         )!
         let rivals = 0
-        cluster.meddle = ({method}) => {
+        cluster.intercept = ({method}) => {
           if (method !== 'PUT' || rivals++ >= 2) return undefined
           const guests = cluster.simulator.world.store.of('guests')
           const now = guests.get(guest.vmid)!

@@ -125,7 +125,7 @@ describe('commands that follow each other without a pause', () => {
       body: '',
     }
     let attempts = 0
-    cluster.meddle = ({path}) => (path.endsWith('/clone') && ++attempts <= 6 ? {answer} : undefined)
+    cluster.intercept = ({path}) => (path.endsWith('/clone') && ++attempts <= 6 ? {answer} : undefined)
     expect((await run('vm clone 9000 web --linked')).json()).to.include({vmid: 104})
   })
 

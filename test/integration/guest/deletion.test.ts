@@ -118,7 +118,7 @@ for (const pveVersion of RELEASES) {
     })
 
     it('finds the task of a deletion whose answer was lost, and sends it once', async () => {
-      cluster.meddle = ({method}) => (method === 'DELETE' ? {drop: 'after'} : undefined)
+      cluster.intercept = ({method}) => (method === 'DELETE' ? {drop: 'after'} : undefined)
       const {exitCode, result} = await run('vm', 'delete', 'scratch', '--yes')
       expect(exitCode).to.equal(0)
       expect(result).to.include({status: 'deleted', changed: true})

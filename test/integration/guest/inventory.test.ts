@@ -87,7 +87,7 @@ describe('inventory and ssh-config', () => {
         config: {...guest.config, agent: '1', net0: `virtio=${NIC_MAC}`, ipconfig0: `ip=192.0.2.${index + 1}/24`},
       })),
     })
-    cluster.meddle = ({path}) =>
+    cluster.intercept = ({path}) =>
       /\/100[0-7]\/agent\//.test(path) ? {holdRequest: () => new Promise(() => {})} : undefined
     const {exitCode, json} = await cluster.run(['inventory', '--timeout', '2s', '--json'])
     expect(exitCode).to.equal(0)

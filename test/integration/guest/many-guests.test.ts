@@ -34,7 +34,7 @@ describe('three hundred guests', () => {
 
   const open = async (options: Parameters<typeof lab>[1], pveVersion: Release = '9.3') => {
     cluster = await startCluster({fixture: lab(300, options), pveVersion})
-    cluster.meddle = (request) => counter.watch(request)
+    cluster.intercept = (request) => counter.watch(request)
   }
 
   const troubled: Parameters<typeof lab>[1] = (guest) => {
@@ -57,7 +57,7 @@ describe('three hundred guests', () => {
       }
 
       let ours = true
-      cluster.meddle = (request) => {
+      cluster.intercept = (request) => {
         if (!ours) return undefined
         if (request.method === 'POST' && rival === undefined) {
           ours = false
@@ -143,7 +143,7 @@ describe('three hundred guests', () => {
     await open(({shutdownSeconds: _never, ...deaf}) => deaf)
     const running = cluster.run(['proxmox', 'vm', 'shutdown', '--all', ...QUICKLY, '--yes', '--json'])
     const polled = new Set<string>()
-    cluster.meddle = ({path}) => {
+    cluster.intercept = ({path}) => {
       const upid = /\/tasks\/([^/]+)\/status$/.exec(path)?.[1]
       if (upid !== undefined && !polled.has(upid) && polled.add(upid).size === 16) running.signal('SIGINT')
       return undefined

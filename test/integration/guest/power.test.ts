@@ -222,7 +222,7 @@ describe('power of several guests', () => {
 
     cluster.requests.length = 0
     const times: number[] = []
-    cluster.meddle = ({method}) => {
+    cluster.intercept = ({method}) => {
       if (method === 'POST') times.push(Date.now())
       return undefined
     }
@@ -273,7 +273,7 @@ describe('power of several guests', () => {
   it('follows a guest that migrates between the check and the request, and reports its node', async () => {
     const guests = cluster.simulator.world.store.of('guests')
     const move = (vmid: number, when: string) => {
-      cluster.meddle = ({method, path}) => {
+      cluster.intercept = ({method, path}) => {
         if (`${method} ${path}` === when) guests.update(vmid, {node: 'pve1'})
         return undefined
       }
@@ -289,7 +289,7 @@ describe('power of several guests', () => {
 
   it('succeeds if someone else has already changed the power state', async () => {
     const guests = cluster.simulator.world.store.of('guests')
-    cluster.meddle = ({method}) => {
+    cluster.intercept = ({method}) => {
       if (method === 'POST') guests.update(200, {run: undefined})
       return undefined
     }

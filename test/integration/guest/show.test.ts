@@ -31,7 +31,7 @@ describe('vm show and lxc show', () => {
     expect(stdout).to.match(/^Devices +dev0: \/dev\/net\/tun\nFeatures .*keyctl=1/m)
     expect(stdout).to.match(/^Last backup +none$/m)
     const refusal = {answer: {status: 500, reason: 'storage is not online', body: ''}}
-    cluster.meddle = ({path}) => (path.includes('/storage/nas/') ? refusal : undefined)
+    cluster.intercept = ({path}) => (path.includes('/storage/nas/') ? refusal : undefined)
     expect((await run('lxc show media')).stdout)
       .to.include('rootfs')
       .and.not.include('Last backup')
@@ -39,7 +39,7 @@ describe('vm show and lxc show', () => {
 
   it('show leaves out details that the server never sends', async () => {
     const never = {holdRequest: () => new Promise<void>(() => {})}
-    cluster.meddle = ({path}) => (/(interfaces|snapshot|content)$/.test(path) ? never : undefined)
+    cluster.intercept = ({path}) => (/(interfaces|snapshot|content)$/.test(path) ? never : undefined)
     const outcome = await run('lxc show dns')
     expect(outcome).to.include({exitCode: 0, stderr: ''})
     expect(outcome.stdout)

@@ -142,7 +142,7 @@ describe('while the list of guests is out of date', () => {
       const create = async () => {
         await exitStatus((await ask('POST', '/nodes/pve1/qemu', {vmid: '104', name: 'web'})).data)
       }
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (method !== 'POST' || rival !== undefined) return undefined
         rival = Promise.resolve()
         return {
@@ -170,7 +170,7 @@ describe('while the list of guests is out of date', () => {
       const set = (vmid: number, name: string) =>
         ask('PUT', `/nodes/${vmid === 100 ? 'pve1' : 'pve2'}/qemu/${vmid}/config`, {name})
       let isFirst = true
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (method !== 'PUT' || !isFirst) return undefined
         isFirst = false
         return {

@@ -117,7 +117,7 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
     })
 
     it('shows the others when one of several cannot be read', async () => {
-      cluster.meddle = ({path}) => {
+      cluster.intercept = ({path}) => {
         if (path.includes('/101/status/current')) cluster.simulator.world.store.of('guests').delete(101)
         return undefined
       }

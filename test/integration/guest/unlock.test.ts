@@ -17,7 +17,7 @@ describe('unlocking a guest', () => {
   const {config, refused} = stepsOn(() => cluster)
 
   it('unlocking is refused while the running tasks are unknown', async () => {
-    cluster.meddle = ({path}) => (path.endsWith('/tasks') ? {drop: 'before'} : undefined)
+    cluster.intercept = ({path}) => (path.endsWith('/tasks') ? {drop: 'before'} : undefined)
     expect((await refused(3, 'lxc', 'unlock', 'proxy', '--yes')).message).to.contain('tasks')
   })
 

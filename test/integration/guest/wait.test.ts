@@ -25,7 +25,7 @@ for (const pveVersion of RELEASES) {
     /** Calls back at the n-th question about a guest's state, before it is answered. */
     const atQuestion = (vmid: number, n: number, change: () => void) => {
       let requested = 0
-      cluster.meddle = ({path}) => {
+      cluster.intercept = ({path}) => {
         if (path.includes(`/${vmid}/status/current`) && ++requested === n) change()
         return undefined
       }
@@ -105,7 +105,7 @@ for (const pveVersion of RELEASES) {
 
     it('wait continues after a broken connection and after a migration', async () => {
       let requested = 0
-      cluster.meddle = ({path}) => {
+      cluster.intercept = ({path}) => {
         if (!path.includes('/101/status/current')) return undefined
         requested += 1
         if (requested === 4) guests().update(101, {node: 'pve1'})

@@ -17,7 +17,7 @@ describe('draining at a terminal', () => {
     const held = new Promise<void>((resolve) => {
       release = resolve
     })
-    cluster().meddle = ({method, path: to}) =>
+    cluster().intercept = ({method, path: to}) =>
       method === 'GET' && /:qmigrate:101:.*\/status$/.test(decodeURIComponent(to))
         ? {holdAnswer: () => held}
         : undefined

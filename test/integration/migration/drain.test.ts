@@ -37,7 +37,7 @@ for (const pveVersion of RELEASES) {
       folder = mkdtempSync(path.join(tmpdir(), 'homelab-drain-'))
     })
     afterEach(async () => {
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       await cluster.simulator.faults.clear()
       await cluster.simulator.reset()
       rmSync(folder, {recursive: true, force: true, maxRetries: 10})
@@ -66,7 +66,7 @@ for (const pveVersion of RELEASES) {
       expect(plan.exitCode).to.equal(0)
       const {moves, possible} = plan.json()
       expect(possible).to.equal(true)
-      expect(moves.map(({manner, vmid}: {manner: string; vmid: number}) => [vmid, manner])).to.deep.equal([
+      expect(moves.map(({manner: mode, vmid}: {manner: string; vmid: number}) => [vmid, mode])).to.deep.equal([
         [101, 'online'],
         [201, 'restart'],
       ])
@@ -107,17 +107,17 @@ for (const pveVersion of RELEASES) {
       expect((await node('drain', 'pve2', '--dry-run')).json().moves.map(({vmid}: Row) => vmid)).to.deep.equal([201])
       const plan = (await node('drain', 'pve2', '--dry-run', '--with-stopped')).json()
       expect(plan).to.include({possible: true, withStopped: true})
-      expect(plan.moves.map(({manner, vmid}: {manner: string; vmid: number}) => [vmid, manner])).to.deep.include([
+      expect(plan.moves.map(({manner: mode, vmid}: {manner: string; vmid: number}) => [vmid, mode])).to.deep.include([
         101,
         'offline',
       ])
       // The first move is refused, so the drain stops with a journal; the next one needs not be told again.
-      cluster.meddle = ({method, path: to}) =>
+      cluster.intercept = ({method, path: to}) =>
         method === 'POST' && to.endsWith('/201/migrate')
           ? {answer: {status: 500, reason: 'not now', contentType: 'application/json', body: '{"data":null}'}}
           : undefined
       expect((await node('drain', 'pve2', '--with-stopped', '--parallel', '1', '--yes')).exitCode).to.equal(8)
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       const drained = await node('drain', 'pve2', '--yes')
       expect(drained.json()).to.include({node: 'pve2', changed: true, empty: true})
       const after = await where()
@@ -177,9 +177,9 @@ for (const pveVersion of RELEASES) {
     })
 
     it('a drain exits with 8 if the quorum is lost, and can be resumed', async () => {
-      cluster.meddle = ({method, path: to}) => {
+      cluster.intercept = ({method, path: to}) => {
         if (method !== 'POST' || !to.endsWith('/migrate')) return
-        cluster.meddle = undefined
+        cluster.intercept = undefined
         return cluster.simulator.faults.add({kind: 'no-quorum'}).then(() => undefined) as never
       }
       const stopped = await node('drain', 'pve2', '--parallel', '1', '--yes')
@@ -196,14 +196,14 @@ for (const pveVersion of RELEASES) {
     if (pveVersion !== '8.4')
       it('a drain stops with exit code 8 or 12 if a target node dies, and prints the next step', async () => {
         const [{to}] = (await node('drain', 'pve2', '--dry-run')).json().moves
-        cluster.meddle = ({method, path: requested}) => {
+        cluster.intercept = ({method, path: requested}) => {
           if (method !== 'POST' || !requested.endsWith('/migrate')) return
-          cluster.meddle = undefined
+          cluster.intercept = undefined
           return cluster.simulator.faults.add({kind: 'node-offline', node: to}).then(() => undefined) as never
         }
         const stopped = await cluster.run(['proxmox', 'node', 'drain', 'pve2', '--parallel', '1', '--yes', '--json'], {
           env: {HOMELAB_STATE_DIR: folder},
-          runtime: skippingClock(() => cluster.meddle === undefined),
+          runtime: skippingClock(() => cluster.intercept === undefined),
         })
         expect([8, 12], stopped.stdout).to.include(stopped.exitCode)
         expect(stopped.json().error.hint).to.contain('node return pve2')
@@ -213,9 +213,9 @@ for (const pveVersion of RELEASES) {
       const [, second] = (await node('drain', 'pve2', '--dry-run')).json().moves
       const other = second.to === 'pve1' ? 'pve3' : 'pve1'
       const sent = migrations()
-      cluster.meddle = ({method, path: to}) => {
+      cluster.intercept = ({method, path: to}) => {
         if (method !== 'POST' || !to.endsWith('/migrate')) return
-        cluster.meddle = undefined
+        cluster.intercept = undefined
         cluster.simulator.world.store.of('guests').update(String(second.vmid), {node: other})
         return
       }

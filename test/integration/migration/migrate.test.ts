@@ -113,9 +113,9 @@ for (const pveVersion of RELEASES) {
 
     it('names the offline source or target node', async () => {
       await cluster.simulator.powerOff('pve2')
-      const there = await move('vm', 'db', '--to', 'pve2')
-      expect([there.exitCode, there.result.error.code]).to.deep.equal([8, 'node-offline'])
-      expect(there.result.error.hint).to.contain('--to auto')
+      const toOffline = await move('vm', 'db', '--to', 'pve2')
+      expect([toOffline.exitCode, toOffline.result.error.code]).to.deep.equal([8, 'node-offline'])
+      expect(toOffline.result.error.hint).to.contain('--to auto')
       // A node that is off for long tells no names any more.
       const here = await move('vm', '101', '--to', 'pve1')
       expect([here.exitCode, here.result.error.code]).to.deep.equal([8, 'node-offline'])
@@ -217,7 +217,7 @@ for (const pveVersion of RELEASES) {
 
     it('finds the task when the answer is lost, and moves once', async () => {
       let lost = 0
-      cluster.meddle = ({method, path}) =>
+      cluster.intercept = ({method, path}) =>
         method === 'POST' && path.endsWith('/migrate') && lost++ === 0 ? {drop: 'after'} : undefined
       const {exitCode, result} = await move('vm', 'git', '--to', 'pve1')
       expect(exitCode).to.equal(0)

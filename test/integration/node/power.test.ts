@@ -119,7 +119,7 @@ for (const pveVersion of RELEASES) {
       it('waking times out if the node ignores the packet', async () => {
         await cluster.simulator.powerOff('pve3')
         const sent = {status: 200, reason: 'OK', contentType: 'application/json', body: '{"data":"BC:24:11:00:00:03"}'}
-        cluster.meddle = ({path}) => (path === '/nodes/pve3/wakeonlan' ? {answer: sent} : undefined)
+        cluster.intercept = ({path}) => (path === '/nodes/pve3/wakeonlan' ? {answer: sent} : undefined)
         const {exitCode, json} = await node('wake', 'pve3', '--timeout', '1s')
         expect([exitCode, json().error.code]).to.deep.equal([124, 'timeout'])
         expect(json().error.hint).to.equal('The request was sent. To check: homelab proxmox node list')
@@ -128,10 +128,10 @@ for (const pveVersion of RELEASES) {
       it('an interrupted wake reports what is still happening', async () => {
         await cluster.simulator.powerOff('pve3')
         const sent = {status: 200, reason: 'OK', contentType: 'application/json', body: '{"data":"BC:24:11:00:00:03"}'}
-        let looks = 0
-        cluster.meddle = ({path}) => {
+        let polls = 0
+        cluster.intercept = ({path}) => {
           if (path === '/nodes/pve3/wakeonlan') return {answer: sent}
-          if (path === '/cluster/status' && requested().length > 0 && ++looks === 3) running.signal('SIGINT')
+          if (path === '/cluster/status' && requested().length > 0 && ++polls === 3) running.signal('SIGINT')
           return undefined
         }
         const running = node('wake', 'pve3')

@@ -78,9 +78,9 @@ describe('confirm-or-revert in apply and undo', () => {
 
   it('reverts a request that arrives after the earlier ones were reverted', async () => {
     const {store} = cluster.simulator.world
-    cluster.meddle = ({method, path}) => {
+    cluster.intercept = ({method, path}) => {
       if (method !== 'PUT' || path !== OPTIONS) return undefined
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       onPause = async () => {
         const firewall = store.of('firewall').get('cluster')
         if (firewall?.aliases?.length !== 0) return

@@ -14,7 +14,7 @@ describe('resource files', () => {
   beforeEach(() => void (folder = new ResourceFolder(cluster)))
   afterEach(async () => {
     folder.remove()
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     await cluster.simulator.reset()
   })
 
@@ -134,7 +134,7 @@ describe('resource files', () => {
       folder.write('a.yaml', 'kind: group\nname: a\n---\nkind: group\nname: b\ncomment: mine\n')
       const other = pveFor(cluster).connection
       const change = async () => void (await other.request('put', '/access/groups/b', {comment: 'theirs'}))
-      cluster.meddle = ({method}) => (method === 'POST' ? {holdAnswer: change} : undefined)
+      cluster.intercept = ({method}) => (method === 'POST' ? {holdAnswer: change} : undefined)
       const {exitCode, stderr} = await folder.apply()
       other.close()
       expect(exitCode).to.equal(6)
@@ -145,7 +145,7 @@ describe('resource files', () => {
 
     it('apply does not report success if the server ignored a change', async () => {
       folder.write('a.yaml', 'kind: user\nname: auditor@pve\ncomment: new\n')
-      cluster.meddle = ({method}) =>
+      cluster.intercept = ({method}) =>
         method === 'PUT' ? {answer: {status: 200, reason: 'OK', body: '{"data":null}'}} : undefined
       const {exitCode, stdout} = await folder.apply()
       expect(exitCode).to.equal(9)
@@ -155,7 +155,7 @@ describe('resource files', () => {
     it('reports a resource that cannot be read as unknown, and applies the others', async () => {
       folder.write('a.yaml', 'kind: vm\nname: db\n---\nkind: group\nname: a\n')
       const denied = {answer: {status: 403, reason: 'Permission check failed', body: '{"data":null}'}}
-      cluster.meddle = ({path: to}) => (to.endsWith('/qemu/100/config') ? denied : undefined)
+      cluster.intercept = ({path: to}) => (to.endsWith('/qemu/100/config') ? denied : undefined)
       expect((await folder.apply()).exitCode).to.equal(9)
       const diff = await folder.diff('--json')
       expect(diff.exitCode).to.equal(1)
@@ -194,7 +194,7 @@ describe('resource files', () => {
     it('keeps the files of guests that it cannot read, and exits with 9', async () => {
       await folder.export('vm')
       const failing = {answer: {status: 500, reason: 'broken', body: '{"data":null}'}}
-      cluster.meddle = ({path: to}) => (to.includes('/qemu/100/') ? failing : undefined)
+      cluster.intercept = ({path: to}) => (to.includes('/qemu/100/') ? failing : undefined)
       expect((await folder.export('vm')).exitCode).to.equal(9)
       expect(exists('vms/db.yaml')).to.equal(true)
     })
@@ -234,7 +234,7 @@ describe('diff of a large cluster', () => {
         (_, index) => `kind: vm\nname: lab-${1000 + index}\ncores: 1\n${firewall}\n`,
       )
       const counter = new RequestCounter()
-      cluster.meddle = (request) => counter.watch(request)
+      cluster.intercept = (request) => counter.watch(request)
       const {exitCode, stdout} = await folder.write('all.yaml', documents.join('---\n')).diff()
       expect(exitCode, stdout).to.equal(0)
       const perGuest = cluster.requests.filter(({path: to}) => /\/qemu\/\d+/.test(to))

@@ -145,9 +145,9 @@ describe('firewalls in resource files', () => {
     for (let stopAt = 1; stopAt < length; stopAt++) {
       await apply(`${first}enabled: null`)
       let count = 0
-      server.meddle = ({method}) => (method !== 'GET' && count++ >= stopAt ? {drop: 'before'} : undefined)
+      server.intercept = ({method}) => (method !== 'GET' && count++ >= stopAt ? {drop: 'before'} : undefined)
       expect((await folder.write('all.yaml', second).apply()).exitCode).not.to.equal(0)
-      server.meddle = undefined
+      server.intercept = undefined
       await apply(second)
       expect(await raw()).to.deep.equal(expected)
     }
@@ -156,7 +156,7 @@ describe('firewalls in resource files', () => {
   it('stops if someone else changes the rules between two requests', async () => {
     folder.write('all.yaml', cluster(`rules: [${accept(1)}, ${accept(2)}]`))
     let posts = 0
-    server.meddle = ({method}) => {
+    server.intercept = ({method}) => {
       if (method === 'POST' && ++posts === 2) server.simulator.world.store.of('firewall').put('cluster', {rules: []})
       return undefined
     }

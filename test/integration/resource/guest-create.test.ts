@@ -37,7 +37,7 @@ describe('the lifecycle of guests in resource files', () => {
   })
   beforeEach(async () => {
     await cluster.simulator.reset('demo')
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     folder = new ResourceFolder(cluster)
   })
   afterEach(() => folder.remove())
@@ -207,7 +207,7 @@ describe('the lifecycle of guests in resource files', () => {
 
     it('deletes a guest with rmOnFailure whose start fails', async () => {
       describeAs({...WEB, start: true, rmOnFailure: true})
-      cluster.meddle = (request) =>
+      cluster.intercept = (request) =>
         request.path.endsWith('/start') ? {answer: {status: 500, reason: 'no', body: ''}} : undefined
       expect((await folder.apply()).exitCode).to.equal(11)
       expect(await guests()).not.to.have.property('104')
@@ -275,13 +275,13 @@ describe('the lifecycle of guests in resource files', () => {
       for (let last = 1; last < length; last++) {
         await cluster.simulator.reset('demo')
         let writes = 0
-        cluster.meddle = ({method}) => {
+        cluster.intercept = ({method}) => {
           const isTooLate = method !== 'GET' && ++writes > last
           return isTooLate ? {answer: {status: 400, reason: 'the client is gone', body: ''}} : undefined
         }
 
         await folder.apply('--empty-disks')
-        cluster.meddle = undefined
+        cluster.intercept = undefined
         await apply('--empty-disks')
         expect(await endState(), `after write ${last}`).to.deep.equal(expected)
       }
@@ -404,7 +404,7 @@ describe('apply while the task of an interrupted run still creates a guest', () 
       folder.write('a.yaml', '{kind: lxc, name: files, template: debian-12, storage: local-lvm}')
       await folder.run(['lxc', 'create', '-f', 'cluster/a.yaml', '--no-wait'])
       let polls = 0
-      cluster.meddle = (request) =>
+      cluster.intercept = (request) =>
         request.path === '/cluster/tasks' && ++polls > 1
           ? {holdRequest: () => cluster.simulator.advance(60)}
           : undefined

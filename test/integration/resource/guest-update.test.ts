@@ -48,7 +48,7 @@ describe('apply for existing guests', () => {
   })
   beforeEach(async () => {
     await cluster.simulator.reset()
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     folder = new ResourceFolder(cluster)
   })
   afterEach(() => folder.remove())
@@ -330,9 +330,9 @@ describe('apply for existing guests', () => {
   })
 
   it('sends the digest, so that a change just before its request is not overwritten', async () => {
-    cluster.meddle = ({method}) => {
+    cluster.intercept = ({method}) => {
       if (method === 'GET') return undefined
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       return {holdRequest: async () => void (await send('put', `${STOPPED}/config`, {cores: 5}))}
     }
     expect((await describeAs({kind: 'vm', vmid: 105, cores: 3}).apply()).exitCode).to.equal(6)
@@ -376,9 +376,9 @@ describe('apply for existing guests', () => {
     for (const allowed of [1, 2]) {
       await cluster.simulator.reset()
       let count = 0
-      cluster.meddle = ({method}) => (method !== 'GET' && ++count > allowed ? {answer: REFUSED} : undefined)
+      cluster.intercept = ({method}) => (method !== 'GET' && ++count > allowed ? {answer: REFUSED} : undefined)
       expect((await folder.apply()).exitCode).not.to.equal(0)
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       await apply(document)
       expect(await config(STOPPED)).to.deep.equal(expected)
     }

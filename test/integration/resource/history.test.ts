@@ -15,7 +15,7 @@ describe('history and undo', () => {
   beforeEach(() => void (folder = new ResourceFolder(cluster)))
   afterEach(async () => {
     folder.remove()
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     await cluster.simulator.reset()
   })
 
@@ -126,7 +126,7 @@ describe('history and undo', () => {
   it('the result of a task is recorded before the next step, so that later changes by others do not count', async () => {
     folder.write('a.yaml', '{kind: vm, vmid: 100, diskSize: 70GiB}\n---\n{kind: vm, vmid: 103, diskSize: 9GiB}')
     let record = '{}'
-    cluster.meddle = ({path: to}) => {
+    cluster.intercept = ({path: to}) => {
       if (to.endsWith('/103/resize')) record = fs.readFileSync(path.join(historyFolder(), '1.json'), 'utf8')
       return undefined
     }
@@ -135,9 +135,9 @@ describe('history and undo', () => {
   })
 
   it('undo does not delete what someone else created just before the command tried to', async () => {
-    cluster.meddle = ({method}) => {
+    cluster.intercept = ({method}) => {
       if (method !== 'POST') return undefined
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       return {holdRequest: async () => void (await elsewhere('vm clone ubuntu-22.04 theirs --vmid 160'))}
     }
     await run('vm clone ubuntu-22.04 ours --vmid 160', 6)
@@ -182,12 +182,12 @@ describe('history and undo', () => {
   it('a change whose result was never read can only be undone with --force', async () => {
     let record = ''
     const file = path.join(historyFolder(), '1.json')
-    cluster.meddle = ({method}) => {
+    cluster.intercept = ({method}) => {
       if (method === 'PUT') record = fs.readFileSync(file, 'utf8')
       return undefined
     }
     await run(`api put ${DB} -d cores=7`)
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     // The file as a kill during the request would have left it.
     fs.writeFileSync(file, record)
     await run('undo --yes', 6)
@@ -197,9 +197,10 @@ describe('history and undo', () => {
 
   it('a change that was interrupted with Ctrl-C is recorded with its result', async () => {
     const command = cluster.run(['api', 'put', DB, '-d', 'cores=7'], {configDir: folder.configDir})
-    cluster.meddle = ({method}) => (method === 'GET' ? undefined : {holdAnswer: async () => command.signal('SIGINT')})
+    cluster.intercept = ({method}) =>
+      method === 'GET' ? undefined : {holdAnswer: async () => command.signal('SIGINT')}
     await command
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     await run('undo --yes')
     expect((await get(DB)).cores).to.equal(4)
   })

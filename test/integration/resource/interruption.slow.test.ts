@@ -58,13 +58,13 @@ it('apply reaches the same state if it dies at any of its write requests and run
       fs.rmSync(`${folder.configDir}/state`, {recursive: true})
       // The server carries out the request, but nothing arrives afterwards: no answer, no cleanup, no further read.
       let count = 0
-      cluster.meddle = ({method}) => {
+      cluster.intercept = ({method}) => {
         if (count > index) return {answer: GONE}
         return method !== 'GET' && ++count > index ? {replace: GONE} : undefined
       }
 
       expect((await folder.apply()).exitCode, request).not.to.equal(0)
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       expect(differencesBetween(expected, await applyAll()).join('\n'), `after ${request}`).to.equal('')
     }
   } finally {

@@ -216,10 +216,10 @@ describe('the cluster-wide resource kinds', () => {
     for (let allowed = 1; allowed < length; allowed++) {
       await apply(...before)
       let writes = 0
-      cluster.meddle = ({method}) =>
+      cluster.intercept = ({method}) =>
         method !== 'GET' && ++writes > allowed ? {answer: {status: 500, reason: 'stopped', body: ''}} : undefined
       expect((await run(after, ['apply', '--yes'])).exitCode).not.to.equal(0)
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       expect((await get('/access/acl')).some(({path}: {path: string}) => path === '/vms/102')).to.equal(true)
       await apply(...after)
       expect(await read()).to.deep.equal(expected)

@@ -105,7 +105,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   function dieAt(number: number): void {
     const broken = {status: 500, reason: 'killed', body: ''}
     let count = 0
-    server.meddle = ({method}) => {
+    server.intercept = ({method}) => {
       if (method === 'GET' || ++count < number) return undefined
       return count === number ? {replace: broken} : {answer: broken}
     }
@@ -114,7 +114,7 @@ describe('nodes, interfaces and the SDN in resource files', () => {
   async function interrupted(number: number, documents: readonly string[]): Promise<void> {
     dieAt(number)
     expect((await write(documents).apply()).exitCode).not.to.equal(0)
-    server.meddle = undefined
+    server.intercept = undefined
   }
 
   for (const version of ['8.4', '9.3'] as const) {

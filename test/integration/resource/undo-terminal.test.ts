@@ -109,7 +109,7 @@ describe('a change that needs confirmation', () => {
     await json('proxmox firewall rule add --direction in --action ACCEPT --protocol tcp --port 22')
     await json('proxmox firewall options set --enabled --yes')
     const pid = await start(ADD_RULE)
-    cluster.meddle = ({method}) => void (method === 'POST' && process.kill(-pid, 'SIGKILL'))
+    cluster.intercept = ({method}) => void (method === 'POST' && process.kill(-pid, 'SIGKILL'))
     session.type('y\r')
     await session.exited
     expect(await logged()).to.contain('the change was undone')

@@ -206,7 +206,7 @@ describe('console', () => {
       [{answer: answer(200, 'OK')}, 3],
       [{drop: 'before'}, 3],
     ] as const) {
-      cluster.meddle = ({path}) => (path.includes('vncwebsocket') ? interruption : undefined)
+      cluster.intercept = ({path}) => (path.includes('vncwebsocket') ? interruption : undefined)
       const {exitCode, stderr} = await sit(new Typist(), ['lxc', 'console', 'dns'])
       expect(exitCode, stderr).to.equal(code)
       expect(stderr).to.contain('Cannot join the console of dns (container 200)')

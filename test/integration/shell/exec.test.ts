@@ -35,7 +35,7 @@ for (const pveVersion of RELEASES) {
     })
     after(() => cluster.stop())
     beforeEach(() => {
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       cluster.simulator.world.guestSystem = thisMachine
     })
 
@@ -189,7 +189,7 @@ for (const pveVersion of RELEASES) {
     it('vm exec polls again after a lost request', async () => {
       program({make: {exitcode: 7}})
       let cut = 0
-      cluster.meddle = ({path}) => (path.includes('exec-status') && cut++ === 0 ? {drop: 'before'} : undefined)
+      cluster.intercept = ({path}) => (path.includes('exec-status') && cut++ === 0 ? {drop: 'before'} : undefined)
       expect(await cluster.run([...exec, 'db', '--', 'make'])).to.include({exitCode: 7})
       expect(cut).to.be.greaterThan(1)
     })
@@ -197,7 +197,7 @@ for (const pveVersion of RELEASES) {
     it('vm exec reports an unknown outcome if the only response with the exit code is lost', async () => {
       program({make: {exitcode: 7}})
       let cut = 0
-      cluster.meddle = ({path}) => (path.includes('exec-status') && cut++ === 0 ? {drop: 'after'} : undefined)
+      cluster.intercept = ({path}) => (path.includes('exec-status') && cut++ === 0 ? {drop: 'after'} : undefined)
       const done = await cluster.run([...exec, 'db', '--json', '--', 'make'])
       expect(done.exitCode).to.equal(12)
       expect(done.json().error.details.pid).to.be.a('number')

@@ -34,7 +34,7 @@ for (const pveVersion of RELEASES) {
     })
     after(() => cluster.stop())
     beforeEach(() => {
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       cluster.requests.length = 0
       ssh = fakeSsh()
       folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-files-'))
@@ -177,7 +177,7 @@ for (const pveVersion of RELEASES) {
       fs.writeFileSync(guest('x'), 'old')
       fs.writeFileSync(here('x'), noise(100_000))
       let count = 0
-      cluster.meddle = ({method}) => (method === 'POST' && ++count === 3 ? {drop: 'before'} : undefined)
+      cluster.intercept = ({method}) => (method === 'POST' && ++count === 3 ? {drop: 'before'} : undefined)
       const failed = await run(['vm', 'file', 'push', 'db', 'x', guest('x'), '--json'])
       expect(failed.exitCode).to.equal(12)
       expect(fs.readFileSync(guest('x'), 'utf8')).to.equal('old')

@@ -136,7 +136,7 @@ describe('the login of vm ssh', () => {
     expect((await run('vm', 'ssh', 'web', '--no-wait', '--', 'hostname')).stderr).to.include('vm wait web --for agent')
 
     let polls = 0
-    cluster.meddle = ({path}) => {
+    cluster.intercept = ({path}) => {
       if (path.endsWith('/network-get-interfaces') && ++polls === 2) guests.update(vmid, {run: booted})
       return undefined
     }

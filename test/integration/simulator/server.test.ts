@@ -268,7 +268,7 @@ describe('simulator server', () => {
       expect([forwarded.status, forwarded.reason]).to.deep.equal([595, 'No route to host'])
       await simulator.powerOn('pve3')
       expect((await api('/nodes/pve3/status', {headers})).status).to.equal(200)
-      for (let looks = 0; looks < 100 && !isRunning(); looks++) await api('/version', {headers})
+      for (let polls = 0; polls < 100 && !isRunning(); polls++) await api('/version', {headers})
       expect(isRunning()).to.equal(true)
     } finally {
       await simulator.reset('recorded')

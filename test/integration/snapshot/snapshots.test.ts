@@ -407,14 +407,14 @@ describe('snapshots', () => {
       ['DELETE', ['delete', 'web', 'before', '--yes']],
     ] as const) {
       cluster.requests.length = 0
-      cluster.meddle = (request) => (request.method === method ? {drop: 'after'} : undefined)
+      cluster.intercept = (request) => (request.method === method ? {drop: 'after'} : undefined)
       expect((await done(...argv)).changed).to.equal(true)
       expect(writes()).to.have.length(1)
-      cluster.meddle = undefined
+      cluster.intercept = undefined
     }
 
     await done('create', 'dns', 'before')
-    cluster.meddle = ({method}) => (method === 'POST' ? {drop: 'before'} : undefined)
+    cluster.intercept = ({method}) => (method === 'POST' ? {drop: 'before'} : undefined)
     expect((await run('rollback', 'dns', 'before', '--yes')).exitCode).to.equal(12)
   })
 })

@@ -107,9 +107,9 @@ describe('a connection that breaks during an upload', () => {
 
   it('an upload that breaks after its last byte finds its task', async () => {
     const plan = await planned('late.iso')
-    cluster.meddle = ({method}) => (method === 'POST' ? {drop: 'after'} : undefined)
+    cluster.intercept = ({method}) => (method === 'POST' ? {drop: 'after'} : undefined)
     const sent = await send(plan)
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     expect(sent._unsafeUnwrap()).to.include({sizeBytes: SIZE, changed: true})
     expect(stored('late.iso')).to.include({size: SIZE})
   })

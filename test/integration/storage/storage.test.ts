@@ -151,7 +151,7 @@ describe('storage', () => {
 
   it('lists partial results with a warning if a storage does not respond', async () => {
     await open()
-    cluster.meddle = ({path}) =>
+    cluster.intercept = ({path}) =>
       path.startsWith('/nodes/pve1/storage/vault/content')
         ? {answer: {status: 500, reason: 'vault: error fetching snapshots', body: ''}}
         : undefined
@@ -384,9 +384,9 @@ describe('storage', () => {
 
     it('checks whether a storage was added if the response is lost', async () => {
       await open()
-      cluster.meddle = ({method, path}) => (method === 'POST' && path === '/storage' ? {drop: 'after'} : undefined)
+      cluster.intercept = ({method, path}) => (method === 'POST' && path === '/storage' ? {drop: 'after'} : undefined)
       expect(await done('storage', 'add', 'dir', 'x1', '--path', '/x')).to.include({changed: true})
-      cluster.meddle = ({method, path}) => (method === 'POST' && path === '/storage' ? {drop: 'before'} : undefined)
+      cluster.intercept = ({method, path}) => (method === 'POST' && path === '/storage' ? {drop: 'before'} : undefined)
       expect((await run('storage', 'add', 'dir', 'x2', '--path', '/x')).exitCode).to.equal(12)
     })
   })
@@ -533,7 +533,7 @@ describe('storage', () => {
     it('does not overwrite what somebody else changed meanwhile', async () => {
       await open()
       const {world} = cluster.simulator
-      cluster.meddle = ({method, path}) => {
+      cluster.intercept = ({method, path}) => {
         if (method === 'PUT' && path === '/storage/nas') {
           const tank = world.store.of('storages').get('tank')!
           world.store.of('storages').update('tank', {config: {...tank.config, content: 'images'}})

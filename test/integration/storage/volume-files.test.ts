@@ -174,8 +174,8 @@ describe('files on storages', () => {
     expect((await refused(5, 'template', 'download', 'oci:library/nginx:9', ...at)).code).to.equal('not-found')
     const got = await done('template', 'download', 'oci:library/nginx:1.27', ...at)
     expect(got).to.deep.include({volume: 'local:vztmpl/nginx_1.27.tar', nodes: ['pve2'], changed: true})
-    const there = await refused(6, 'template', 'download', 'oci:library/nginx:1.27', ...at)
-    expect(there.code).to.equal('already-exists')
+    const duplicate = await refused(6, 'template', 'download', 'oci:library/nginx:1.27', ...at)
+    expect(duplicate.code).to.equal('already-exists')
     await cluster.stop()
     cluster = await startCluster({pveVersion: '8.4'})
     expect((await refused(8, 'template', 'download', 'oci:library/nginx:1.27', ...at)).code).to.equal('not-supported')
@@ -223,9 +223,9 @@ describe('files on storages', () => {
     it('a file that is there already is refused, and replaced with --force', async () => {
       cluster = await startCluster()
       const at = ['--storage', 'local', '--node', 'pve1']
-      const there = await refused(6, 'iso', 'upload', file(NETINST), ...at)
-      expect(there.code).to.equal('already-exists')
-      expect(there.details).to.include({sizeBytes: 661_651_456})
+      const duplicate = await refused(6, 'iso', 'upload', file(NETINST), ...at)
+      expect(duplicate.code).to.equal('already-exists')
+      expect(duplicate.details).to.include({sizeBytes: 661_651_456})
       const replaced = await done('iso', 'upload', file(NETINST), ...at, '--force')
       expect(replaced).to.include({replaced: true, sizeBytes: CONTENT.length})
     })
@@ -361,7 +361,7 @@ describe('files on storages', () => {
   describe('when something goes wrong', () => {
     it('an upload finds its task and its file after a lost response', async () => {
       cluster = await startCluster()
-      cluster.meddle = ({method}) => (method === 'POST' ? {drop: 'after'} : undefined)
+      cluster.intercept = ({method}) => (method === 'POST' ? {drop: 'after'} : undefined)
       const uploaded = await done('iso', 'upload', file('a.iso'), '--storage', 'nas')
       expect(uploaded).to.include({volume: 'nas:iso/a.iso', sizeBytes: CONTENT.length, changed: true})
       expect(uploaded.task.outcome).to.equal('ok')
@@ -397,7 +397,7 @@ describe('files on storages', () => {
     it('an unreadable guest counts as using the file', async () => {
       cluster = await startCluster()
       await done('iso', 'upload', file('a.iso'), '--storage', 'nas')
-      cluster.meddle = ({path: at}) =>
+      cluster.intercept = ({path: at}) =>
         at.includes('/qemu/101/pending') ? {answer: {status: 595, reason: 'No route to host', body: ''}} : undefined
       const error = await refused(8, 'iso', 'delete', 'a.iso', '--yes')
       expect(error.message).to.contain('git (VM 101)')

@@ -202,7 +202,7 @@ for (const pveVersion of RELEASES) {
         expect(any.result.summary).to.deep.equal({ok: 1, failed: 0, skipped: 1})
         expect(any.result.results[0]).to.include({target: good, outcome: 'ok'})
         let requested = 0
-        cluster.meddle = ({path}) => {
+        cluster.intercept = ({path}) => {
           if (path.includes(encodeURIComponent(slow)) && ++requested === 2) cluster.simulator.world.tasks.stop(slow)
           return undefined
         }

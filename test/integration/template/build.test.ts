@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {readProvenance} from '../../../src/domain/template/provenance.js'
-import {startCluster, type Meddle, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type Interceptor, type TestCluster} from '../../helpers/cluster.js'
 import {ImageServer} from '../../helpers/image-server.js'
 import {RELEASES} from '../../helpers/releases.js'
 import {withOutputTimes} from '../../../src/cli/output/times.js'
@@ -220,14 +220,14 @@ describe('template build on several nodes', () => {
 
   it('removes the VM and the image if a step fails', async () => {
     const before = await vms()
-    const faults: [string, Meddle][] = [
+    const faults: [string, Interceptor][] = [
       ['conversion', ({method, path}) => (method === 'POST' && path.endsWith('/template') ? BROKEN : undefined)],
       ['creation', ({method, path}) => (method === 'POST' && path.endsWith('/qemu') ? BROKEN : undefined)],
     ]
-    for (const [what, meddle] of faults) {
-      cluster.meddle = meddle
+    for (const [what, intercept] of faults) {
+      cluster.intercept = intercept
       const {exitCode} = await build('--nodes', 'pve3')
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       expect(exitCode, what).to.equal(what === 'conversion' ? 11 : 1)
       expect(await vms(), what).to.deep.equal(before)
       expect(await images('pve3'), what).to.deep.equal([])
@@ -263,7 +263,9 @@ describe('template build, on Proxmox VE 7.4', () => {
   it('template build is refused on 7.4 before any request', async () => {
     const cluster = await startCluster()
     const body = JSON.stringify({data: {version: '7.4-3', release: '7.4', repoid: '12345678'}})
-    cluster.meddle = () => ({answer: {status: 200, reason: 'OK', contentType: 'application/json;charset=UTF-8', body}})
+    cluster.intercept = () => ({
+      answer: {status: 200, reason: 'OK', contentType: 'application/json;charset=UTF-8', body},
+    })
     const {exitCode, json} = await cluster.run(['proxmox', 'template', 'build', 'ubuntu-24.04', '--json'])
     await cluster.stop()
     expect(exitCode).to.equal(8)

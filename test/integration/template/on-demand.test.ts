@@ -28,7 +28,7 @@ describe('building a template with the guest agent', () => {
   /** Returns a list that receives the configuration of each VM at its start. */
   function recordStarts() {
     const configs: Record<string, unknown>[] = []
-    server.cluster.meddle = (request) => {
+    server.cluster.intercept = (request) => {
       const started = server.guests().find(({vmid}) => request.path.endsWith(`/${vmid}/status/start`))
       if (started !== undefined) configs.push(started.config)
       return undefined
@@ -41,9 +41,9 @@ describe('building a template with the guest agent', () => {
     const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-killed-'))
     const argv = [PROGRAM, ...`${CREATE} ${NETWORK}`.split(' ')]
     const child = spawn(RUNTIME, argv, {cwd: home, env: {...server.cluster.env, HOME: home}, stdio: 'ignore'})
-    server.cluster.meddle = (request) => void (request.path.endsWith('/agent/exec') && child.kill('SIGKILL'))
+    server.cluster.intercept = (request) => void (request.path.endsWith('/agent/exec') && child.kill('SIGKILL'))
     await once(child, 'exit')
-    server.cluster.meddle = undefined
+    server.cluster.intercept = undefined
     fs.rmSync(home, {recursive: true})
     expect(server.files()).to.have.length(2)
   }
@@ -133,14 +133,14 @@ describe('building a template with the guest agent', () => {
       {type: 'qemu', id: 'qemu/9000', node: 'pve2', status: 'unknown', vmid: 9000},
     ]
     const answer = {status: 200, reason: 'OK', body: JSON.stringify({data})}
-    server.cluster.meddle = (request) => (request.path === '/cluster/resources' ? {answer} : undefined)
+    server.cluster.intercept = (request) => (request.path === '/cluster/resources' ? {answer} : undefined)
     expect((await server.run(CREATE)).json().error.hint).to.contain('It may be on an offline node')
   })
 
   it('gives up after ten minutes or --timeout, and leaves nothing', async () => {
     await server.cluster.simulator.faults.add({kind: 'cloud-init-hang'})
     let attempts = 0
-    server.cluster.meddle = (request) => {
+    server.cluster.intercept = (request) => {
       if (request.path.endsWith('/agent/exec')) server.skippedMs = ++attempts * 11 * 60_000
       return undefined
     }
@@ -165,7 +165,7 @@ describe('building a template with the guest agent', () => {
       new Promise<void>((resolve) => {
         if (waiting.push(resolve) >= 2) for (const release of waiting) release()
       })
-    server.cluster.meddle = (request) =>
+    server.cluster.intercept = (request) =>
       request.method === 'POST' && request.path.endsWith('/qemu') ? {holdRequest} : undefined
     const create = (name: string) => runProcess(['vm', 'create', name, 'debian-13'], server.cluster.env)
     for (const {exitCode, stderr} of await Promise.all([create('a'), create('b')])) expect(exitCode, stderr).to.equal(0)

@@ -68,14 +68,14 @@ describe('template refresh', () => {
 
     const renames: string[] = []
     const counts: number[] = []
-    cluster.meddle = ({method, path}) => {
+    cluster.intercept = ({method, path}) => {
       const all = [...cluster.simulator.world.store.of('guests').values()]
       counts.push(all.filter((guest) => guest.config['name'] === 'lab-1' && guest.config['template'] === 1).length)
       if (method !== 'GET' && /\/qemu\/\d+(\/config)?$/.test(path)) renames.push(`${method} ${path.split('/')[4]}`)
       return undefined
     }
     const done = await refresh()
-    cluster.meddle = undefined
+    cluster.intercept = undefined
     expect(done.exitCode, done.stdout).to.equal(0)
     const [fresh] = done.json().results
     expect(fresh).to.include({changed: true, reason: 'image-changed', name: 'lab-1', node: 'pve3'})
@@ -164,12 +164,12 @@ describe('template refresh', () => {
       ['naming the new one', (path: string) => !path.includes(`/${first}/`)],
       ['renaming the old one', (path: string) => path.includes(`/${first}/`)],
     ] as const) {
-      cluster.meddle = ({method, path}) =>
+      cluster.intercept = ({method, path}) =>
         method === 'POST' && path.endsWith('/config') && fails(path) && isTemplate(path)
           ? {answer: {status: 500, reason: 'disk quota exceeded', body: ''}}
           : undefined
       const {exitCode, json} = await refresh()
-      cluster.meddle = undefined
+      cluster.intercept = undefined
       expect(exitCode, what).to.equal(11)
       expect(json().results[0].error.message, what).to.contain('was not replaced, and the new one was removed')
       expect(guests(), what).to.deep.equal([{name: 'lab-1', node: 'pve3', vmid: first}])

@@ -30,7 +30,7 @@ export class RealGuests {
   ) {
     this.consoleLog = path.join(folder, 'console.log')
     fs.writeFileSync(this.consoleLog, '')
-    cluster.meddle = (request) => this.follow(request)
+    cluster.intercept = (request) => this.follow(request)
     cluster.simulator.world.guestSystem = {
       start: async (_vmid, command, input) => ({ended: this.machine!.run(command, input)}),
       readFile: async () => 'Operation not supported',

@@ -9,7 +9,7 @@ const SERIAL = /,serial=(\w+)/
 hypervisorContract('Proxmox VE (simulator)', async (folder) => {
   const cluster = await startCluster()
   const archives = new NodeArchives(cluster.simulator, path.join(folder.path, 'node'))
-  cluster.meddle = () => void archives.sync()
+  cluster.intercept = () => void archives.sync()
   const records = () => cluster.simulator.world.store.of('guests')
   const find = (name: string) => [...records().values()].find(({config}) => config['name'] === name)!
 

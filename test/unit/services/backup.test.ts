@@ -75,19 +75,19 @@ describe("detecting a backup's result", () => {
     lists: (BackupVolume[] | Failure)[]
     /** The day of the backup, or what is reported. */
     result: number | string
-    looks: number
+    polls: number
     warned?: true
   }[] = [
-    {title: 'the new one beside an old one', exitStatus: 'OK', log: COMPLETE, lists: [[OLD, NEW]], result: 2, looks: 1},
+    {title: 'the new one beside an old one', exitStatus: 'OK', log: COMPLETE, lists: [[OLD, NEW]], result: 2, polls: 1},
     {
       title: 'a storage that lists late',
       exitStatus: 'OK',
       log: COMPLETE,
       lists: [[OLD], [OLD, NEW]],
       result: 2,
-      looks: 2,
+      polls: 2,
     },
-    {title: 'only an old one', exitStatus: 'OK', log: COMPLETE, lists: [[OLD]], result: 'task-failed', looks: 3},
+    {title: 'only an old one', exitStatus: 'OK', log: COMPLETE, lists: [[OLD]], result: 'task-failed', polls: 3},
     {
       title: 'one that is half written',
       exitStatus: 'OK',
@@ -97,7 +97,7 @@ describe("detecting a backup's result", () => {
         [OLD, NEW],
       ],
       result: 2,
-      looks: 2,
+      polls: 2,
     },
     {
       title: 'a failed one beside an old one',
@@ -105,7 +105,7 @@ describe("detecting a backup's result", () => {
       log: BROKEN,
       lists: [[OLD, NEW]],
       result: 'task-failed',
-      looks: 0,
+      polls: 0,
     },
     {
       title: 'a complete one whose task failed afterwards',
@@ -113,16 +113,16 @@ describe("detecting a backup's result", () => {
       log: [...COMPLETE.slice(0, 3), 'ERROR: Backup of VM 101 failed - pruning failed'],
       lists: [[OLD, NEW]],
       result: 2,
-      looks: 1,
+      polls: 1,
       warned: true,
     },
-    {title: 'a log that cannot be read, and a new one', exitStatus: 'OK', lists: [[OLD, NEW]], result: 2, looks: 1},
+    {title: 'a log that cannot be read, and a new one', exitStatus: 'OK', lists: [[OLD, NEW]], result: 2, polls: 1},
     {
       title: 'a log that cannot be read, and no new one',
       exitStatus: 'OK',
       lists: [[OLD]],
       result: 'task-failed',
-      looks: 3,
+      polls: 3,
     },
     {
       title: 'a log without an archive',
@@ -130,7 +130,7 @@ describe("detecting a backup's result", () => {
       log: [COMPLETE[0]!],
       lists: [[OLD, NEW]],
       result: 'task-failed',
-      looks: 0,
+      polls: 0,
     },
     {
       title: 'a storage that does not answer',
@@ -138,7 +138,7 @@ describe("detecting a backup's result", () => {
       log: COMPLETE,
       lists: [away],
       result: 'outcome-unknown',
-      looks: 3,
+      polls: 3,
     },
     {
       title: 'a storage that answers again',
@@ -146,10 +146,10 @@ describe("detecting a backup's result", () => {
       log: COMPLETE,
       lists: [away, [OLD, NEW]],
       result: 2,
-      looks: 2,
+      polls: 2,
     },
   ]
-  for (const {title, exitStatus, log, lists, result, looks, warned} of scenes) {
+  for (const {title, exitStatus, log, lists, result, polls, warned} of scenes) {
     it(`the storage decides whether a backup exists: ${title}`, async () => {
       const {backups, clock, pve} = setUp()
       backups.list.callsFake(inTurn<BackupVolume[]>(...lists))
@@ -163,8 +163,8 @@ describe("detecting a backup's result", () => {
       if (typeof result === 'string') expect(made).to.equal(result)
       else expect(made).to.include({volume: volume(result).volume, vmid: 101, storage: 'nas'})
       expect(typeof made === 'object' && made.warnings !== undefined).to.equal(warned === true)
-      expect(backups.list.callCount).to.equal(looks)
-      expect(clock.slept).to.have.length(Math.max(0, looks - 1))
+      expect(backups.list.callCount).to.equal(polls)
+      expect(clock.slept).to.have.length(Math.max(0, polls - 1))
     })
   }
 
@@ -520,10 +520,10 @@ describe('a second backup of the same guest', () => {
     await submission.cancel('nonsense', db, {deadline: 9})
     expect([tasks.stop.callCount, tasks.status.callCount]).to.deep.equal([0, 0])
     tasks.stop.callsFake(() => okAsync(undefined))
-    let looks = 0
-    tasks.status.callsFake(() => okAsync({running: ++looks < 3, exitStatus: 'stopped', startedAt: new Date(0)}))
+    let polls = 0
+    tasks.status.callsFake(() => okAsync({running: ++polls < 3, exitStatus: 'stopped', startedAt: new Date(0)}))
     await submission.cancel(UPID, db, {deadline: 1e9})
     expect(tasks.stop.firstCall.args[0]).to.include({node: 'a', type: 'vzdump'})
-    expect(looks).to.equal(3)
+    expect(polls).to.equal(3)
   })
 })

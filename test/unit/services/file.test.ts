@@ -20,24 +20,30 @@ describe('verifying an uploaded file', () => {
     place: {node: 'a', nodes: ['a'], storage: 'nas', shared: false},
     sizeBytes: 10,
   }
-  const there = (sizeBytes: number, createdAt = '2026-01-02T00:00:00Z'): Volume =>
+  const storedVolume = (sizeBytes: number, createdAt = '2026-01-02T00:00:00Z'): Volume =>
     ({volume: 'nas:iso/x.iso', content: 'iso', sizeBytes, createdAt}) as Volume
-  const other = {...there(10), volume: 'nas:iso/xx.iso'}
+  const other = {...storedVolume(10), volume: 'nas:iso/xx.iso'}
   for (const [title, exitStatus, listed, more, result] of [
-    ['it is there', 'OK', [other, there(10)], {}, 'changed'],
-    ['nobody knows its size', 'OK', [there(7)], {sizeBytes: undefined}, 'changed'],
-    ['it has another size', 'OK', [there(9)], {}, 'task-failed size-differs'],
+    ['it is there', 'OK', [other, storedVolume(10)], {}, 'changed'],
+    ['nobody knows its size', 'OK', [storedVolume(7)], {sizeBytes: undefined}, 'changed'],
+    ['it has another size', 'OK', [storedVolume(9)], {}, 'task-failed size-differs'],
     ['it is not there', 'OK', [other], {}, 'task-failed'],
     ['the storage is silent', 'OK', failure('unreachable', ''), {}, 'unreachable'],
     ['its task failed', 'no', [other], {}, 'task-failed'],
-    ['its task failed and left a part', 'no', [there(3)], {}, 'task-failed remains'],
-    ['its task failed and the old one is there', 'no', [there(3)], {before: there(3)}, 'task-failed'],
-    ['its task failed and a part replaced the old one', 'no', [there(3)], {before: there(4)}, 'task-failed remains'],
+    ['its task failed and left a part', 'no', [storedVolume(3)], {}, 'task-failed remains'],
+    ['its task failed and the old one is there', 'no', [storedVolume(3)], {before: storedVolume(3)}, 'task-failed'],
+    [
+      'its task failed and a part replaced the old one',
+      'no',
+      [storedVolume(3)],
+      {before: storedVolume(4)},
+      'task-failed remains',
+    ],
     [
       'its task failed and a part is as long as the old one',
       'no',
-      [there(3)],
-      {before: there(3, '')},
+      [storedVolume(3)],
+      {before: storedVolume(3, '')},
       'task-failed remains',
     ],
   ] as const) {

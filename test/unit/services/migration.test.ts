@@ -32,17 +32,17 @@ describe('a drain with concurrent changes', () => {
   })
   const NODES = new Map(['n1', 'n2'].map((node) => [node, 16 * GIB]))
 
-  /** @param meddle what somebody else does after the first move */
+  /** @param afterFirstMove what somebody else does after the first move */
   const drain = async (
     lab: DrainLab,
-    meddle: () => void = () => {},
+    afterFirstMove: () => void = () => {},
     blocked: 'fail' | 'leave' | 'shutdown' = 'fail',
   ) => {
     const {drains} = lab.process(new Mortal(0, false))
     const plan = (await drains.plan('n1', {blocked, parallel: 1}, NO_HURRY))._unsafeUnwrap()
     let met = false
     const onStep = ({fraction}: {fraction?: number}) => {
-      if (!met && fraction !== undefined) meddle()
+      if (!met && fraction !== undefined) afterFirstMove()
       met ||= fraction !== undefined
     }
     return (await plan.apply({...NO_HURRY, onStep})).match(
@@ -122,12 +122,12 @@ const journal: DrainJournal = {
 }
 
 function storeOf() {
-  const store = {there: journal as DrainJournal | undefined, writes: Infinity, removed: false}
+  const store = {saved: journal as DrainJournal | undefined, writes: Infinity, removed: false}
   const files: JournalStore = {
-    read: () => ok(store.there),
+    read: () => ok(store.saved),
     write(next) {
       if (store.writes-- <= 0) return err(full)
-      store.there = next
+      store.saved = next
       return ok(undefined)
     },
     remove() {
@@ -143,14 +143,14 @@ describe('the journal of a drain', () => {
     const store = storeOf()
     const keeper = JournalKeeper.take(store.files, journal)._unsafeUnwrap()
     expect(keeper.change((old) => ({...old, phase: 'drained'})).isOk()).to.equal(true)
-    expect([keeper.journal.phase, store.there?.phase]).to.deep.equal(['drained', 'drained'])
+    expect([keeper.journal.phase, store.saved?.phase]).to.deep.equal(['drained', 'drained'])
     for (const other of [{...journal, run: 'theirs'}, undefined]) {
-      store.there = other
+      store.saved = other
       expect(keeper.change((old) => ({...old, phase: 'returning'}))._unsafeUnwrapErr().kind).to.equal('conflict')
       expect(keeper.remove()._unsafeUnwrapErr().kind).to.equal('conflict')
-      expect([keeper.journal.phase, store.removed, store.there]).to.deep.equal(['drained', false, other])
+      expect([keeper.journal.phase, store.removed, store.saved]).to.deep.equal(['drained', false, other])
     }
-    store.there = journal
+    store.saved = journal
     expect([keeper.remove().isOk(), store.removed]).to.deep.equal([true, true])
   })
 
@@ -301,7 +301,7 @@ describe('a move with a journal', () => {
       .with(MigrateService, {
         move: () => {
           sent.push('move')
-          states.push(store.there?.steps[0]?.state)
+          states.push(store.saved?.steps[0]?.state)
           return 'kind' in moved ? errAsync(moved) : okAsync(moved)
         },
       })
@@ -320,17 +320,17 @@ describe('a move with a journal', () => {
       store,
     }
   }
-  const there = {node: 'n2'}
+  const onTarget = {node: 'n2'}
   const refused = failure('refused', 'no')
   for (const [title, guests, moved, more, result, sent, state] of [
-    ['is noted before it is sent', [vm], there, {}, 'n2', ['move'], 'begun'],
-    ['of a guest that is gone is none', [], there, {}, undefined, [], 'planned'],
-    ['of a guest that is there already is none', [{...vm, node: 'n2'}], there, {}, 'n2', [], 'planned'],
-    ['of a guest that somebody else moved is refused', [{...vm, node: 'n3'}], there, {}, 'refused', [], 'planned'],
+    ['is noted before it is sent', [vm], onTarget, {}, 'n2', ['move'], 'begun'],
+    ['of a guest that is gone is none', [], onTarget, {}, undefined, [], 'planned'],
+    ['of a guest that is there already is none', [{...vm, node: 'n2'}], onTarget, {}, 'n2', [], 'planned'],
+    ['of a guest that somebody else moved is refused', [{...vm, node: 'n3'}], onTarget, {}, 'refused', [], 'planned'],
     [
       'that was begun before may have ended elsewhere',
       [{...vm, node: 'n3'}],
-      there,
+      onTarget,
       {begun: true},
       'n3',
       [],
@@ -339,13 +339,13 @@ describe('a move with a journal', () => {
     [
       'of a container starts it again when it was cut off',
       [{...vm, node: 'n2'}],
-      there,
+      onTarget,
       {begun: true, manner: 'restart'},
       'n2',
       ['start on n2'],
       'planned',
     ],
-    ['of a container that went well needs no start', [vm], there, {manner: 'restart'}, 'n2', ['move'], 'begun'],
+    ['of a container that went well needs no start', [vm], onTarget, {manner: 'restart'}, 'n2', ['move'], 'begun'],
     ['that failed and left the guest as it was is taken back', [vm], refused, {}, 'refused', ['move'], 'planned'],
     ['that was begun before is not taken back', [vm], refused, {begun: true}, 'refused', ['move'], 'begun'],
     ['that we may not make is taken back', [vm], failure('permission', 'no'), {}, 'permission', ['move'], 'planned'],
@@ -358,30 +358,38 @@ describe('a move with a journal', () => {
       ['move'],
       'begun',
     ],
-    ['to a node that is full by now is not sent', [vm], there, {memoryBytes: 15 * GIB}, 'no-capacity', [], 'planned'],
+    [
+      'to a node that is full by now is not sent',
+      [vm],
+      onTarget,
+      {memoryBytes: 15 * GIB},
+      'no-capacity',
+      [],
+      'planned',
+    ],
   ] as const) {
     it(title, async () => {
       const {moves, sent: seen, store} = setUp([...guests], moved)
       const done = await moves.move({...step, ...more})
       expect(done.isOk() ? done.value : done.error.kind).to.equal(result)
       expect(seen).to.deep.equal(sent)
-      expect(store.there?.steps[0]?.state).to.equal(state)
+      expect(store.saved?.steps[0]?.state).to.equal(state)
     })
   }
 
   it('a move is not started if the journal cannot be written', async () => {
-    const {moves, sent} = setUp([vm], there, 0)
+    const {moves, sent} = setUp([vm], onTarget, 0)
     expect((await moves.move(step))._unsafeUnwrapErr()).to.equal(full)
     expect((await moves.power('shutdown', vm, 'n1', 'begun'))._unsafeUnwrapErr()).to.equal(full)
     expect(sent).to.deep.equal([])
   })
 
   it("moves and shutdowns are journalled first, and run only on the guest's current node", async () => {
-    const {moves, sent, store} = setUp([vm], there)
+    const {moves, sent, store} = setUp([vm], onTarget)
     expect((await moves.power('shutdown', vm, 'n2', 'begun'))._unsafeUnwrapErr().kind).to.equal('refused')
     expect((await moves.power('shutdown', {...vm, vmid: 9}, 'n1', 'begun')).isOk()).to.equal(true)
-    expect([sent, store.there?.steps[0]?.state]).to.deep.equal([[], 'planned'])
+    expect([sent, store.saved?.steps[0]?.state]).to.deep.equal([[], 'planned'])
     expect((await moves.power('shutdown', vm, 'n1', 'begun')).isOk()).to.equal(true)
-    expect([sent, store.there?.steps[0]?.state]).to.deep.equal([['shutdown on n1'], 'begun'])
+    expect([sent, store.saved?.steps[0]?.state]).to.deep.equal([['shutdown on n1'], 'begun'])
   })
 })

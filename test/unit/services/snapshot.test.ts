@@ -129,9 +129,9 @@ describe('snapshots', () => {
     const settled = async (statuses: readonly string[], start: boolean, starting: readonly boolean[] = []) => {
       const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
       const clock = pve.clock as FakeClock
-      let looks = 0
-      const look = () => okAsync(statuses[Math.min(looks++, statuses.length - 1)] as never)
-      pve.stub(GuestRepository).status.onFirstCall().returns(okAsync('stopped')).callsFake(look)
+      let polls = 0
+      const readStatus = () => okAsync(statuses[Math.min(polls++, statuses.length - 1)] as never)
+      pve.stub(GuestRepository).status.onFirstCall().returns(okAsync('stopped')).callsFake(readStatus)
       let lists = 0
       const task = {upid: UPID, state: 'running', node: 'a'} as never
       pve

@@ -22,12 +22,12 @@ class Viewer {
   constructor(private readonly stream: Duplex) {
     stream.on('data', (bytes: Buffer) => {
       this.shown += bytes.toString('utf8')
-      for (const look of this.#waiting) look()
+      for (const listener of this.#waiting) listener()
     })
     stream.on('end', () => stream.end())
     stream.on('close', () => {
       this.ended = true
-      for (const look of this.#waiting) look()
+      for (const listener of this.#waiting) listener()
     })
   }
 
@@ -47,14 +47,14 @@ class Viewer {
 
   until(isSo: () => boolean): Promise<void> {
     return new Promise((resolve) => {
-      const look = (): void => {
+      const listener = (): void => {
         if (!isSo()) return
-        this.#waiting.delete(look)
+        this.#waiting.delete(listener)
         resolve()
       }
 
-      this.#waiting.add(look)
-      look()
+      this.#waiting.add(listener)
+      listener()
     })
   }
 

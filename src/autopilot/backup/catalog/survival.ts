@@ -61,20 +61,20 @@ export function survivorOf(placement: Placement, lost: readonly string[], now: n
   const best = usable.find(({unseen}) => unseen === undefined) ?? usable[0]
   const locked = remaining.find(({keyLocation}) => !survives(keyLocation))
 
-  let isThere: boolean | undefined = false
-  if (presence !== 'deleted' && survives(location)) isThere = presence === 'known' || undefined
+  let originalSurvives: boolean | undefined = false
+  if (presence !== 'deleted' && survives(location)) originalSurvives = presence === 'known' || undefined
 
   return {
     service,
-    state: stateOf(isThere, best),
+    state: stateOf(originalSurvives, best),
     ...defined({
-      isThere,
+      isThere: originalSurvives,
       place: best?.destination,
       time: best && new Date(best.time).toISOString(),
       ageSeconds: best && Math.max(0, Math.round((now - best.time) / 1000)),
       problem: locked
         ? `the password of ${locked.destination} might exist only on this machine; to print it: homelab autopilot recovery-kit`
-        : problemOf(isThere, best, replicas),
+        : problemOf(originalSurvives, best, replicas),
     }),
   }
 }
@@ -99,18 +99,19 @@ export function lostWithAny(locations: readonly Location[]): Location {
   }
 }
 
-function stateOf(isThere: boolean | undefined, best: LocatedReplica | undefined): Survivor['state'] {
-  if (isThere === true || (best !== undefined && best.unseen === undefined)) return 'ok'
-  return isThere === false && best === undefined ? 'problem' : 'unknown'
+function stateOf(originalSurvives: boolean | undefined, best: LocatedReplica | undefined): Survivor['state'] {
+  if (originalSurvives === true || (best !== undefined && best.unseen === undefined)) return 'ok'
+  return originalSurvives === false && best === undefined ? 'problem' : 'unknown'
 }
 
 function problemOf(
-  isThere: boolean | undefined,
+  originalSurvives: boolean | undefined,
   best: LocatedReplica | undefined,
   replicas: readonly LocatedReplica[],
 ): string | undefined {
   if (best?.unseen !== undefined) return `cannot check ${best.destination}: ${best.unseen}`
-  if (isThere === undefined) return "cannot tell where the guest's disks are stored; check that its node is online"
+  if (originalSurvives === undefined)
+    return "cannot tell where the guest's disks are stored; check that its node is online"
   if (best !== undefined || replicas.length === 0) return undefined
   const lostDestinations = replicas.map(({destination}) => destination).join(', ')
   return `no backup would survive (lost: ${lostDestinations})`

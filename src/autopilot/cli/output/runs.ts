@@ -47,9 +47,9 @@ export const COPIES: RunTexts<CopyResult> = {
 
 export const UPDATES: RunTexts<UpdateResult> = {
   title: 'update services',
-  done({backup, service, updates, waiting = [], warnings = [], wayBack}) {
+  done({backup, service, updates, waiting = [], warnings = [], wayBack: rollbackPointId}) {
     const saved = backup === undefined ? '' : `\n  backed up first: ${shortBackupId(backup)}`
-    const undo = wayBack === undefined ? '' : `\n  to undo the update: homelab autopilot rollback ${service}`
+    const undo = rollbackPointId === undefined ? '' : `\n  to undo the update: homelab autopilot rollback ${service}`
     const nothing = warnings.length === 0 && waiting.length === 0 ? 'up to date' : 'nothing installed'
     const text = `${service}: ${updates.length === 0 ? nothing : `${updatesText(updates)}${saved}${undo}`}`
     return withWarnings([text, ...waitingLines(waiting)].join('\n  '), warnings)
@@ -59,8 +59,8 @@ export const UPDATES: RunTexts<UpdateResult> = {
 
 export const ROLLBACKS: RunTexts<Rollback> = {
   title: 'roll back services',
-  done: ({restored, service, time, wayBack}) => {
-    const headline = hasOnlyImages(wayBack)
+  done: ({restored, service, time, wayBack: rollbackPointId}) => {
+    const headline = hasOnlyImages(rollbackPointId)
       ? `${service}: rolled back to its images from ${asTime(time)}`
       : `${service}: rolled back to its state from ${asTime(time)}`
     return restored ? `${headline}\n${restored.summary}` : headline

@@ -7,7 +7,7 @@ export function survivorColumns(rows: readonly Survivor[]): Column<Survivor>[] {
   return [
     {key: 'service'},
     {key: 'state', default: false},
-    {key: 'isThere', header: 'ORIGINAL', format: (isThere) => (isThere === true ? 'survives' : 'lost')},
+    {key: 'isThere', header: 'ORIGINAL', format: (survives) => (survives === true ? 'survives' : 'lost')},
     {key: 'place', header: 'BACKUP IN'},
     {key: 'ageSeconds', header: 'AGE', format: asUptime, align: 'right'},
     {key: 'createdAt', header: 'TIME', format: asTime, default: false},

@@ -65,9 +65,9 @@ export function runSteps(state: AutopilotState, run: string): Result<StepRow[], 
 }
 
 /** Summarizes what an update or a rollback changed. */
-function changeSummary({updates, wayBack}: NonNullable<Step['result']> = {}): string | undefined {
+function changeSummary({updates, wayBack: rollbackPoint}: NonNullable<Step['result']> = {}): string | undefined {
   if (updates !== undefined) return updates.length === 0 ? 'nothing to install' : updatesText(updates)
-  return typeof wayBack === 'string' ? `rolled back to ${wayBack}` : undefined
+  return typeof rollbackPoint === 'string' ? `rolled back to ${rollbackPoint}` : undefined
 }
 
 export function stepRow({endedAt, outcome, phases, result, service, startedAt, state, upid}: Step): StepRow {

@@ -33,8 +33,8 @@ export function destinationConfig(kit: KitContent): DestinationConfig {
   if (repository === undefined && !fs.existsSync(path.join(address, 'config')))
     return {keys: {root: folder ?? '', backend: 'files'}, files: []}
 
-  const isPasswordThere = path.isAbsolute(address) && fs.existsSync(passwordFile(address))
-  const password = kit.password ?? (isPasswordThere ? undefined : kit.generated_password)
+  const hasPasswordFile = path.isAbsolute(address) && fs.existsSync(passwordFile(address))
+  const password = kit.password ?? (hasPasswordFile ? undefined : kit.generated_password)
   const [passwordPath, variablesPath] = [`${SECRETS}/kit-password`, `${SECRETS}/kit-environment`]
   const hasVariables = (variables ?? files) !== undefined
   return {

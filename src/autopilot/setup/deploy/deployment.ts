@@ -263,8 +263,10 @@ export class Deployment {
     const {backup, copies} = this.settings
     const folders = [backup, ...copies.map((copy) => copy.backup)].flatMap(({root}) => root ?? [])
     const opened = await this.open()
-    const look = `for folder do [ ! -d "$folder" ] || [ -z "$(find "$folder" -type f -print -quit)" ] || echo "$folder"; done`
-    const found = await opened.asyncAndThen((inside) => inside.run('check for stored backups', look, {words: folders}))
+    const listNonEmptyFolders = `for folder do [ ! -d "$folder" ] || [ -z "$(find "$folder" -type f -print -quit)" ] || echo "$folder"; done`
+    const found = await opened.asyncAndThen((inside) =>
+      inside.run('check for stored backups', listNonEmptyFolders, {words: folders}),
+    )
     return found.andThen((text) =>
       text === ''
         ? ok(undefined)
@@ -298,8 +300,8 @@ systemctl stop homelab-autopilot 2>/dev/null; umask 077; cd / && tar -czf ${PACK
     const unpack = `new=${STATE}.new; rm -rf $new; mkdir -p $new && tar -C $new -xzf ${PACKED} || exit 1
 mkdir -p -m 700 ~/.config/homelab/secrets; cp -p $new/root/.config/homelab/secrets/backup-key ~/.config/homelab/secrets/ 2>/dev/null
 mv $new${STATE} ${STATE} && rm -r $new ${PACKED}`
-    return inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`).andThen((isThere) =>
-      isThere === 'yes'
+    return inside.run('check for an existing autopilot state', `[ ! -e ${STATE} ] || echo yes`).andThen((stateExists) =>
+      stateExists === 'yes'
         ? okAsync<unknown, Failure>(undefined)
         : localSource(this.parts.runtime, this.savedStateFile)
             .andThen(({bytes}) => pushToContainer(inside.place, PACKED, bytes))

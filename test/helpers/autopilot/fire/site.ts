@@ -27,7 +27,7 @@ export class Site {
     this.home = path.join(folder, 'home')
     fs.mkdirSync(this.home, {recursive: true})
     this.archives = new NodeArchives(cluster.simulator, folder)
-    cluster.meddle = (request) => {
+    cluster.intercept = (request) => {
       const arrived = this.archives.sync()
       this.onRequest?.(request, arrived)
       return undefined

@@ -10,9 +10,9 @@ import {ConfigFolder} from '../../../helpers/config-folder.js'
 
 /** Blocks the event loop until a program has created a file, so that no timeout can fire before the program is ready. */
 function blockUntilExists(file: string): void {
-  for (let looks = 0; !fs.existsSync(file); looks++) {
+  for (let polls = 0; !fs.existsSync(file); polls++) {
     // Mocha's timeout cannot fire either.
-    if (looks === 10_000) throw new Error(`${file} was not created`)
+    if (polls === 10_000) throw new Error(`${file} was not created`)
     Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 5)
   }
 }

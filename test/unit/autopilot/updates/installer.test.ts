@@ -14,7 +14,7 @@ const silent = err(failure('unreachable', 'no answer'))
 
 /** The responses to successive polls of the job; the last one repeats. `kept` is left over from another attempt. */
 interface Course {
-  readonly looks?: readonly (Result<string, Failure> | string)[]
+  readonly polls?: readonly (Result<string, Failure> | string)[]
   readonly kept?: string
   readonly update?: ConstructorParameters<typeof ProgramInstaller>[1]
   readonly signal?: AbortSignal
@@ -23,17 +23,17 @@ interface Course {
   readonly start?: Result<string, Failure>
 }
 
-async function install({kept, looks = ['0'], restart = false, signal, start = ok(''), update = script}: Course) {
+async function install({kept, polls = ['0'], restart = false, signal, start = ok(''), update = script}: Course) {
   const clock = new FakeClock(0)
   const did: string[] = []
-  const left = [...(kept === undefined ? [] : [kept]), ...looks]
+  const left = [...(kept === undefined ? [] : [kept]), ...polls]
   const installer = new ProgramInstaller(
     async (text, args = []) => {
       if (args[0] !== undefined) expect(args[0]).to.equal(FOLDER)
       const name = parseScriptHeader(text)?.name
       if (name === 'poll-update-job') {
-        const look = left.length > 1 ? left.shift()! : left[0]!
-        return typeof look === 'string' ? ok(look.replace(/^(\d+)\n/, '$1\n=== left\n=== log\n')) : look
+        const poll = left.length > 1 ? left.shift()! : left[0]!
+        return typeof poll === 'string' ? ok(poll.replace(/^(\d+)\n/, '$1\n=== left\n=== log\n')) : poll
       }
 
       const isStart = name === 'start-update-job'
@@ -62,32 +62,32 @@ describe('installing updates', () => {
   for (const [title, course, expected] of [
     [
       'waits for the end',
-      {looks: ['running\n', 'running', '0\nfine']},
+      {polls: ['running\n', 'running', '0\nfine']},
       {did: `${STARTED}, tidy`, end: 'ok', seconds: 4},
     ],
     [
       'ends with the last three messages of a failure',
-      {looks: ['2\na\nb\nc\nd']},
+      {polls: ['2\na\nb\nc\nd']},
       {end: 'task-failed: /opt/update failed with exit code 2: b; c; d'},
     ],
     [
       'leaves out the end of long messages',
-      {looks: [`1\n${'a'.repeat(100_000)}\nb`]},
+      {polls: [`1\n${'a'.repeat(100_000)}\nb`]},
       {end: `task-failed: /opt/update failed with exit code 1: ${'a'.repeat(500)}; b`},
     ],
-    ['needs no messages', {looks: ['1']}, {end: 'task-failed: /opt/update failed with exit code 1'}],
-    ['ends when its job does', {looks: ['gone']}, {end: 'task-failed: /opt/update was killed before it finished'}],
+    ['needs no messages', {polls: ['1']}, {end: 'task-failed: /opt/update failed with exit code 1'}],
+    ['ends when its job does', {polls: ['gone']}, {end: 'task-failed: /opt/update was killed before it finished'}],
     ['ends when it cannot start', {start: silent}, {did: STARTED, end: 'unreachable: no answer'}],
-    ['bears five minutes without an answer', {looks: [...Array(151).fill(silent), '0']}, {end: 'ok', seconds: 302}],
-    ['bears no more than that', {looks: [silent]}, {end: 'unreachable: no answer', seconds: 302}],
+    ['bears five minutes without an answer', {polls: [...Array(151).fill(silent), '0']}, {end: 'ok', seconds: 302}],
+    ['bears no more than that', {polls: [silent]}, {end: 'unreachable: no answer', seconds: 302}],
     [
       'counts the silence from the last answer',
-      {looks: ['running', ...Array(150).fill(silent), 'running', ...Array(150).fill(silent), '0']},
+      {polls: ['running', ...Array(150).fill(silent), 'running', ...Array(150).fill(silent), '0']},
       {end: 'ok'},
     ],
     [
       'ends after an hour',
-      {looks: ['running']},
+      {polls: ['running']},
       {end: 'timeout: /opt/update did not finish within an hour', seconds: 3602},
     ],
     ['ends when it is told to', {signal: AbortSignal.abort()}, {end: 'interrupted: interrupted'}],

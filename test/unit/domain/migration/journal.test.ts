@@ -3,8 +3,8 @@ import {expect} from 'chai'
 import {openSteps, originsOf, stepsToResume, type DrainStep} from '../../../../src/domain/migration/journal.js'
 
 const SHUTDOWN = {action: 'shutdown', vmid: 1, type: 'qemu'} as const
-const move = (manner: 'offline' | 'online' | 'restart') =>
-  ({action: 'move', vmid: 1, type: 'qemu', to: 'there', manner}) as const
+const move = (mode: 'offline' | 'online' | 'restart') =>
+  ({action: 'move', vmid: 1, type: 'qemu', to: 'there', manner: mode}) as const
 
 const BY_HA = {action: 'ha', vmid: 1, type: 'qemu'} as const
 

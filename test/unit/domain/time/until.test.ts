@@ -8,26 +8,26 @@ describe('until', () => {
   it('until polls after each pause, and returns the first result', async () => {
     const clock = new FakeClock()
     const found = [undefined, undefined, 'found']
-    const look = async () => found.shift()
-    expect(await until(look, {clock, late, pauseMs: (looks) => 100 * 2 ** looks})).to.equal('found')
+    const poll = async () => found.shift()
+    expect(await until(poll, {clock, late, pauseMs: (polls) => 100 * 2 ** polls})).to.equal('found')
     expect(clock.slept).to.deep.equal([100, 200])
   })
 
   it('until polls once more at the deadline', async () => {
     const clock = new FakeClock()
-    let looks = 0
-    const look = async () => void looks++
-    expect(await until(look, {clock, deadline: clock.now() + 250, late, pauseMs: 100})).to.equal('timeout')
-    expect([looks, clock.slept]).to.deep.equal([4, [100, 100, 100]])
+    let polls = 0
+    const poll = async () => void polls++
+    expect(await until(poll, {clock, deadline: clock.now() + 250, late, pauseMs: 100})).to.equal('timeout')
+    expect([polls, clock.slept]).to.deep.equal([4, [100, 100, 100]])
   })
 
   it('until ends when a pause is interrupted', async () => {
     const clock = new FakeClock()
     const stop = new AbortController()
     clock.sleep = async () => stop.abort()
-    let looks = 0
-    const look = async () => void looks++
-    expect(await until(look, {clock, late, pauseMs: 100, signal: stop.signal})).to.equal('interrupted')
-    expect(looks).to.equal(1)
+    let polls = 0
+    const poll = async () => void polls++
+    expect(await until(poll, {clock, late, pauseMs: 100, signal: stop.signal})).to.equal('interrupted')
+    expect(polls).to.equal(1)
   })
 })

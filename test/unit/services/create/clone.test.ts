@@ -56,9 +56,9 @@ describe('cloning', () => {
       full: true,
       description: '<!-- homelab: 101 created 1970-01-01T00:00:00.000Z -->',
     })
-    const there = setUp(okAsync(upidOf(1)))
-    await there.clone('b')
-    expect(there.guests.clone.firstCall.args[1]).to.include({target: 'b'})
+    const crossNode = setUp(okAsync(upidOf(1)))
+    await crossNode.clone('b')
+    expect(crossNode.guests.clone.firstCall.args[1]).to.include({target: 'b'})
   })
 
   it('takes the next node if the server says that the disks are local, unless a node was requested', async () => {

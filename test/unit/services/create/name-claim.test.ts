@@ -21,14 +21,14 @@ const guest = (vmid: number, name = 'web'): Guest => ({
 
 describe('the name of a new guest', () => {
   /** Settles the name of VM 105 while the nodes list these other guests on successive polls. */
-  const settle = async (looks: readonly (readonly Guest[])[], keep = false, live = 'web') => {
+  const settle = async (listings: readonly (readonly Guest[])[], keep = false, live = 'web') => {
     const pve = new StubPve()
     const did: string[] = []
-    let look = 0
+    let polls = 0
     pve
       .stub(Inventory)
       .current.callsFake(() =>
-        okAsync({nodes: [], storages: [], guests: [guest(105), ...looks[Math.min(look++, looks.length - 1)]!]}),
+        okAsync({nodes: [], storages: [], guests: [guest(105), ...listings[Math.min(polls++, listings.length - 1)]!]}),
       )
     const guests = pve.stub(GuestRepository)
     guests.config.callsFake(() => okAsync({name: live}))

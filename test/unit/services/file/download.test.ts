@@ -18,11 +18,11 @@ interface Course {
   readonly request?: Partial<UrlRequest>
   /** What the web server says of the file. */
   readonly facts?: Failure | {readonly filename?: string; readonly sizeBytes?: number}
-  readonly there?: typeof volume
+  readonly existing?: typeof volume
   readonly release?: string
 }
 
-async function plan({facts = {filename: 'a.iso', sizeBytes: 10}, release = '9.2', request, there}: Course) {
+async function plan({facts = {filename: 'a.iso', sizeBytes: 10}, release = '9.2', request, existing}: Course) {
   const pve = new StubPve()
   pve.stub(AccessRepository).version.callsFake(() => okAsync(release))
   const storage = {storage: 'x', node: 'a', available: true, shared: false, content: ['iso', 'vztmpl']}
@@ -32,7 +32,7 @@ async function plan({facts = {filename: 'a.iso', sizeBytes: 10}, release = '9.2'
   downloads.facts.callsFake(() => ('kind' in facts ? errAsync(facts) : okAsync(facts as never)))
   const arrivals = pve.stub(FileTransfers)
   arrivals.choosePlace.callsFake(async (_content, _name, [best]) => best)
-  arrivals.findExisting.callsFake((() => okAsync(there)) as never)
+  arrivals.findExisting.callsFake((() => okAsync(existing)) as never)
   arrivals.checkFreeSpace.callsFake((async () => ok(undefined)) as never)
   const base = {url: ADDRESS, content: 'iso', preview: true, anyCertificate: false} as const
   const planned = await pve.service(FileDownloadService).planUrl({...base, ...request} as UrlRequest)
@@ -59,10 +59,10 @@ describe('a download', () => {
       {facts: failure('unexpected', '404')},
       'downloads x:iso/a.iso',
     ],
-    ['is not needed when the file is there', {there: volume}, 'has x:iso/a.iso 10'],
-    ['is refused when another file is there', {there: {...volume, sizeBytes: 9}}, 'already-exists'],
-    ['is refused when nobody knows which file is there', {there: volume, facts: {}}, 'already-exists'],
-    ['is refused when its checksum cannot be compared', {there: volume, request: {checksum: SUM}}, 'already-exists'],
+    ['is not needed when the file is there', {existing: volume}, 'has x:iso/a.iso 10'],
+    ['is refused when another file is there', {existing: {...volume, sizeBytes: 9}}, 'already-exists'],
+    ['is refused when nobody knows which file is there', {existing: volume, facts: {}}, 'already-exists'],
+    ['is refused when its checksum cannot be compared', {existing: volume, request: {checksum: SUM}}, 'already-exists'],
     ['is unpacked on the way', {facts: {filename: 'a.iso.gz', sizeBytes: 5}}, 'downloads x:iso/a.iso'],
     ['is not unpacked by an old release', {facts: {filename: 'a.iso.gz'}, release: '8.0'}, 'not-supported'],
     ['is not unpacked as a template', {request: {content: 'vztmpl', compression: 'gz', name: 'a.tar.gz'}}, 'usage'],

@@ -24,7 +24,7 @@ interface Course {
   readonly request?: Partial<UploadRequest>
   readonly source?: Partial<UploadRequest['source']>
   /** The file's listing at each lookup. */
-  readonly there?: readonly (typeof volume | undefined)[]
+  readonly existing?: readonly (typeof volume | undefined)[]
   /** How requests to upload end, in turn. */
   readonly sent?: readonly (Failure | 'task')[]
   /** The log of a task that copies an upload. */
@@ -51,10 +51,10 @@ async function upload(course: Course): Promise<string> {
     sent = ['task'],
     source,
   } = course
-  const {there = [undefined]} = course
+  const {existing = [undefined]} = course
   const clock = new FakeClock(Date.parse('2026-11-21T00:00:00Z'))
   const pve = new StubPve(clock)
-  let looks = 0
+  let polls = 0
   let tries = 0
   const nodes = ['a', 'b'].map((node) => ({node, status: 'online' as const}))
   const storages = [{storage: 'x', node: request?.node ?? 'a', available: true, shared: false, content: ['iso']}]
@@ -74,7 +74,7 @@ async function upload(course: Course): Promise<string> {
   })
   const arrivals = pve.stub(FileTransfers)
   arrivals.choosePlace.callsFake(async (_content, _name, [best]) => best)
-  arrivals.findExisting.callsFake((() => okAsync(there[Math.min(looks++, there.length - 1)])) as never)
+  arrivals.findExisting.callsFake((() => okAsync(existing[Math.min(polls++, existing.length - 1)])) as never)
   arrivals.checkFreeSpace.callsFake((async () => (full === undefined ? ok({totalBytes: 100}) : err(full))) as never)
   arrivals.finish.callsFake((async (_arrival: unknown, upid: string) =>
     ok({volume: volume.volume, task: {upid}})) as never)
@@ -120,8 +120,8 @@ describe('uploading a file', () => {
       'b: stored',
     ],
     ['sends it through the node that answers', {request: {node: 'b'}}, 'a: stored'],
-    ['refuses one that is there', {there: [old]}, ': already-exists'],
-    ['replaces it on request', {there: [old], request: {overwrite: true}}, 'a: replaced'],
+    ['refuses one that is there', {existing: [old]}, ': already-exists'],
+    ['replaces it on request', {existing: [old], request: {overwrite: true}}, 'a: replaced'],
     ['refuses an empty one', {source: {sizeBytes: 0}}, ': refused source-empty'],
     [
       'refuses what the login may not store',
@@ -137,10 +137,14 @@ describe('uploading a file', () => {
     ['ends with the refusal of the server', {sent: [no]}, 'a: permission'],
     ['is over at Ctrl-C', {sent: [early]}, 'a: interrupted'],
     ['finds its task when the answer is lost', {sent: [lost], copies: 'target file: /x/a.iso'}, 'a: stored'],
-    ['finds its file when the task is gone', {sent: [lost], there: [undefined, volume]}, 'a: stored without its task'],
+    [
+      'finds its file when the task is gone',
+      {sent: [lost], existing: [undefined, volume]},
+      'a: stored without its task',
+    ],
     [
       'does not take the old file for it',
-      {sent: [lost], there: [old], request: {overwrite: true}},
+      {sent: [lost], existing: [old], request: {overwrite: true}},
       'a a: outcome-unknown',
     ],
     [

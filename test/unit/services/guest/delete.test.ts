@@ -106,14 +106,14 @@ describe('deleting a guest', () => {
 
 describe('deleting a file', () => {
   const file: VolumeFile = {volume: 'x:iso/a.iso', name: 'a.iso', storage: 'x', shared: false, nodes: ['a']}
-  const there = [{volume: file.volume, content: 'iso'}]
+  const existing = [{volume: file.volume, content: 'iso'}]
   for (const [title, sent, lists, end] of [
     ['ends when it is gone', UPID, [[]], 'gone'],
     ['ends without a task, too', undefined, [[]], 'gone'],
-    ['fails while it is there', UPID, [there], 'task-failed'],
+    ['fails while it is there', UPID, [existing], 'task-failed'],
     ['ends with the refusal of the server', no, [[]], 'permission'],
     ['finds out what became of a lost request', lost, [[]], 'gone'],
-    ['does not claim that it is gone when it is not', lost, [there], 'outcome-unknown'],
+    ['does not claim that it is gone when it is not', lost, [existing], 'outcome-unknown'],
   ] as const) {
     it(title, async () => {
       const pve = new StubPve()
@@ -144,7 +144,7 @@ describe('deleting a file', () => {
       pve
         .stub(Inventory)
         .resources.callsFake(() => okAsync({nodes, storages, guests: [db, {...db, vmid: 7, node: 'b'}]}))
-      pve.stub(NodeStorageRepository).volumes.callsFake(() => okAsync(there))
+      pve.stub(NodeStorageRepository).volumes.callsFake(() => okAsync(existing))
       pve
         .stub(ConfigRepository)
         .settings.callsFake(() => ('kind' in settings ? errAsync(settings) : okAsync(settings as never)))

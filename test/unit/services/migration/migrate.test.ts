@@ -23,9 +23,9 @@ function setUp(type: string, seen: readonly Partial<Guest>[], {release = '9.2', 
   const pve = new StubPve(clock).with(ReleaseGate, {release: () => okAsync(release)})
   const [guests, migrations] = [pve.stub(GuestRepository), pve.stub(MigrateRepository)]
   const nodes = ['a', 'b', 'c'].map((node) => ({node, status: 'online' as const}))
-  let looks = 0
+  let polls = 0
   pve.stub(Inventory).resources.callsFake(() => {
-    const now = {...guest, ...seen[Math.min(looks++, seen.length - 1)]}
+    const now = {...guest, ...seen[Math.min(polls++, seen.length - 1)]}
     return okAsync({nodes, storages: [], guests: [now]})
   })
   guests.status.callsFake(({node}) => okAsync(node === 'a' ? 'running' : status))
@@ -39,16 +39,16 @@ function setUp(type: string, seen: readonly Partial<Guest>[], {release = '9.2', 
 describe('moving a guest', () => {
   const here = {node: 'a', haState: 'started'}
   const going = {node: 'a', haState: 'migrate'}
-  const there = {node: 'b', haState: 'started'}
+  const onTarget = {node: 'b', haState: 'started'}
   for (const [title, seen, end, options] of [
-    ['ends when HA has started it there', [here, here, going, {...there, haState: 'migrate'}, there], 'b'],
-    ['takes a stop on the way for a part of it', [here, going, {...there, haState: 'stopped'}, there], 'b'],
-    ['gives HA a minute and a half to begin', [...Array<object>(40).fill(here), there], 'b'],
+    ['ends when HA has started it there', [here, here, going, {...onTarget, haState: 'migrate'}, onTarget], 'b'],
+    ['takes a stop on the way for a part of it', [here, going, {...onTarget, haState: 'stopped'}, onTarget], 'b'],
+    ['gives HA a minute and a half to begin', [...Array<object>(40).fill(here), onTarget], 'b'],
     ['fails when HA never begins', [here], 'task-failed'],
     ['fails when HA brings it back', [here, going, here], 'task-failed'],
-    ['fails when HA puts it elsewhere', [here, going, {...there, node: 'c'}], 'task-failed'],
+    ['fails when HA puts it elsewhere', [here, going, {...onTarget, node: 'c'}], 'task-failed'],
     ['fails when HA gives up', [here, going, {...here, haState: 'error'}], 'task-failed'],
-    ['fails when it does not run there', [here, there], 'task-failed', {status: 'stopped'}],
+    ['fails when it does not run there', [here, onTarget], 'task-failed', {status: 'stopped'}],
   ] as [string, Partial<Guest>[], string, {status?: string}?][]) {
     it(title, async () => {
       const {service} = setUp('hamigrate', seen, options)

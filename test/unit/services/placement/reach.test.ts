@@ -17,8 +17,8 @@ function setUp(bridges: Readonly<Record<string, readonly string[]>>, pci?: reado
   const pve = new StubPve()
   const nodes = pve.stub(NodeRepository)
   nodes.bridges.callsFake((node) => {
-    const there = bridges[node]
-    return there === undefined ? errAsync(failure('permission', 'no')) : okAsync([...there])
+    const nodeBridges = bridges[node]
+    return nodeBridges === undefined ? errAsync(failure('permission', 'no')) : okAsync([...nodeBridges])
   })
   const mappings = pve.stub(MappingRepository)
   mappings.list.returns(pci === undefined ? errAsync(failure('permission', 'no')) : okAsync([...pci]))

@@ -20,10 +20,10 @@ describe('converting a guest to a template', () => {
     const pve = new StubPve(clock)
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [guest], storages: []}))
     const guests = pve.stub(GuestRepository)
-    let looks = -1
+    let polls = -1
     guests.config.callsFake(() => {
-      const config = looks < 0 ? {} : configs[Math.min(looks, configs.length - 1)]!
-      looks++
+      const config = polls < 0 ? {} : configs[Math.min(polls, configs.length - 1)]!
+      polls++
       return 'kind' in config ? errAsync(config as Failure) : okAsync(config as Record<string, unknown>)
     })
     guests.status.callsFake(() => okAsync('stopped'))

@@ -235,8 +235,8 @@ export class Mirror {
  * local copy a slightly different modification time.
  */
 function withRevision(entry: IndexEntry, stored: IndexEntry | undefined): IndexEntry {
-  const looksUnchanged = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)
-  return looksUnchanged && entry.type === 'file'
+  const hasSameSizeAndTime = stored?.size === entry.size && Math.floor(mirrorTime(stored)) === mirrorTime(entry)
+  return hasSameSizeAndTime && entry.type === 'file'
     ? {...entry, revision: ((stored.revision ?? 0) + 1) % REVISIONS}
     : entry
 }

@@ -56,8 +56,8 @@ export function SurvivalTable({
 }
 
 /** True if the service itself would survive, but none of its backups would. */
-const losesBackups = ({isThere, place, problem}: Survivor): boolean =>
-  isThere === true && place === undefined && problem !== undefined
+const losesBackups = ({isThere: survives, place, problem}: Survivor): boolean =>
+  survives === true && place === undefined && problem !== undefined
 
 const isAffected = (survivor: Survivor): boolean =>
   survivor.isThere !== true || survivor.state !== 'ok' || losesBackups(survivor)

@@ -137,7 +137,7 @@ describe('the recovery of a three-node cluster onto one new node', () => {
     )
     const answer = {status: 500, reason: "create storage failed: storage 'nas' is not online", body: '{"data":null}'}
     // The first attempt to add `nas` follows the one for `files`. It is repeated by itself before it counts as failed.
-    target.meddle = ({method}) => (method === 'POST' && [2, 3].includes(writes().length) ? {answer} : undefined)
+    target.intercept = ({method}) => (method === 'POST' && [2, 3].includes(writes().length) ? {answer} : undefined)
     const {back, manual} = await apply(storages)
     expect(back).to.eql(['storage files'])
     expect(textOf(manual)).to.contain('storage nas the storage is disabled')

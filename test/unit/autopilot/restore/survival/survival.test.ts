@@ -206,7 +206,11 @@ describe('surviving backups after a loss', () => {
           return {service: service.name, isThere: !itself.lost.has(lost), time: left?.time}
         })
         expect(
-          found.map(({isThere, service, time}) => ({service, isThere, time: time && Date.parse(time)})),
+          found.map(({isThere: survives, service, time}) => ({
+            service,
+            isThere: survives,
+            time: time && Date.parse(time),
+          })),
           `seed ${seed}, without ${lost}`,
         ).to.deep.equal(expected)
       }
@@ -290,7 +294,7 @@ describe('surviving backups after a loss', () => {
     })
     for (const lost of [node, THIS_MACHINE]) {
       const found = (await new Survival(autopilot).after(services, lost))._unsafeUnwrap()
-      expect(found.map(({isThere}) => isThere)).to.deep.equal([false, false])
+      expect(found.map(({isThere: survives}) => survives)).to.deep.equal([false, false])
     }
   })
 

@@ -43,7 +43,13 @@ const noResultAlias = {
   message: 'Write ResultAsync<T, Failure>: one type has one spelling.',
   selector: 'TSTypeAliasDeclaration[typeParameters] > TSTypeReference[typeName.name="ResultAsync"]',
 }
-const house = [noEnum, ...noModuleState, noTimeout, noPlainTable, noLiteralSpread, noResultAlias]
+// These two are keys in JSON output and stored records, which id-denylist would reject as well.
+const noVagueVariable = {
+  message: 'Name the variable after what it holds, such as mode or rollbackPoint.',
+  selector:
+    'Identifier[name=/^(manner|wayBack)$/]:not(MemberExpression > .property, Property > .key, TSPropertySignature > .key)',
+}
+const house = [noEnum, ...noModuleState, noTimeout, noPlainTable, noLiteralSpread, noResultAlias, noVagueVariable]
 
 const files = ['fs', 'https', 'net', 'tls', 'child_process'].flatMap((name) => [name, `node:${name}`])
 const slow = {

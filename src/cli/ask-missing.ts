@@ -13,7 +13,7 @@ export interface Typed {
   readonly flags: Readonly<Record<string, unknown>>
 }
 
-export interface Line {
+interface Line {
   /** The program and command name, e.g. `homelab proxmox vm show`. */
   readonly words: readonly string[]
   readonly command: Pick<Command.Class, 'args' | 'flags'>
@@ -24,7 +24,7 @@ export interface Line {
   readonly signal: AbortSignal
 }
 
-export interface Completed {
+interface Completed {
   readonly answers: Answers
   /** Words to add to the command line: arguments, then flags. */
   readonly words: readonly string[]

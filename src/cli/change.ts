@@ -28,7 +28,7 @@ export interface ChangeFlags extends WaitFlagValues {
 export type Preview<P> = P & {readonly dryRun: true}
 
 /** Output of `--print-native`. */
-export interface NativeScript {
+interface NativeScript {
   readonly commands: readonly NativeLine[]
 }
 

@@ -23,7 +23,7 @@ import type {Prompt} from './terminal/prompt.js'
 import type {Runtime} from './process/runtime.js'
 import {timingOf} from './process/environment.js'
 
-export interface Caller {
+interface Caller {
   readonly runtime: Runtime
   readonly environment: AppEnvironment
   readonly prompt: Prompt

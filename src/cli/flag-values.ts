@@ -1,7 +1,7 @@
 import type {Interfaces} from '@oclif/core'
 
 /** A command line without the field list of `--json`. */
-export interface JsonFields {
+interface JsonFields {
   readonly argv: string[]
   readonly fields?: readonly string[]
 }

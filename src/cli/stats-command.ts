@@ -14,7 +14,7 @@ import type {Failure} from '../domain/failure.js'
 import type {Column} from './output/columns.js'
 import {withOutputTimes} from './output/times.js'
 
-export interface Stats<P extends Point = Point> {
+interface Stats<P extends Point = Point> {
   readonly historySpan?: HistorySpan
   /** Oldest first. Points without data only have their time. */
   readonly history?: readonly P[]

@@ -24,7 +24,7 @@ export interface NewContext {
   readonly login?: NewLogin | undefined
 }
 
-export interface PutOptions {
+interface PutOptions {
   /** Replace an existing context: its address, trust and login change, its defaults stay. */
   readonly replace: boolean
   /** When to make the new context the current one: always, or only if there is no current one. */

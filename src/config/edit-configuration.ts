@@ -13,7 +13,7 @@ import {withFileLock} from './file-lock.js'
 import {replaceFile} from './replace-file.js'
 
 /** Changes a YAML document in place. If it returns a failure, the file is not written. */
-export type Edit = (document: Document) => Result<void, Failure>
+type Edit = (document: Document) => Result<void, Failure>
 
 /**
  * Changes a configuration file, and keeps its comments and the order of its keys. Only one process can write at a time.

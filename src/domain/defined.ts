@@ -1,5 +1,5 @@
 type Optional<T> = {[K in keyof T]: undefined extends T[K] ? K : never}[keyof T]
-export type Defined<T> = {readonly [K in Exclude<keyof T, Optional<T>>]: T[K]} & {
+type Defined<T> = {readonly [K in Exclude<keyof T, Optional<T>>]: T[K]} & {
   readonly [K in Optional<T>]?: Exclude<T[K], undefined>
 }
 

@@ -1,5 +1,5 @@
 /** Booleans become 1 and 0, lists repeated keys; undefined and null are omitted. */
-export type ParamValue = string | number | boolean | bigint | readonly (string | number | boolean)[] | null | undefined
+type ParamValue = string | number | boolean | bigint | readonly (string | number | boolean)[] | null | undefined
 export type Params = Readonly<Record<string, ParamValue>>
 
 /**

@@ -5,7 +5,7 @@ import {normalizeEndpoint, normalizeFingerprint} from '../domain/text/fingerprin
 import {isRecord} from '../domain/unknown-value.js'
 import type {LearnedEndpoints, EndpointCache, LearnedNode} from './endpoint-memory.js'
 
-export interface EndpointCacheOptions {
+interface EndpointCacheOptions {
   /** Returns a unique string for the name of the temporary file. */
   unique(): string
   /** Returns false for a file that another user could have written: the file decides where credentials are sent. */
@@ -44,7 +44,7 @@ function remove(file: string): void {
 }
 
 /** Ignores invalid entries: the file may have been edited. */
-export function parseLearnedEndpoints(value: unknown): LearnedEndpoints | undefined {
+function parseLearnedEndpoints(value: unknown): LearnedEndpoints | undefined {
   if (!isRecord(value)) return undefined
   const anchor = asFingerprint(value.anchor)
   const nodes: Record<string, LearnedNode> = {}

@@ -47,7 +47,7 @@ export interface DownloadOptions extends RequestOptions {
   readonly onData: (chunk: Uint8Array) => void
 }
 
-export interface ChannelOptions extends RequestOptions {
+interface ChannelOptions extends RequestOptions {
   /** Called for each incoming message. If it returns a promise, the next message waits until the promise settles. */
   readonly onMessage: (bytes: Uint8Array) => Promise<void> | void
 }

@@ -29,7 +29,7 @@ export interface HttpReply {
   readonly retryAfter?: string | undefined
 }
 
-export interface HttpLimits {
+interface HttpLimits {
   readonly connectTimeoutMs: number
   readonly timeoutMs: number
   readonly maxConnections: number

@@ -4,7 +4,7 @@ import type {LearnedEndpoints} from './endpoint-memory.js'
 /** How to verify the server: by the SHA-256 fingerprint of its certificate, by the CA that signed it (PEM text), or by the CAs of the system. */
 export type Trust = PinnedTrust | {readonly kind: 'ca'; readonly pem: string} | {readonly kind: 'system'}
 
-export interface PinnedTrust {
+interface PinnedTrust {
   readonly kind: 'pin'
   readonly fingerprint: string
   /** Fingerprints of the other nodes. An endpoint may present any of the pinned fingerprints. */
@@ -23,7 +23,7 @@ export type Credentials =
       readonly onTicket?: (ticket: Secret | undefined) => void
     }
 
-export interface EndpointSettings {
+interface EndpointSettings {
   /** `https://host[:port]`; the default port is 8006. */
   readonly url: string
   /** Fingerprint of this endpoint. Default: the trust settings of the connection. */

@@ -22,7 +22,7 @@ interface Ticket {
   readonly issuedAt: number
 }
 
-export interface TicketDeps {
+interface TicketDeps {
   readonly clock: Clock
   readonly otp?: AskSecondFactor | undefined
   /** Sends `POST /access/ticket`. `harmless` means that the request may be sent twice. */

@@ -33,7 +33,7 @@ export interface DialRequest {
 }
 
 /** Why a connection failed. Nothing was sent. */
-export type DialProblem =
+type DialProblem =
   | {readonly kind: 'not-connected'; readonly reason: NotConnectedReason; readonly code?: string}
   | {readonly kind: 'certificate-changed'; readonly expected: string; readonly actual: string}
   | {readonly kind: 'certificate-untrusted'; readonly code: string; readonly actual?: string}

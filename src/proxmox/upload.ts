@@ -19,12 +19,12 @@ export interface UploadForm {
   readonly source: ByteSource
 }
 
-export interface UploadRequest extends DialRequest {
+interface UploadRequest extends DialRequest {
   readonly form: UploadForm
   readonly onSent?: ((bytes: number) => void) | undefined
 }
 
-export type UploadProblem =
+type UploadProblem =
   | DialError['problem']
   | Extract<RequestProblem, {kind: 'aborted' | 'lost' | 'protocol' | 'source' | 'unfinished'}>
 

@@ -17,14 +17,14 @@ export interface ApiPath {
   readonly parameters: Readonly<Record<string, readonly string[]>>
 }
 
-export interface ApiParameter {
+interface ApiParameter {
   readonly name: string
   readonly required: boolean
   /** Allowed values: `integer, 1 to 128`, `one of: tcp, udp`. */
   readonly values: string
 }
 
-export interface ApiMethodDescription {
+interface ApiMethodDescription {
   readonly method: string
   readonly parameters: readonly ApiParameter[]
 }

@@ -5,7 +5,7 @@ import {describe, isRejectedByProxy, RequestError, type RequestProblem} from '..
 import {isAboutState, classifyError, type ErrorClassification} from './failure-rules.js'
 
 /** The attempted action, as the end of a sentence that starts with "Cannot": `start VM 101`. */
-export interface RequestContext {
+interface RequestContext {
   readonly what: string
 }
 

@@ -9,7 +9,7 @@ export {isDescribed}
 const TYPES = dictionary<string>({boolean: 'yes or no', integer: 'a whole number', number: 'a number'})
 
 /** A method of the API in a certain release. */
-export interface ApiMethod {
+interface ApiMethod {
   readonly method: Method
   /** `/access/users/ann@pve`, or a path with placeholders whose values are in the parameters. */
   readonly path: string

@@ -41,7 +41,7 @@ function compileFormat(format: PropertySchema['format'], formats: NamedFormats):
     : {name: format, properties: new CompiledProperties(properties, formats)}
 }
 
-export function compileProperty(schema: PropertySchema, formats: NamedFormats): CompiledProperty {
+function compileProperty(schema: PropertySchema, formats: NamedFormats): CompiledProperty {
   return {
     schema,
     isRequired: isRequired(schema),

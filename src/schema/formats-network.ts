@@ -28,8 +28,8 @@ const INTERFACE = /^[a-z][a-z0-9_]{1,20}(?:[:.]\d+)?$/i
 const MAIL_USER = String.raw`[\w+\-~]+(?:\.[\w+\-~]+)*`
 const MAIL = new RegExp(`^${MAIL_USER}@[a-zA-Z0-9-]+(?:\\.[a-zA-Z0-9-]+)*$`)
 
-export const ip: FormatCheck = says(isIp, 'value does not look like a valid IP address')
-export const dnsName: FormatCheck = matching(DNS_NAME, 'value does not look like a valid DNS name')
+const ip: FormatCheck = says(isIp, 'value does not look like a valid IP address')
+const dnsName: FormatCheck = matching(DNS_NAME, 'value does not look like a valid DNS name')
 
 const vlanIdOrRange: FormatCheck = (value) => {
   const range = /^(\d+)(?:-(\d+))?$/.exec(value)

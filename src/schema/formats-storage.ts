@@ -6,7 +6,7 @@ const VOLUME_ID = new RegExp(`^${STORAGE_ID}:.+$`, 'i')
 
 const isStorageId = matching(new RegExp(`^${STORAGE_ID}$`, 'i'), "storage ID '$VALUE' contains illegal characters")
 
-export const volumeId: FormatCheck = matching(VOLUME_ID, "unable to parse volume ID '$VALUE'")
+const volumeId: FormatCheck = matching(VOLUME_ID, "unable to parse volume ID '$VALUE'")
 
 const isContent = oneOf(
   ['images', 'rootdir', 'vztmpl', 'iso', 'backup', 'snippets', 'none', 'import'],
@@ -16,7 +16,7 @@ const isContent7 = oneOf(
   ['images', 'rootdir', 'vztmpl', 'iso', 'backup', 'snippets', 'none'],
   "invalid content type '$VALUE'",
 )
-export const storageContent: FormatCheck = (value, context) => {
+const storageContent: FormatCheck = (value, context) => {
   if (isAtLeast(context.version, '9.3') && ['vm-vol', 'vm-state', 'ct-vol'].includes(value)) return undefined
   return (context.version === '7.4' ? isContent7 : isContent)(value, context)
 }

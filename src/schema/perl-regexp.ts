@@ -49,7 +49,7 @@ function copyClass(pattern: string, start: number, ignoreCase: boolean): [text: 
  * Translates a Perl regular expression from Proxmox's schema (`(?^:...)`, `(?^i:...)`, `\z`) into JavaScript source.
  * Covers only the constructs that occur in the schema.
  */
-export function translatePerlRegExp(pattern: string): string {
+function translatePerlRegExp(pattern: string): string {
   const flags: boolean[] = []
   let ignoreCase = false
   let source = ''

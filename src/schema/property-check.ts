@@ -8,7 +8,7 @@ import {PROPERTY_STRING_RULES} from './property-string-rules.js'
 /**
  * A value as an API handler receives it: integers, numbers and booleans (1 or 0) as numbers, everything else as text.
  */
-export type ScalarValue = string | number
+type ScalarValue = string | number
 export type ParameterValue = ScalarValue | readonly ScalarValue[]
 
 const INTEGER = /^[+-]?\d+\n?$/
@@ -26,7 +26,7 @@ function perlReference(value: object | boolean): string {
  * Checks one value in Proxmox's order (type, format, pattern, lengths, bounds, enumeration). Reports at most one
  * problem, and returns the value as an API handler receives it.
  */
-export function checkValue(
+function checkValue(
   property: CompiledProperty,
   value: unknown,
   path: string,

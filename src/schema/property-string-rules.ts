@@ -5,11 +5,7 @@ import type {FormatContext} from './format-check.js'
 type Values = Readonly<Record<string, string>>
 
 /** A rule about a whole property string whose parts are valid one by one. Returns the error message. */
-export type PropertyStringRule = (
-  values: Values,
-  properties: CompiledProperties,
-  context: FormatContext,
-) => string | undefined
+type PropertyStringRule = (values: Values, properties: CompiledProperties, context: FormatContext) => string | undefined
 
 /** CPU types that Proxmox VE defines itself since 8.0; QEMU has no models with these names. */
 const CPU_LEVELS = new Set(['x86-64-v2', 'x86-64-v2-AES', 'x86-64-v3', 'x86-64-v4'])

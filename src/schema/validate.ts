@@ -8,11 +8,11 @@ import {checkObject, type ParameterValue} from './property-check.js'
 export type RawParams = Readonly<Record<string, unknown>>
 
 /** Checked parameters: integers, numbers and booleans (1 or 0) as numbers, `array` parameters as arrays, the rest as text. */
-export type Params = Readonly<Record<string, ParameterValue>>
+type Params = Readonly<Record<string, ParameterValue>>
 
-export type ValidationOptions = Omit<FormatContext, 'version'>
+type ValidationOptions = Omit<FormatContext, 'version'>
 
-export type ValidationResult =
+type ValidationResult =
   | {readonly ok: true; readonly params: Params}
   | {readonly ok: false; readonly errors: ParameterErrors}
 

@@ -1,7 +1,7 @@
 import {demo} from '../../src/simulator/fixtures/demo.js'
 import type {Fixture, FixtureGuest} from '../../src/simulator/fixtures/fixture.js'
 
-export const JINJA = "{{lookup('pipe','id')}}"
+const JINJA = "{{lookup('pipe','id')}}"
 
 /** A stopped VM whose static address is 192.0.2.(VMID - 200). */
 const vm = (vmid: number, config: FixtureGuest['config']): FixtureGuest => ({

@@ -4,7 +4,7 @@ import type {ApiResult} from '../../src/simulator/kernel/router.js'
 import type {Simulator} from '../../src/simulator/start-simulator.js'
 import {storageType, TYPES} from '../../src/simulator/storage/types.js'
 
-export const NEW_FIELD = 'novel-field'
+const NEW_FIELD = 'novel-field'
 export const NEW_KEY = 'novel-key'
 
 /** A storage of a type that no release has. */

@@ -6,7 +6,7 @@ import type {Dice} from './random-clusters.js'
 /** Checks plans against the placement rules, independently of the planner. */
 
 const runs = (guest: PlacementGuest): boolean => !guest.template && guest.status !== 'stopped'
-export const memoryOf = (guest: PlacementGuest): number => (runs(guest) ? (guest.memoryBytes ?? 0) : 0)
+const memoryOf = (guest: PlacementGuest): number => (runs(guest) ? (guest.memoryBytes ?? 0) : 0)
 
 function isShared(storage: string, {storages}: PlacementFacts): boolean {
   return storages.some((candidate) => candidate.storage === storage && candidate.shared)
@@ -81,7 +81,7 @@ function loads(facts: PlacementFacts, where: (guest: PlacementGuest) => readonly
 }
 
 /** Returns the violated rules between guests for a placement. A migrating guest counts on both nodes. */
-export function crowdFaults(
+function crowdFaults(
   facts: PlacementFacts,
   policy: PlacementPolicy,
   where: (guest: PlacementGuest) => readonly string[],

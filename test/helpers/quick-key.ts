@@ -62,7 +62,7 @@ function derive(password: string, {N, p, r, salt}: Omit<KeyFile, 'data'>): Buffe
 }
 
 /** Encrypts a file or a blob of a repository. `secret` has the 64 bytes of the encryption key and the two MAC keys. */
-export function encrypt(plain: Buffer, secret: Buffer): Buffer {
+function encrypt(plain: Buffer, secret: Buffer): Buffer {
   const nonce = randomBytes(BLOCK_BYTES)
   const encrypted = applyKeyStream(plain, nonce, secret)
   return Buffer.concat([nonce, encrypted, poly1305Aes(encrypted, nonce, secret)])

@@ -62,7 +62,7 @@ export const ZONES: readonly Zone[] = [
 ]
 
 /** Newfoundland in 2010. Its clocks went back at 00:01 into the previous day, which split a day in two. */
-export const TWO_PIECES: Zone = {
+const TWO_PIECES: Zone = {
   name: 'America/St_Johns',
   changes: [utc(2010, 11, 7, 2.5 * HOUR + 60)],
   offset: (at) => (at < utc(2010, 11, 7, 2.5 * HOUR + 60) ? -2.5 * HOUR : -3.5 * HOUR),

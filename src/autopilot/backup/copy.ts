@@ -41,7 +41,7 @@ export interface CopyResult {
   readonly warnings?: readonly string[]
 }
 
-export interface BackupsWithCopies extends RunResult<ServiceResult> {
+interface BackupsWithCopies extends RunResult<ServiceResult> {
   /** The failed copies, except those that wait for an unplugged disk and are not yet overdue. */
   readonly failedCopies: RunResult<never>['results']
 }

@@ -14,7 +14,7 @@ import {protectHeld, scrubTarget} from './verify.js'
 import {updateHolds} from './update-holds.js'
 
 /** A service and the destination at which a backup of it was just stored. */
-export interface UpdatedTarget {
+interface UpdatedTarget {
   readonly target: BackupTarget
   /** Time of the new backup, in ms since 1970. */
   readonly time: number

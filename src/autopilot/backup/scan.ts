@@ -46,7 +46,7 @@ const MAX_BATCH_AGE_MS = 300_000
 /** The label for backups that were made on this machine, but with a different config file. */
 export const OTHER_FILE = 'another config file'
 
-export interface ScanResult {
+interface ScanResult {
   readonly destination: Destination
   /** The backups at the destination that belong to another machine, config file or guest. */
   readonly foreign: readonly Backup[]

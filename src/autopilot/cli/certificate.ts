@@ -15,7 +15,7 @@ const KEY_FILE = 'dashboard-key.pem'
 /** The self-signed certificate is long-lived, because clients pin it and must be reconfigured after each renewal. */
 const VALID_DAYS = 3650
 
-export interface TlsOptions extends Pick<AppEnvironment, 'cwd' | 'uid' | 'unique'> {
+interface TlsOptions extends Pick<AppEnvironment, 'cwd' | 'uid' | 'unique'> {
   /** Path of the autopilot's state folder. */
   readonly folder: string
   readonly now: number

@@ -46,14 +46,14 @@ export const undoFlag = Flags.boolean({
   exclusive: ['as', 'backup', 'before', 'from', 'path', 'to'],
 })
 
-export interface BackupFlags {
+interface BackupFlags {
   readonly backup?: string | undefined
   readonly before?: Moment | undefined
   readonly from?: string | undefined
 }
 
 /** Context of a command that operates on one backup of a service. */
-export interface BackupCommand {
+interface BackupCommand {
   readonly command: AutopilotCommand
   readonly autopilot: Autopilot
   readonly service: ServiceSettings

@@ -65,7 +65,7 @@ import {programEnvironment, storageVariables} from '../core/programs/environment
 import {loadForwarding, WIRING} from '../wiring.js'
 import {localZone} from '../../domain/time/zone.js'
 
-export const autopilotFlags = {
+const autopilotFlags = {
   file: textFlag('Path to the autopilot config file. Default: homelab-autopilot.yaml in the config folder.', 'FILE'),
   local: Flags.boolean({description: 'Run on this machine, even if the autopilot is deployed to a container.'}),
 }

@@ -13,7 +13,7 @@ import {isDeployed} from '../platforms/proxmox/deployed.js'
 import {inline} from './draft.js'
 
 /** The entries for `audit.ignore` of a context, which `backup audit` and `doctor` read too. */
-export interface AuditIgnorePlan {
+interface AuditIgnorePlan {
   readonly finding: StoredFinding
   readonly context: {readonly file: string; readonly name: string}
   /** One `CODE:VMID:REASON` for each fault, so that another guest or another reason is still reported. */

@@ -17,7 +17,7 @@ import {loadAutopilot} from './load.js'
 import {changeConfig, checkEditable, fileWithService, overwriteConfig, withInsertions, type EditedFile} from './save.js'
 
 /** The entry in the config file that declares the cause of a finding intended. */
-export interface IgnorePlan {
+interface IgnorePlan {
   readonly finding: StoredFinding
   readonly service: ServiceSettings
   readonly setting: IgnoreRule['setting']

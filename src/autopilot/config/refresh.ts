@@ -2,7 +2,7 @@ import type {GuestChanges} from '../platforms/proxmox/discovery.js'
 import {guestLine} from './draft.js'
 import {withoutService, withServices} from './edit.js'
 
-export interface Refreshed {
+interface Refreshed {
   readonly text: string
   /** Names of the services that were added to the config file. */
   readonly added: readonly string[]

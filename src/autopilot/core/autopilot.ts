@@ -37,11 +37,11 @@ export interface Wiring {
   readonly missingGrants?: (autopilot: Autopilot) => Promise<readonly FindingDraft[] | undefined>
 }
 
-export interface AlertQueue {
+interface AlertQueue {
   queue(alert: Alert): void
 }
 
-export interface UpdaterSource {
+interface UpdaterSource {
   /** Returns the updater of a service. Fails with `refused` if the service has no update strategy. */
   of(service: ServiceSettings): Promise<Result<Updater, Failure>>
 }

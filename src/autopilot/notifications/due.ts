@@ -19,7 +19,7 @@ export interface DueMessage extends Pick<Notification, 'cause' | 'event' | 'next
   readonly phase: Phase
 }
 
-export interface AlertRules {
+interface AlertRules {
   readonly cooldownMs: number
   /** Formats a time with its time zone. */
   timeText(time: number): string

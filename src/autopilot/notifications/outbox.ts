@@ -13,7 +13,7 @@ import {explainingEvents} from './consequences.js'
 import {Delivery} from './delivery.js'
 import {dueMessage, type DueMessage, type LastReceived} from './due.js'
 
-export interface UnsentMessage {
+interface UnsentMessage {
   readonly channel: string
   readonly reason: string
 }

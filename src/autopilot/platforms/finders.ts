@@ -4,7 +4,7 @@ import {trimmedLines} from '../../domain/text/lines.js'
 import type {Programs, RemoteHost} from '../core/programs/program.js'
 import type {Found, ServiceKind} from './service-kind.js'
 
-export type TypedFound = Found & {readonly type: string}
+type TypedFound = Found & {readonly type: string}
 
 /**
  * Discovers services of the given types on a host. The discovery scripts run as one shell script, in the given order.

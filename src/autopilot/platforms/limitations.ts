@@ -4,7 +4,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import {blocksJob, limitationText, type Limitation} from '../core/settings/limitation.js'
 import {kindOf} from './service-kinds.js'
 
-export interface LimitationReport {
+interface LimitationReport {
   readonly limitations: readonly (Limitation & {readonly service: string})[]
   /**
    * Warnings about features that a host lacks, but that no scheduled job needs. There is one warning per feature, even

@@ -22,7 +22,7 @@ export interface Missing {
 }
 
 /** Discovers services of one type on a host, for `autopilot init`. */
-export interface Finder {
+interface Finder {
   /** Shell script that prints a line for each service: the type of the service, a space, and its name or folder. */
   readonly script: string
   /** Returns the services that one line of the discovery script's output describes. */

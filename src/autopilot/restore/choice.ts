@@ -25,7 +25,7 @@ export interface Choice {
   readonly isIncomplete?: true
 }
 
-export interface SearchedChoice extends Choice {
+interface SearchedChoice extends Choice {
   /** The backups that the search found. */
   readonly found: readonly Backup[]
   /** Warnings about the places that could not be searched for a newer backup of a Proxmox guest. */

@@ -8,7 +8,7 @@ import {isNotTestable} from '../backup/catalog/test-outcome.js'
 import {testLimitation, RestoreTests, type RestoreTestResult} from './restore-tests/runs.js'
 import {Runs, type Notice, type RunOptions} from '../core/runs/service-runs.js'
 
-export interface DrillOptions extends RunOptions {
+interface DrillOptions extends RunOptions {
   /** Asks the user to carry out a manual step of a disaster recovery drill, such as plugging in a disk. */
   promptManualStep(task: string): Promise<Result<ManualStep, Failure>>
 }

@@ -18,7 +18,7 @@ import {accessLines, testAccess} from './deploy/try-access.js'
 import {reportSpace, reportUncovered, reportUnprotected} from '../cli/output/findings.js'
 import {databaseLines} from '../cli/output/databases.js'
 
-export interface OnlineReport {
+interface OnlineReport {
   readonly checked: readonly TargetResult<object>[]
   readonly isValid: boolean
   /** The human-readable output of `validate --online`. */

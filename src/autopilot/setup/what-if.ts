@@ -22,7 +22,7 @@ interface MethodUse extends StorageUse {
   readonly method: 'compressed' | 'deduplicated' | 'full'
 }
 
-export interface WhatIfEstimate {
+interface WhatIfEstimate {
   readonly methods: readonly MethodUse[]
   readonly assumptions: Required<Scenario> & {
     readonly backupsPerGuest: number

@@ -2,7 +2,7 @@ import {shellLine} from '../../domain/text/shell-words.js'
 import type {AvailableUpdate, PackageManager} from '../core/settings/update.js'
 
 /** Scripts for a package manager. They are run by `sh` as root. */
-export interface Packages {
+interface Packages {
   /**
    * Shell code that defines the functions `look` and `install`. `look` prints the available package updates for
    * `package-report.ts` to parse. `install` finishes any interrupted installation, and then installs the updates

@@ -34,7 +34,7 @@ export interface RestoredData {
   readonly summary: string
 }
 
-export interface RollbackOptions extends RunOptions {
+interface RollbackOptions extends RunOptions {
   /**
    * Decides whether to restore the pre-update backup. Called if a rolled-back service does not work with its
    * current data. If this callback is omitted, the backup is not restored.

@@ -12,7 +12,7 @@ import {dryRunFlag, textFlag} from '../flags.js'
 
 const ONE = {exactlyOne: ['user', 'group', 'token']}
 
-export const grantFlags = {
+const grantFlags = {
   role: Flags.string({description: 'Role name, e.g. PVEAuditor.', helpValue: 'ROLE', required: true}),
   user: Flags.string({description: 'User ID, e.g. ann@pve.', helpValue: 'USER', ...ONE}),
   group: textFlag('Group name.', 'GROUP'),

@@ -19,7 +19,7 @@ const DETAIL_CHARACTERS = 160
 const CONSOLE_LINES = 16
 const CONSOLE_CHARACTERS = 2000
 
-export interface ReportContext {
+interface ReportContext {
   /** The name of the cluster or its context. */
   readonly cluster: string
   /** In ms since 1970. */

@@ -8,7 +8,7 @@ import {BackupFileService} from '../../services/backup/files.js'
 import type {TaskResult} from '../../services/operation/plan.js'
 
 /** The JSON output of a download from a backup. */
-export interface DownloadedFile extends TaskResult {
+interface DownloadedFile extends TaskResult {
   readonly backup: string
   /** Full path in the backup. */
   readonly path: string

@@ -79,7 +79,7 @@ export const restoreFlags = {
   ),
 }
 
-export type RestoreFlagValues = FlagValues<typeof restoreFlags>
+type RestoreFlagValues = FlagValues<typeof restoreFlags>
 
 /** Builds the restore request from the flags. Fails with `usage` for an invalid `--storage` or `--set`. */
 export function restoreRequest(

@@ -12,7 +12,7 @@ import {dryRunFlag, parallelFlags, selectorFlags, textFlag, waitFlags, warningsF
 import type {FlagValues} from '../list-command.js'
 import {BACKUP_TIMEOUT_MS, backupTimeoutFlag, backupRequest, backupRequestFlags} from './run-flags.js'
 
-export const backupRunFlags = {
+const backupRunFlags = {
   ...selectorFlags,
   pool: textFlag('Back up all guests in this resource pool.', 'POOL'),
   ...backupRequestFlags,

@@ -11,7 +11,7 @@ export interface Names {
   rows(argv: readonly string[]): readonly Row[]
 }
 
-export interface Asked {
+interface Asked {
   /** The command's words, e.g. `proxmox vm show`. */
   readonly command: string
   /** The typed start of the word. */

@@ -28,7 +28,7 @@ export interface LoggedIn {
   readonly secretFile?: string
 }
 
-export interface LoginCommandFlags extends LoginFlagValues {
+interface LoginCommandFlags extends LoginFlagValues {
   readonly name?: string | undefined
   readonly fingerprint?: string | undefined
   readonly 'ca-file'?: string | undefined

@@ -7,7 +7,7 @@ import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
 import type {Prompt} from '../terminal/prompt.js'
 
-export interface TrustRequest {
+interface TrustRequest {
   readonly url: string
   readonly fingerprint?: string | undefined
   /** Absolute path of a file with trusted CAs. */

@@ -40,7 +40,7 @@ export interface AccessInput {
   readonly signal: AbortSignal
 }
 
-export interface AccessRequest {
+interface AccessRequest {
   /** Undefined if no SSH key flag was given. */
   readonly sshKeys?: readonly string[]
   readonly password?: Secret
@@ -73,10 +73,7 @@ export function readAccess(flags: AccessFlags, input: AccessInput): ResultAsync<
  * Reads a new password from stdin, without the trailing newline, or prompts for it in a terminal. Fails with `usage`
  * unless stdin has a single non-empty line, and with `interrupted` if the user cancels.
  */
-export function readNewPassword({
-  runtime,
-  prompt,
-}: Pick<AccessInput, 'prompt' | 'runtime'>): ResultAsync<Secret, Failure> {
+function readNewPassword({runtime, prompt}: Pick<AccessInput, 'prompt' | 'runtime'>): ResultAsync<Secret, Failure> {
   const read = runtime.stdin.isTTY
     ? prompt.newSecret('New password:', '--password-stdin')
     : readStdin(runtime).map((text) => new Secret(text.replace(/\r?\n$/, '')))

@@ -18,7 +18,7 @@ import {readPairs} from '../guest-config/pairs.js'
 import {checkOverlap, othersOf} from './set-flag.js'
 
 /** Values of a request that are not options of the container. */
-export interface ContainerInputEnvironment extends InputEnvironment {
+interface ContainerInputEnvironment extends InputEnvironment {
   /** Public SSH keys for root, one per line. */
   readonly sshKeys?: readonly string[]
   /** True to create mount points exactly as given, without including them in backups by default. */

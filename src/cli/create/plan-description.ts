@@ -15,7 +15,7 @@ import type {GuestPreview} from '../../services/create/report.js'
 import type {GuestCreateRequest} from '../../services/create/request.js'
 import type {GuestCreateInput, GuestCreateRequests} from './read.js'
 
-export interface SpecPlanRequest {
+interface SpecPlanRequest {
   readonly file: string
   readonly type: GuestType
   /** Undefined for the best node. */

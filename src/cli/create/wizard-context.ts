@@ -20,7 +20,7 @@ import {VolumeFileService} from '../../services/file/files.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import type {Choice} from '../terminal/questions.js'
 
-export interface FileChoice extends Choice {
+interface FileChoice extends Choice {
   /** Nodes that can use the file. */
   readonly nodes: readonly string[]
 }

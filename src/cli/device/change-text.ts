@@ -49,7 +49,7 @@ export function optionsText(options: DiskLine['options']): string {
 }
 
 /** Describes a NIC, e.g. `virtio BC:24:11:00:00:01 on vmbr0, vlan 20, firewall`. */
-export function nicText(nic: NicLine): string {
+function nicText(nic: NicLine): string {
   const parts = [
     [nic.model ?? nic.interface, nic.mac, nic.bridge === undefined ? undefined : `on ${nic.bridge}`]
       .filter((part) => part !== undefined)

@@ -45,7 +45,7 @@ export type AskWhen = 'always' | 'never' | 'selection'
 export type GuestPlan<Preview extends object, Change extends GuestChange> = PlannedTarget<Guest, Preview, Change>
 
 /** One change to a list of guests. `Preview` is the content of a guest's plan, and `Change` its result. */
-export interface GuestAction<Preview extends object, Change extends GuestChange>
+interface GuestAction<Preview extends object, Change extends GuestChange>
   extends
     Pick<ChangeTargets<Guest, Preview, Change>, 'plan' | 'review' | 'several' | 'stages' | 'targets'>,
     Pick<ChangeText<Preview, Change, Guest>, 'done' | 'planned' | 'question'> {

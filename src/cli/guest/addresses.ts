@@ -76,7 +76,7 @@ export const addressFilterFlags = {
   }),
 }
 
-export type AddressFilterFlags = FlagValues<typeof addressFilterFlags>
+type AddressFilterFlags = FlagValues<typeof addressFilterFlags>
 
 export function requestFrom({cidr, net}: AddressFilterFlags): AddressFilter {
   return {...(net !== undefined && {net}), ...(cidr !== undefined && {cidr})}

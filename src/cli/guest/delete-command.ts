@@ -14,7 +14,7 @@ import {
   type GuestPlan,
 } from './action-command.js'
 
-export interface DeleteFlags extends GuestActionFlags {
+interface DeleteFlags extends GuestActionFlags {
   readonly force: boolean
   readonly 'older-than'?: number
   readonly purge: boolean

@@ -27,7 +27,7 @@ const PARALLEL = 2
 const AUTO = 'auto'
 
 /** Flags for VMs and containers. */
-export const migrateFlags = {
+const migrateFlags = {
   ...guestActionFlags,
   ...nativeFlag,
   parallel: countFlag({
@@ -65,7 +65,7 @@ export const lxcMigrateFlags = {
   grace: durationFlag({description: 'Time to wait for the container to shut down. Default: 3m.'}),
 }
 
-export type MigrateFlags = GuestActionFlags &
+type MigrateFlags = GuestActionFlags &
   FlagValues<typeof migrateFlags> &
   Partial<FlagValues<typeof vmMigrateFlags & typeof lxcMigrateFlags>>
 

@@ -10,7 +10,7 @@ import type {Column} from '../output/columns.js'
 import {asTime} from '../output/human.js'
 import type {HistoryStore} from './store.js'
 
-export interface ChangeView {
+interface ChangeView {
   readonly kind: string
   readonly id: string
   readonly title: string

@@ -1,7 +1,7 @@
 import {scaleOf, timeLabel, type Figure, type Point} from './chart.js'
 
 /** A guest or node with its history, for a chart. */
-export interface Charted {
+interface Charted {
   readonly name: string
   readonly figures: readonly Figure[]
   readonly history: readonly Point[]

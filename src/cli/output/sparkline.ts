@@ -3,7 +3,7 @@ import type {Runtime} from '../process/runtime.js'
 const BLOCKS = ['▁', '▂', '▃', '▄', '▅', '▆', '▇', '█']
 const LETTERS = ['_', '.', ',', '-', '=', '+', '*', '#']
 
-export interface SparklineOptions {
+interface SparklineOptions {
   /** Width in terminal cells; fewer values use fewer cells. */
   readonly width: number
   /** The value of a full cell; default: the highest value. */

@@ -3,7 +3,7 @@ import {asTime} from './human.js'
 import {printable, textWidth, truncate, truncateMiddle} from './text-width.js'
 import {wrapProse} from './wrap.js'
 
-export interface TableOptions {
+interface TableOptions {
   readonly header: boolean
   /** Omit and shorten columns so that a line fits into this number of terminal cells; absent: show everything. */
   readonly maxWidth?: number
@@ -82,7 +82,7 @@ export function renderFields<Row>(row: Row, columns: readonly Column<Row>[]): st
 }
 
 /** The text of a field in a table. */
-export function cellText<Row>(row: Row, column: Column<Row>): string {
+function cellText<Row>(row: Row, column: Column<Row>): string {
   const value = fieldAt(row, column.key)
   if (value === undefined || value === null) return '-'
   return printable(column.format ? column.format(value, row) : plainText(value))

@@ -8,7 +8,7 @@ import {readStdin, readTextFile} from './read-file.js'
 import type {Runtime} from './runtime.js'
 
 /** Sources of public SSH keys. */
-export interface SshKeySources {
+interface SshKeySources {
   /** Paths of files, or `-` for stdin; `~/` is the home folder. */
   readonly files?: readonly string[]
   /** Include the keys of the SSH agent. */
@@ -17,7 +17,7 @@ export interface SshKeySources {
   readonly urls?: readonly string[]
 }
 
-export interface KeyFetcher {
+interface KeyFetcher {
   readonly fetch: typeof globalThis.fetch
   readonly signal: AbortSignal
 }

@@ -29,7 +29,7 @@ export interface FileChange {
   readonly id: string
 }
 
-export interface PlannedFile extends FileChange {
+interface PlannedFile extends FileChange {
   readonly text?: string
 }
 

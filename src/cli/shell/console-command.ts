@@ -42,7 +42,7 @@ export const consoleFlags = {
   }),
 }
 
-export type ConsoleFlags = FlagValues<typeof consoleFlags>
+type ConsoleFlags = FlagValues<typeof consoleFlags>
 
 /** Result of a console session. */
 export interface ConsoleReport {

@@ -38,7 +38,7 @@ export interface ExecFlags extends FlagValues<typeof parallelFlags & typeof sele
 }
 
 /** Result of a command in a guest. `stdout` and `stderr` are absent if they were already printed. */
-export interface ExecEnd {
+interface ExecEnd {
   readonly exitCode?: number
   readonly signal?: number
   readonly pid?: number

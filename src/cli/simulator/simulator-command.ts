@@ -46,7 +46,7 @@ export interface SimulatorRow {
   readonly resumed: boolean
 }
 
-export type SimulatorFacts = Omit<SimulatorRow, 'context' | 'nodes' | 'status'> & {
+type SimulatorFacts = Omit<SimulatorRow, 'context' | 'nodes' | 'status'> & {
   readonly urls: SimulatorRow['nodes']
 }
 

@@ -39,7 +39,7 @@ export const nodeStorageColumns: readonly Column<NodeStorageRow | StorageRow>[] 
 ]
 
 /** The state of a storage on its nodes. */
-export const stateColumns: readonly Column<StorageOnNode>[] = [
+const stateColumns: readonly Column<StorageOnNode>[] = [
   {key: 'node'},
   {key: 'state'},
   {key: 'usedBytes', header: 'USED', format: asBytes, align: 'right'},

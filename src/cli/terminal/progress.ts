@@ -19,7 +19,7 @@ export interface Progress {
   stop(): void
 }
 
-export interface ProgressOptions {
+interface ProgressOptions {
   readonly quiet: boolean
   readonly verbose: boolean
   /** True if the command writes a log of its own, and so shows only notes. */

@@ -6,7 +6,7 @@ import {printable} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 import type {Runtime} from '../process/runtime.js'
 
-export interface PromptOptions {
+interface PromptOptions {
   readonly noInput: boolean
   readonly signal: AbortSignal
 }

@@ -8,7 +8,7 @@ const LEAVE_SCREEN = '\u001B[?25h\u001B[?1049l'
 /** Escape sequences of keys, or single characters. */
 const KEY = /\u001B\[\d*~|\u001B\[[A-Z]|[^]/gu
 
-export interface Watched {
+interface Watched {
   readonly state: TopState
   /** A command to run before the screen is redrawn; undefined at the end. */
   readonly errand?: ForegroundCommand | 'suspend'

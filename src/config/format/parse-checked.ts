@@ -18,7 +18,7 @@ import {violationsOf, type Vocabulary} from './violations.js'
 import type {Violation} from './cross-checks.js'
 import type {ConfigProblem} from '../problem.js'
 
-export interface TextForm<T> extends Vocabulary {
+interface TextForm<T> extends Vocabulary {
   /** Schema of the values. Its objects must be strict, so that unknown keys are reported. */
   readonly schema: ZodMiniType<T>
   /** Read numbers as text, so that `0900` and `1.10` keep their zeros. */

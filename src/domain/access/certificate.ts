@@ -6,7 +6,7 @@ export interface Certificate {
   readonly fingerprint: string
 }
 
-export interface CertificateRequest {
+interface CertificateRequest {
   /** Distinguished name of the subject, e.g. `CN=pve1, O=Lab`. */
   readonly subject: string
   /** Host names and IP addresses. */

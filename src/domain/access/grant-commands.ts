@@ -10,13 +10,13 @@ export interface Grantee {
   readonly id: string
 }
 
-export const createRole = (name: string, privileges: readonly string[]): string =>
+const createRole = (name: string, privileges: readonly string[]): string =>
   `homelab proxmox role create ${shellWord(name)} --privileges ${privileges.join(',')}`
 
 /** Returns the flag that names the grantee, e.g. `--user ann@pve`. */
 export const grantFlag = ({id, kind}: Grantee): string => `--${kind} ${shellWord(id)}`
 
-export const grantRole = (path: string, role: string, grantee: Grantee): string =>
+const grantRole = (path: string, role: string, grantee: Grantee): string =>
   `homelab proxmox acl add ${shellWord(path)} ${grantFlag(grantee)} --role ${shellWord(role)}`
 
 /**

@@ -91,7 +91,7 @@ export interface GuestFacts {
 }
 
 /** What the autopilot's config file asks for a guest. */
-export interface AuditedService {
+interface AuditedService {
   /** True if the autopilot's schedule backs up the guest, which then needs no job. */
   readonly isScheduled: boolean
   /** The storage of those backups, if it is known. */

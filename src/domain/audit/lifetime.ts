@@ -8,7 +8,7 @@ import {timeOf, type ClusterFacts, type GuestConfig} from './facts.js'
 import {vmCreationTime} from '../guest/identity.js'
 
 /** Times in ms since 1970. 0 means unknown. */
-export interface Lifetime {
+interface Lifetime {
   /** Backups from before this time are another guest's. */
   readonly createdMs: number
   /** When the guest got its VMID, also by a restore or as a clone. */

@@ -39,7 +39,7 @@ export interface Backup {
   readonly shared: boolean
 }
 
-export interface BackupName {
+interface BackupName {
   readonly storage: string
   /** Absent for a renamed archive. */
   readonly type?: GuestType
@@ -82,7 +82,7 @@ export interface BackupReference {
   readonly which: string
 }
 
-export type BackupAddress = BackupReference | {readonly volume: string}
+type BackupAddress = BackupReference | {readonly volume: string}
 
 /**
  * Parses a volume ID, a reference such as `web@oldest`, or a guest alone, which means its newest backup. Fails with

@@ -2,7 +2,7 @@ import {defined} from '../defined.js'
 import {splitCommand} from '../text/split-command.js'
 
 /** The backup of one guest in the log of a task. */
-export interface GuestInLog {
+interface GuestInLog {
   readonly state: 'done' | 'failed' | 'running'
   readonly error?: string
   /** The guest's first ERROR lines before its result, without the prefix. A finished backup can have some too. */

@@ -24,7 +24,7 @@ export interface Retained {
 /** What happens to a backup, in the terms of `GET …/prunebackups`. */
 export type RetentionMark = 'keep' | 'protected' | 'remove' | 'renamed'
 
-export interface RetentionDecision<T> {
+interface RetentionDecision<T> {
   readonly item: T
   readonly mark: RetentionMark
   /** The retention rule that keeps the backup. */

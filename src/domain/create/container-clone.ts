@@ -15,7 +15,7 @@ import type {Secret} from '../text/secret.js'
 const MAX_DEVICES = {mp: 256, net: 32}
 
 /** What to change in the clone of a container. */
-export interface ContainerChanges {
+interface ContainerChanges {
   readonly setup: ContainerSetup
   readonly creation: CreationDefaults
   readonly password?: Secret

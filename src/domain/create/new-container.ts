@@ -15,7 +15,7 @@ export const DEFAULT_CONTAINER_MEMORY_BYTES = 512 * MIB
 export const DEFAULT_DISK_BYTES = 8 * 2 ** 30
 
 /** Everything that determines a new container on a certain node. */
-export interface NewContainerInput {
+interface NewContainerInput {
   readonly name: string
   /** The template file. */
   readonly volume: string

@@ -22,7 +22,7 @@ export interface CloneChanges {
   readonly hasUserData?: boolean
 }
 
-export function wantsCloudInit(spec: CloudInitSpec, password: Secret | undefined): boolean {
+function wantsCloudInit(spec: CloudInitSpec, password: Secret | undefined): boolean {
   return Object.keys(spec).length > 0 || password !== undefined
 }
 

@@ -5,7 +5,7 @@ import {topicOf, guestLabel, guestNoun, type Guest} from '../guest.js'
 import {formatSize, parseSize} from '../text/size.js'
 
 /** Why an operation is not possible with some kinds of disks. */
-export type Reasons = Readonly<Partial<Record<DiskKind, string>>>
+type Reasons = Readonly<Partial<Record<DiskKind, string>>>
 
 export const NOT_RESIZED: Reasons = {
   bind: 'it is a directory or device of the node',
@@ -39,7 +39,7 @@ export function checkKind(guest: Guest, disk: GuestDisk, what: string, reasons: 
 }
 
 /** The requested size of a disk; `relative`: to be added to its present size. */
-export interface NewSize {
+interface NewSize {
   readonly relative: boolean
   readonly bytes: number
 }

@@ -137,7 +137,7 @@ export function haFindings(
 }
 
 /** A disk whose guest does not exist, or is hidden from the login. */
-export interface OrphanedDisk {
+interface OrphanedDisk {
   readonly volume: string
   readonly vmid: number
   readonly sizeBytes?: number

@@ -20,7 +20,7 @@ import {formatDuration} from '../time/duration.js'
 import {proxmox, type Diagnosis} from './finding.js'
 import {isEnterprise} from '../node/package-sources.js'
 
-export interface NodeServices {
+interface NodeServices {
   readonly node: string
   readonly services: readonly NodeService[]
 }

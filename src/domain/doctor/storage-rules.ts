@@ -4,7 +4,7 @@ import {formatSize} from '../text/size.js'
 import {proxmox, type Diagnosis} from './finding.js'
 
 /** A volume as a storage lists it. */
-export interface ListedVolume {
+interface ListedVolume {
   readonly volume: string
   readonly content: string
   readonly vmid?: number

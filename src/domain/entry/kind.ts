@@ -4,7 +4,7 @@ import {formatPropertyString} from '../text/property-string.js'
  * How a value is represented in the API and shown to users. `inverse`: a flag with the opposite meaning in the API. `texts`:
  * several values. `secret`: read from a file and never shown.
  */
-export type FieldType = 'flag' | 'inverse' | 'list' | 'number' | 'secret' | 'text' | 'texts' | 'time'
+type FieldType = 'flag' | 'inverse' | 'list' | 'number' | 'secret' | 'text' | 'texts' | 'time'
 
 export interface EntryField {
   /** Name of the field in the API. */
@@ -26,7 +26,7 @@ export interface EntryField {
 }
 
 /** The object that the entries belong to; absent for the cluster as a whole. */
-export type Owner = 'firewall' | 'firewall-rules' | 'node'
+type Owner = 'firewall' | 'firewall-rules' | 'node'
 
 /** Location of the entries: the start of their path, and values for its placeholders. */
 export interface Place {

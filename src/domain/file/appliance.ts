@@ -6,7 +6,7 @@ import {naturalOrder} from '../text/natural-order.js'
 import {closest} from '../text/suggest.js'
 
 /** A container template, parsed from its file name, e.g. `debian-12-standard_12.7-1_amd64.tar.zst`. */
-export interface ApplianceName {
+interface ApplianceName {
   readonly file: string
   /** Package name, e.g. `debian-12-standard`. */
   readonly package: string

@@ -5,8 +5,8 @@ import {nameInUrl, readDownloadUrl} from './download-url.js'
 import {normalFileName} from './file.js'
 import type {Checksum} from './image.js'
 
-export type ImageContent = 'import' | 'iso'
-export type ImageCompression = 'bz2' | 'gz' | 'xz' | 'zst'
+type ImageContent = 'import' | 'iso'
+type ImageCompression = 'bz2' | 'gz' | 'xz' | 'zst'
 
 interface RequestedImage {
   /** The file name, path or URL, as the user wrote it. */

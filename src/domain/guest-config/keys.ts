@@ -3,7 +3,7 @@ import {topicOf, guestNoun, type GuestType} from '../guest.js'
 import {closest} from '../text/suggest.js'
 
 /** Type of a value (docs/proxmox/api.md, "Values in answers"). */
-export type ConfigKind = 'boolean' | 'number' | 'text'
+type ConfigKind = 'boolean' | 'number' | 'text'
 
 /** The configuration keys of VMs or containers by type. `indexed` has the highest index of keys such as `net[n]`. */
 interface KeyTable {

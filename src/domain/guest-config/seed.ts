@@ -11,7 +11,7 @@ export interface SeedRequest {
 }
 
 /** The three files of `GET …/cloudinit/dump`. */
-export interface GeneratedData {
+interface GeneratedData {
   readonly user: string
   readonly network: string
   readonly meta: string

@@ -14,7 +14,7 @@ export interface Startup {
 }
 
 /** Guests that are started or shut down at the same time. */
-export interface StartupGroup<G> {
+interface StartupGroup<G> {
   readonly order?: number
   readonly members: readonly {readonly guest: G; readonly startup: Startup}[]
 }

@@ -30,7 +30,7 @@ export function checkSingleSelection<Choice extends GuestChoice>(choice: Choice)
   return fail('usage', message, {hint, details: {field: 'selector', names, selectors, all}})
 }
 
-export const SELECTOR_KEYS = ['name', 'vmid', 'type', 'tag', 'pool', 'node', 'status', 'template'] as const
+const SELECTOR_KEYS = ['name', 'vmid', 'type', 'tag', 'pool', 'node', 'status', 'template'] as const
 type SelectorKey = (typeof SELECTOR_KEYS)[number]
 
 /**

@@ -5,8 +5,8 @@ import {Secret} from '../text/secret.js'
 import {shellWord} from '../text/shell-words.js'
 
 /** The value of one option. A list becomes several options, and a secret a shell variable. */
-export type NativeValue = boolean | number | Secret | string | readonly (number | string)[] | undefined
-export type NativeOptions = Readonly<Record<string, NativeValue>>
+type NativeValue = boolean | number | Secret | string | readonly (number | string)[] | undefined
+type NativeOptions = Readonly<Record<string, NativeValue>>
 
 /** A command line for a shell on a node. `qm` and `pct` only know the guests of this node, `pvesh` all guests of the cluster. */
 export interface NativeLine {

@@ -1,8 +1,8 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 
-export const LOWEST_VMID = 100
-export const HIGHEST_VMID = 999_999_999
+const LOWEST_VMID = 100
+const HIGHEST_VMID = 999_999_999
 
 /** Range of the VMIDs that a cluster assigns, without its upper end (docs/proxmox/guests.md, "VMIDs"). */
 export interface VmidRange {

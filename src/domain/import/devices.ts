@@ -19,14 +19,14 @@ export interface DeviceChoices {
   readonly isUnique: boolean
 }
 
-export interface PlannedDisk extends SourceDisk {
+interface PlannedDisk extends SourceDisk {
   /** The slot in the source. It differs from `slot` if the disk moves to SATA. */
   readonly sourceSlot: string
   /** Absent for the default storage. */
   readonly storage?: string
 }
 
-export interface PlannedNic {
+interface PlannedNic {
   readonly slot: string
   /** Has at least `model` and `bridge`. */
   readonly spec: NetSpec

@@ -10,7 +10,7 @@ export const MAIL_NOTIFICATION_MODES = ['always', 'failure'] as const
 export const NOTIFICATION_MODES = ['auto', 'legacy-sendmail', 'notification-system', 'none'] as const
 
 /** The guests of a backup job: a list, all, or those of a pool. */
-export interface JobSelection {
+interface JobSelection {
   readonly vmids?: readonly number[]
   readonly all: boolean
   readonly pool?: string

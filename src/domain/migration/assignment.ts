@@ -1,7 +1,7 @@
 import type {ClusterCapacity, MoveUnit} from '../placement/capacity.js'
 
 /** The assigned node of each unit, by number. */
-export interface Assignment {
+interface Assignment {
   readonly places: ReadonlyMap<MoveUnit, number>
   /** Units for which no node was found. */
   readonly dropped: readonly MoveUnit[]
@@ -10,7 +10,7 @@ export interface Assignment {
 }
 
 /** Maximum number of checks whether a unit fits on a node. A search takes well below a second. */
-export const ASSIGNMENT_BUDGET = 1_500_000
+const ASSIGNMENT_BUDGET = 1_500_000
 
 /**
  * Assigns a node to each unit, all at the same time: bin packing with constraints. The first attempt goes by score, which

@@ -14,7 +14,7 @@ import {planObstacles} from './check.js'
 import {takesMemory, type PlacementFacts, type PlacementGuest} from '../placement/facts.js'
 
 /** The part of a planned move that is saved. */
-export type DrainMove = GuestRef &
+type DrainMove = GuestRef &
   Pick<PlannedMove, 'from' | 'manner' | 'memoryBytes' | 'to' | 'with'> & {readonly copies?: true}
 
 /** A drain plan saved to a file. It is carried out unchanged or not at all. */

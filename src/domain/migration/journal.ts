@@ -24,7 +24,7 @@ export interface MoveStep extends StepOf {
   readonly with?: readonly number[]
 }
 
-export interface ShutdownStep extends StepOf {
+interface ShutdownStep extends StepOf {
   readonly action: 'shutdown'
 }
 

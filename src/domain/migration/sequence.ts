@@ -6,7 +6,7 @@ export interface Arrival {
   readonly node: number
 }
 
-export interface Sequence {
+interface Sequence {
   /** The moves, ordered so that each target has enough free memory. */
   readonly steps: readonly SequenceStep[]
   /** Units that never fit on their target. All other units are in `steps`. */
@@ -15,13 +15,13 @@ export interface Sequence {
   readonly peak: readonly number[]
 }
 
-export interface SequenceStep extends Arrival {
+interface SequenceStep extends Arrival {
   /** VMIDs of guests that must have left the target node first. */
   readonly after: readonly number[]
 }
 
 /** Maximum number of checks whether a unit fits on a node. */
-export const SEQUENCE_BUDGET = 20_000
+const SEQUENCE_BUDGET = 20_000
 
 /**
  * Finds an order of moves to given nodes. Moving guests count on both nodes. Uses a depth-first search if the simple

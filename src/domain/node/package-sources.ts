@@ -1,7 +1,7 @@
 import type {PackageSource} from './info.js'
 
 /** The changes that switch a node from the enterprise repositories to the no-subscription repositories. */
-export interface RepositorySwitch {
+interface RepositorySwitch {
   /** Handles of the standard repositories to add or enable, such as `no-subscription` or `ceph-squid-no-subscription`. */
   readonly enable: readonly string[]
   readonly disable: readonly PackageSource[]

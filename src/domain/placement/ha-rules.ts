@@ -71,7 +71,7 @@ export function unknownRuleOf(vmid: number, {unknown = []}: HaRules): string | u
   return unknown.find(({vmids}) => vmids.has(vmid))?.name
 }
 
-export function nodeAffinityOf(vmid: number, {nodeAffinities}: HaRules): NodeAffinity | undefined {
+function nodeAffinityOf(vmid: number, {nodeAffinities}: HaRules): NodeAffinity | undefined {
   return nodeAffinities.find(({vmids}) => vmids.has(vmid))
 }
 

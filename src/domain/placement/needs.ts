@@ -83,7 +83,7 @@ function readDevice(
 }
 
 /** How the disks of a template are copied to a clone. */
-export interface DiskCopies {
+interface DiskCopies {
   /** True for a linked clone, which only needs space for what a disk grows by. */
   readonly linked: boolean
   /** Storage of the copied disks; undefined: that of the originals. */

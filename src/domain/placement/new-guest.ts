@@ -55,7 +55,7 @@ export function missing(needs: readonly StorageNeed[], seen: readonly NodeStorag
   return undefined
 }
 
-export const CONTENT_WORDS: Readonly<Record<StorageNeed['content'], string>> = {
+const CONTENT_WORDS: Readonly<Record<StorageNeed['content'], string>> = {
   backup: 'backups',
   images: 'disk images',
   import: 'images for import',

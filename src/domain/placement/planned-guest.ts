@@ -2,7 +2,7 @@ import type {ClusterResources} from '../cluster/resources.js'
 import type {VolumeSpaceNeed} from './new-guest.js'
 
 /** A guest that will be created. The placement of further guests takes it into account. */
-export interface PlannedGuest {
+interface PlannedGuest {
   readonly name: string
   readonly node: string
   readonly memoryBytes: number

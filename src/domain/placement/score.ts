@@ -1,7 +1,7 @@
 import type {Guest} from '../guest.js'
 
 /** The criteria that nodes are scored by. */
-export type ScorePartName = 'affinity' | 'cpu' | 'memory' | 'spread' | 'stay'
+type ScorePartName = 'affinity' | 'cpu' | 'memory' | 'spread' | 'stay'
 
 /** One criterion of a score: `points` is value times weight. */
 export interface ScorePart {
@@ -12,13 +12,13 @@ export interface ScorePart {
   readonly points: number
 }
 
-export type ScoreWeights = Readonly<Record<ScorePartName, number>>
+type ScoreWeights = Readonly<Record<ScorePartName, number>>
 
 /**
  * Memory counts most. Separating similar guests is more important than idle CPUs. Staying on the present node decides between
  * almost equal nodes.
  */
-export const SCORE_WEIGHTS: ScoreWeights = {memory: 100, spread: 30, affinity: 20, cpu: 20, stay: 10}
+const SCORE_WEIGHTS: ScoreWeights = {memory: 100, spread: 30, affinity: 20, cpu: 20, stay: 10}
 
 export interface Score {
   /** The sum of all points. */

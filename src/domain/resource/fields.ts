@@ -88,7 +88,7 @@ export function listType(separator: string): ValueType {
 export const TEXTS: ValueType = {schema: oneOrMore, toFile: itemsOf, toApi: (value) => itemsOf(value).map(String)}
 
 /** A timestamp, which the API stores as seconds since 1970, with 0 for never. */
-export const TIME: ValueType = {
+const TIME: ValueType = {
   schema: textWhere(
     (text) =>
       text === 'never' || (/^\d{4}-\d\d-\d\d(T.+(Z|[+-]\d\d:\d\d))?$/.test(text) && !Number.isNaN(Date.parse(text))),

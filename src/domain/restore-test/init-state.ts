@@ -1,7 +1,7 @@
 import {shellWord} from '../text/shell-words.js'
 
 /** How far the init system of a container has got. */
-export interface InitState {
+interface InitState {
   /** `unknown`: no known init system runs. That is also so in the first moments of a boot, so ask again. */
   readonly state: 'booted' | 'failed' | 'starting' | 'unknown'
   /** The evidence, such as `systemd is degraded`. It contains no free text from the guest. */

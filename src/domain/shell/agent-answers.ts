@@ -17,7 +17,7 @@ export type AgentQuery = keyof AgentReplies
 /** Commands without parameters. */
 export type AgentCommand = 'fsfreeze-freeze' | 'fsfreeze-status' | 'fsfreeze-thaw' | 'fstrim' | 'ping' | 'shutdown'
 
-export interface GuestFileSystem {
+interface GuestFileSystem {
   /** Name of the device, e.g. `sda1`. */
   readonly name: string
   readonly mountpoint: string
@@ -28,7 +28,7 @@ export interface GuestFileSystem {
   readonly disks: readonly string[]
 }
 
-export interface GuestOs {
+interface GuestOs {
   readonly id?: string
   readonly name?: string
   readonly prettyName?: string
@@ -40,7 +40,7 @@ export interface GuestOs {
   readonly kernelVersion?: string
 }
 
-export interface GuestUser {
+interface GuestUser {
   readonly user: string
   /** Windows only. */
   readonly domain?: string
@@ -48,13 +48,13 @@ export interface GuestUser {
   readonly loginTime?: string
 }
 
-export interface GuestCpu {
+interface GuestCpu {
   readonly id: number
   readonly online: boolean
   readonly canOffline: boolean
 }
 
-export interface AgentInfo {
+interface AgentInfo {
   readonly version: string
   /**
    * The enabled commands, without the prefix `guest-`. `disabled` lists those that the agent's configuration blocks.

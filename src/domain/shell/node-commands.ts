@@ -150,7 +150,7 @@ export const NODE_OPERATIONS = {
   anyCommand: {words: [], rest: 'any'},
 } satisfies Record<string, NodeOperation>
 
-export type NodeOperationName = keyof typeof NODE_OPERATIONS
+type NodeOperationName = keyof typeof NODE_OPERATIONS
 
 /**
  * Narrows `restore` to what a restore test sends for a VM: every NIC is disconnected, the VM does not start with its

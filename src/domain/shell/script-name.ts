@@ -19,7 +19,7 @@ export type ScriptName =
   | 'start-update-job'
   | 'update-job'
 
-export interface ScriptHeader {
+interface ScriptHeader {
   /** Not necessarily a `ScriptName`, because another version of the client may have sent the script. */
   readonly name: string
   readonly variant: string | undefined

@@ -100,7 +100,7 @@ export function snapshotName(
 }
 
 /** Fails with `usage` for a snapshot name that Proxmox VE does not accept (docs/proxmox/guests.md, "Snapshots"). */
-export function checkSnapshotName(
+function checkSnapshotName(
   {type, ...guest}: Pick<Guest, 'name' | 'type' | 'vmid'>,
   name: string,
 ): Result<string, Failure> {

@@ -81,7 +81,7 @@ export function defaultFileStorage(suitable: readonly NodeStorage[]): NodeStorag
 }
 
 /** Where the name of a storage comes from. */
-export type StorageNamedBy = 'configuration' | 'request'
+type StorageNamedBy = 'configuration' | 'request'
 
 /** `not-found` for a storage that no node has; undefined for any other. Disabled storages and those the user may not see are missing in the list. */
 export function unknownStorage(

@@ -60,7 +60,7 @@ const SHAPES = dictionary<Shape>({
 })
 
 /** Fails with `usage` for an invalid storage name (docs/proxmox/api.md, "Names and limits"). */
-export function checkStorageName(name: string): Result<string, Failure> {
+function checkStorageName(name: string): Result<string, Failure> {
   return STORAGE_ID.test(name)
     ? ok(name)
     : fail('usage', `invalid storage name "${name}"`, {

@@ -3,7 +3,7 @@ import {lockMeaning} from './locks.js'
 import {shellWord} from '../text/shell-words.js'
 import {topicOf, type GuestType} from '../guest.js'
 
-export interface CauseFacts {
+interface CauseFacts {
   readonly reason: string
   readonly details: Readonly<Record<string, unknown>>
   readonly hint?: string

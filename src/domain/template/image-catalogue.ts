@@ -6,7 +6,7 @@ import {closest} from '../text/suggest.js'
 import {defined} from '../defined.js'
 
 /** Where the checksum of an image comes from. */
-export type PublishedChecksum =
+type PublishedChecksum =
   /** `list`: a file that the publisher provides with the image; it has the checksum of this image, or of many. */
   {readonly kind: 'list'; readonly url: string} | {readonly kind: 'value'; readonly checksum: Checksum}
 

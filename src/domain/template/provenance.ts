@@ -30,7 +30,7 @@ const WORDS = {
 } as const
 
 /** Formats the line for the notes: `homelab-template: image=ubuntu-24.04 vmid=9000 built=… checksum=… url=…`. */
-export function provenanceLine(provenance: Provenance): string {
+function provenanceLine(provenance: Provenance): string {
   const words = Object.entries(WORDS).flatMap(([word, key]) => {
     const value = provenance[key]
     return value === undefined ? [] : [`${word}=${value}`]

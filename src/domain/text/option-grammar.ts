@@ -7,7 +7,7 @@ import {closest} from './suggest.js'
  * The allowed values of an option in a property string. `flag`: `ssd` becomes `ssd=1`. `on` and `off`: the two words that Proxmox
  * VE uses instead of 1 and 0. Otherwise a list of words, or a pattern for the whole value.
  */
-export type OptionRule =
+type OptionRule =
   | 'flag'
   | RegExp
   | readonly string[]

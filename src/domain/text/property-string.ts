@@ -5,7 +5,7 @@ export interface PropertyPart {
 }
 
 /** `defaultKey` is the key of a value without `=`. Without it, such a value has no key. */
-export interface PropertyStringOptions {
+interface PropertyStringOptions {
   readonly defaultKey?: string
 }
 

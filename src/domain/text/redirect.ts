@@ -6,7 +6,7 @@ export function isRedirect(status: number): boolean {
   return [301, 302, 303, 307, 308].includes(status)
 }
 
-export interface HttpResponseHead {
+interface HttpResponseHead {
   readonly statusCode?: number | undefined
   readonly headers: {readonly location?: string | undefined; readonly 'set-cookie'?: readonly string[] | undefined}
 }

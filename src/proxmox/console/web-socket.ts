@@ -18,7 +18,7 @@ export interface Channel {
   destroy(): void
 }
 
-export interface ChannelRequest extends DialRequest {
+interface ChannelRequest extends DialRequest {
   /** Called for each incoming message. If it returns a promise, the next message waits until the promise settles. */
   readonly onMessage: (bytes: Uint8Array) => Promise<void> | void
 }
@@ -30,7 +30,7 @@ const HIGH_WATER = 256 * 1024
 const LEAVE_MS = 1000
 const NO_CLOSE_FRAME = 1006
 
-export type ChannelOutcome = Channel | HttpReply | {readonly problem: ExchangeProblem}
+type ChannelOutcome = Channel | HttpReply | {readonly problem: ExchangeProblem}
 
 /**
  * Opens a websocket to one endpoint. Nothing is written before the certificate was verified.

@@ -28,7 +28,7 @@ export interface PoolMembers {
 }
 
 /** The members that were read from a pool. */
-export interface FoundPoolMembers extends PoolMembers {
+interface FoundPoolMembers extends PoolMembers {
   /** IDs of members that are neither guests nor storages, such as VNets. */
   readonly others: readonly string[]
 }

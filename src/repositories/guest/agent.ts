@@ -24,7 +24,7 @@ export interface CommandState {
   readonly stderrTruncated: boolean
 }
 
-export interface FileContent {
+interface FileContent {
   readonly bytes: Uint8Array
   /** True if the file is longer than what was read. */
   readonly truncated: boolean

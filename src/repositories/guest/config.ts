@@ -34,7 +34,7 @@ export type CloudInitPart = 'meta' | 'network' | 'user'
 /** Options to set, and further parameters of the request: `delete`, `force`. */
 export type SettingValues = Readonly<Record<string, boolean | number | string>>
 
-export interface MoveOptions {
+interface MoveOptions {
   readonly storage: string
   /** Delete the old volume, instead of keeping it as `unusedN`. */
   readonly deleteSource: boolean
@@ -43,7 +43,7 @@ export interface MoveOptions {
   readonly digest?: string
 }
 
-export interface ReassignOptions {
+interface ReassignOptions {
   readonly vmid: number
   readonly key: string
   readonly digest?: string

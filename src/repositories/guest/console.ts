@@ -25,7 +25,7 @@ export interface WaitingConsole {
   readonly password?: Secret
 }
 
-export type JoinOptions = Pick<TerminalOptions, 'onOutput' | 'signal'>
+type JoinOptions = Pick<TerminalOptions, 'onOutput' | 'signal'>
 
 /** `…/termproxy` or `…/vncproxy`, then `…/vncwebsocket` at the same endpoint (docs/proxmox/api.md, "Consoles"). */
 export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' | 'joinTerminal'> {

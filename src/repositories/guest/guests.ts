@@ -29,7 +29,7 @@ export interface ShutdownOptions {
   readonly force?: boolean
 }
 
-export interface DeleteOptions {
+interface DeleteOptions {
   /** Also remove the guest from backup jobs, replication jobs and HA. */
   readonly purge?: boolean
   /** Also remove disks with this VMID that are in no configuration. */

@@ -5,7 +5,7 @@ import type {Failure} from '../../domain/failure.js'
 import {asText, requestAndParse, requestRows, requestTask} from '../reply.js'
 import {Repository} from '../repository.js'
 
-export interface OfferedTemplate {
+interface OfferedTemplate {
   readonly file: string
   /** Debian's name, e.g. `amd64` or `arm64`. */
   readonly architecture?: string

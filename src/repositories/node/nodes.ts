@@ -19,7 +19,7 @@ import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeDetails, NodeTime} from '../../domain/node/info.js'
 
 /** Current usage and version of a node. */
-export interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {
+interface NodeUsage extends Omit<ClusterNode, 'haState' | 'node' | 'status'> {
   /** Release of Proxmox VE, e.g. `8.4.1`. */
   readonly version?: string
   readonly loadAverage?: readonly number[]

@@ -20,7 +20,7 @@ import {
 import {Repository} from '../repository.js'
 
 /** The response to `GET /nodes/{node}/tasks/{upid}/status`. `exitStatus` is set when the task has ended. */
-export interface TaskStatus {
+interface TaskStatus {
   readonly running: boolean
   readonly exitStatus?: string
   readonly startedAt: Date

@@ -21,7 +21,7 @@ import {
 } from '../reply.js'
 
 /** The settings of a node's `vzdump.conf`, and the retention of the storage. */
-export interface BackupDefaults {
+interface BackupDefaults {
   readonly storage?: string
   readonly keep?: string
   readonly script?: string
@@ -61,7 +61,7 @@ export interface PruneEntry {
   readonly mark: RetentionMark
 }
 
-export interface PruneSelection {
+interface PruneSelection {
   readonly vmid?: number
   readonly type?: GuestType
   /** The rules as Proxmox VE writes them: `keep-last=3,keep-daily=7`. */

@@ -23,7 +23,7 @@ export interface FileUpload {
 }
 
 /** The endpoint in use, and the nodes that can be reached directly. */
-export interface UploadEndpoints {
+interface UploadEndpoints {
   readonly answering?: string
   readonly reachable: readonly string[]
 }
@@ -83,7 +83,7 @@ export class VolumeFileRepository extends VolumeApi {
   }
 }
 
-export interface UrlDownload {
+interface UrlDownload {
   readonly url: string
   readonly filename: string
   /** `import` is supported since 8.4. */

@@ -6,7 +6,7 @@ import {Repository} from '../repository.js'
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 
-export interface VolumeFacts {
+interface VolumeFacts {
   /** Path of the volume on the node. */
   readonly path?: string
   /** For a disk image: the size of the disk. */

@@ -5,7 +5,7 @@ import {isDescribed} from '../../repositories/parameter-errors.js'
 import {Service} from '../service.js'
 
 /** A release of Proxmox VE, as `9.1`. */
-export type Release = `${number}.${number}`
+type Release = `${number}.${number}`
 
 /** Refuses features that the server's release does not support yet, before anything is sent. */
 export class ReleaseGate extends Service {

@@ -13,7 +13,7 @@ const DEFAULT_LIFETIME_SECONDS = 365 * 24 * 3600
 /** Keeps an expiry below the limit although the server's time is only estimated. */
 const CLOCK_MARGIN_SECONDS = 60
 
-export interface LoginCheck {
+interface LoginCheck {
   readonly version: string
   /** Number of paths on which the login has privileges; 0 for a token with privilege separation and no roles. */
   readonly permittedPaths: number

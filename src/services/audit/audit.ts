@@ -17,7 +17,7 @@ const TIMEOUT_MS = 60_000
 /** Reading the current guests and storages takes several requests in a row. */
 const INVENTORY_REQUESTS = 4
 
-export interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
+interface AuditQuery extends Omit<AuditOptions, 'isSelection'> {
   /** The guests to audit. Default: all. */
   readonly vmids?: readonly number[]
   /** True if all guests include the templates. */

@@ -40,7 +40,7 @@ const MARGIN_MS = 2 * 60_000
 /** How often a test takes another VMID after a concurrent run was faster. */
 const MAX_RACES = 10
 
-export interface BackupTestOptions
+interface BackupTestOptions
   extends Omit<TestGuestSettings, 'vmids'>, Pick<TrialOptions, 'bootTimeoutMs' | 'checks'>, TestAccess {
   readonly claims: Claims
   /** Default: the node of the original if the test guest fits there, or else the best node. */
@@ -60,7 +60,7 @@ export interface BackupTestOptions
 }
 
 /** The resources that a test needs. */
-export interface TestNeeds {
+interface TestNeeds {
   readonly node: string
   readonly memoryBytes: number
   readonly storages: readonly {readonly storage: string; readonly bytes: number}[]

@@ -15,9 +15,9 @@ export interface BackupDetails extends Backup {
 }
 
 /** A deletion as `--dry-run` prints it. */
-export type DeletionPreview = Backup & {readonly action: 'delete'}
+type DeletionPreview = Backup & {readonly action: 'delete'}
 
-export interface DeletedBackup extends TaskResult {
+interface DeletedBackup extends TaskResult {
   readonly volume: string
   readonly storage: string
   readonly node: string

@@ -59,7 +59,7 @@ export interface BackupInventory {
 /** A storage and the nodes that can list it. A shared storage only needs to be listed once. */
 export type BackupPlace = Pick<VolumeFile, 'nodes' | 'shared' | 'storage'>
 
-export interface ListingOptions {
+interface ListingOptions {
   /** The login's privileges. With them, the list includes the backups that the login may not read. */
   readonly permissions?: Permissions
   readonly vmid?: number | undefined

@@ -25,7 +25,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 
-export interface PruneRequest {
+interface PruneRequest {
   readonly places: BackupPlaces
   /** Default: the retention policy of each storage. */
   readonly keep?: Retention
@@ -35,7 +35,7 @@ export interface PruneRequest {
   readonly trustServer: boolean
 }
 
-export interface PruneDecision {
+interface PruneDecision {
   readonly volume: string
   readonly time: string
   readonly mark: RetentionMark
@@ -59,7 +59,7 @@ export interface PrunePreview {
   readonly formerGuest?: true
 }
 
-export interface Pruned extends PrunePreview, TaskResult {}
+interface Pruned extends PrunePreview, TaskResult {}
 
 /**
  * Deletes old backups by a retention policy. The server selects the backups, and its selection is verified before

@@ -46,7 +46,7 @@ interface RootRestore {
   readonly command: string
 }
 
-export interface RouteOptions {
+interface RouteOptions {
   /** The volume and VMID to show in the command. Both default to placeholders. */
   readonly volume?: string
   readonly vmid?: number

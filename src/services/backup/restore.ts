@@ -55,7 +55,7 @@ export interface RestoredGuest extends GuestOnNode {
 }
 
 /** A restore as `--dry-run` prints it. */
-export interface RestorePreview extends Pick<PreparedRestore, 'kind' | 'node' | 'placement' | 'type' | 'warnings'> {
+interface RestorePreview extends Pick<PreparedRestore, 'kind' | 'node' | 'placement' | 'type' | 'warnings'> {
   readonly name: string
   readonly vmid?: number
   readonly source: RestoredGuest['source']

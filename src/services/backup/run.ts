@@ -36,7 +36,7 @@ export interface BackupPreview extends Pick<Guest, 'name' | 'node' | 'type' | 'v
 }
 
 /** A backup that was started without waiting for it. */
-export interface StartedBackup extends GuestOnNode {
+interface StartedBackup extends GuestOnNode {
   readonly storage: string
   readonly upid: string
   readonly adopted?: true
@@ -59,7 +59,7 @@ interface PreparedBackup {
 }
 
 /** Called if the backup must wait for other tasks, because a node runs only one backup at a time. */
-export type OnBusy = (guest: Guest, upids: readonly string[]) => void
+type OnBusy = (guest: Guest, upids: readonly string[]) => void
 
 /**
  * Backs up guests, one task per guest. A backup succeeds if its volume appears on the storage, whatever the task

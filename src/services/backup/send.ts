@@ -22,7 +22,7 @@ export interface BackupRequest extends Omit<VzdumpOptions, 'storage' | 'vmid'> {
 }
 
 /** A backup task that has been started. */
-export interface SentBackup {
+interface SentBackup {
   readonly upid: string
   /** Set if the backup is protected only to get past the storage's limit. The caller must unprotect it. */
   readonly isTemporarilyProtected?: true

@@ -19,7 +19,7 @@ export interface HaRule {
   readonly strict: boolean
 }
 
-export interface HaRuleChange extends HaRule, TaskResult {
+interface HaRuleChange extends HaRule, TaskResult {
   readonly changed: true
 }
 

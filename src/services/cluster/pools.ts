@@ -22,7 +22,7 @@ export interface PoolContent extends Pool {
 }
 
 /** Members to add or remove, excluding those that need no change. */
-export interface PoolChange extends PoolMembers, TaskResult {
+interface PoolChange extends PoolMembers, TaskResult {
   readonly pool: string
   readonly changed: boolean
 }

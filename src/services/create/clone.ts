@@ -27,7 +27,7 @@ import type {PlacementReport} from './placement.js'
 import type {GuestCreateRequest} from './request.js'
 import {TakenCheck} from './taken.js'
 
-export interface GuestCloneRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
+interface GuestCloneRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   readonly type: GuestType
   /** Name or VMID. */
   readonly source: string

@@ -29,7 +29,7 @@ export interface FirstBoot extends SeedRequest {
 }
 
 /** The errors of a finished cloud-init, or `unknown` if the agent may not read them. */
-export type CloudInitEnd = readonly string[] | 'unknown'
+type CloudInitEnd = readonly string[] | 'unknown'
 
 /**
  * Waits for the guest agent, and then for the last step of cloud-init. Fails with `timeout`, `interrupted`, or with

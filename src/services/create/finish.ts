@@ -94,7 +94,7 @@ export interface FinishStep {
   readonly task?: TaskReport
 }
 
-export interface Finished {
+interface Finished {
   readonly status: string
   readonly steps: readonly FinishStep[]
   readonly warnings: readonly string[]

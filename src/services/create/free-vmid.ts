@@ -10,7 +10,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
 const MAX_SKIPPED = 100
 
 /** A new guest with a fixed VMID, or with a range to choose from. Without either, it gets the lowest free VMID. */
-export interface VmidRequest {
+interface VmidRequest {
   readonly vmid?: number
   readonly span?: VmidSpan
 }

@@ -30,7 +30,7 @@ export interface GuestPlace {
 }
 
 /** Requirements of a guest that needs a node. */
-export interface PlacementRequest extends Omit<GuestRequirements, 'refused'> {
+interface PlacementRequest extends Omit<GuestRequirements, 'refused'> {
   readonly name: string
   /** Undefined for the best node. */
   readonly node?: string

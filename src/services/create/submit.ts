@@ -92,7 +92,7 @@ export interface RunningCreation {
   readonly races: Races
 }
 
-export interface SubmittedGuest {
+interface SubmittedGuest {
   readonly vmid: number
   /** Contains only the UPID if the command did not wait. */
   readonly task: TaskReport

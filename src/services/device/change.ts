@@ -82,9 +82,7 @@ export interface PlannedChange {
   readonly finish?: (now: DeviceTarget) => ResultAsync<DeviceFacts, Failure>
 }
 
-export type MakePlan = (
-  target: DeviceTarget,
-) => PromiseLike<Result<PlannedChange, Failure>> | Result<PlannedChange, Failure>
+type MakePlan = (target: DeviceTarget) => PromiseLike<Result<PlannedChange, Failure>> | Result<PlannedChange, Failure>
 
 const DEVICE_TASK = /^(?:move_volume|qmconfig|qmmove|resize)$/
 

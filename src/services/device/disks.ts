@@ -28,7 +28,7 @@ import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
 
-export interface DiskMove {
+interface DiskMove {
   readonly storage: string
   readonly deleteSource: boolean
   /** VMs only: `raw`, `qcow2`, `vmdk`. */

@@ -12,7 +12,7 @@ import {Service} from '../service.js'
 import {NicService} from './nics.js'
 
 /** A disabled firewall that would make the rule ineffective. */
-export interface FirewallGap {
+interface FirewallGap {
   readonly missing: 'cluster' | 'guest' | 'nic'
   readonly message: string
   /** The command that enables the firewall. */
@@ -30,7 +30,7 @@ export interface OpenPort extends TaskResult {
   readonly missing: readonly FirewallGap[]
 }
 
-export interface OpenPortRequest {
+interface OpenPortRequest {
   readonly guest: string
   /** `443`, `443/tcp`, `8000:8010/udp`, or a service that Proxmox VE knows: `HTTPS`. */
   readonly port: string

@@ -16,7 +16,7 @@ export const EVENTS = {
   all: {},
 } as const satisfies Readonly<Record<string, Parameters>>
 
-export interface Subscription extends TaskResult {
+interface Subscription extends TaskResult {
   readonly target: string
   readonly url: string
   readonly event: keyof typeof EVENTS

@@ -56,13 +56,13 @@ export interface DownloadPreview {
   readonly chosen?: boolean
 }
 
-export interface DownloadedFile extends TransferredFile {
+interface DownloadedFile extends TransferredFile {
   readonly from: string
   /** `verified` means that the server checked the checksum. */
   readonly checksum?: Checksum & {readonly verified: true}
 }
 
-export type DownloadPlan = Plan<DownloadPreview, DownloadedFile>
+type DownloadPlan = Plan<DownloadPreview, DownloadedFile>
 
 interface PlannedDownload extends Download, Pick<DownloadRequest, 'keepExisting'> {
   readonly from: string

@@ -35,7 +35,7 @@ import {TaskService} from '../task/tasks.js'
 /** Maximum number of parallel requests to all nodes. */
 const PARALLEL = 16
 
-export interface FileList {
+interface FileList {
   readonly files: readonly VolumeFile[]
   /** Storages that could not be read. */
   readonly unread: readonly Failure[]

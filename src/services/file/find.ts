@@ -10,7 +10,7 @@ import {Service} from '../service.js'
 
 const PARALLEL = 4
 
-export interface FoundVolume {
+interface FoundVolume {
   readonly nodes: ReadonlySet<string>
   readonly sizeBytes?: number
 }

@@ -4,7 +4,7 @@ import type {Checksum} from '../../domain/file/image.js'
 import {failure, type Failure} from '../../domain/failure.js'
 
 /** A source that is hashed while it is read. */
-export interface HashedSource {
+interface HashedSource {
   readonly source: ByteSource
   /** Returns the checksum, once the last chunk has been read. */
   digest(): Checksum | undefined

@@ -12,7 +12,7 @@ import {Inventory} from '../lookup/inventory.js'
 import {shellObstacle, type NodeShell} from '../node/node-shell.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 
-export interface SnippetRequest {
+interface SnippetRequest {
   readonly name: string
   readonly text: string
   readonly storage?: string | undefined

@@ -22,7 +22,7 @@ import {Service} from '../service.js'
 import {type Plan, makePlan} from '../operation/plan.js'
 
 /** The cloud-init settings of a VM. */
-export interface CloudInitState {
+interface CloudInitState {
   readonly guest: Guest
   /** Key of the cloud-init drive; absent if the VM has none. */
   readonly drive?: string

@@ -9,7 +9,7 @@ import {Service} from '../service.js'
 /** Number of configurations to read at the same time. */
 const PARALLEL = 8
 
-export interface GuestsByAge {
+interface GuestsByAge {
   readonly old: readonly Guest[]
   /** Guests whose creation time is unknown. */
   readonly unknown: readonly Guest[]

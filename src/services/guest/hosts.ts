@@ -25,7 +25,7 @@ import {AddressService, isUnreported} from './addresses.js'
 
 import type {Pve} from '../../repositories/pve.js'
 
-export interface HostRequest {
+interface HostRequest {
   readonly selectors: readonly string[]
   /** Only the host with this name, including the suffix. */
   readonly host?: string | undefined

@@ -19,7 +19,7 @@ import {guestCommand} from '../../domain/guest/native-command.js'
 
 export type PowerVerb = 'reboot' | 'reset' | 'resume' | 'shutdown' | 'start' | 'stop' | 'suspend'
 
-export interface PowerOptions extends ShutdownOptions {
+interface PowerOptions extends ShutdownOptions {
   /** For `suspend`: save the memory to disk, and stop the VM. */
   readonly toDisk?: boolean
 }

@@ -14,7 +14,7 @@ import {ProbeService} from './probe.js'
 import {SilentAgentNote} from './silent-agent.js'
 import {GuestProbe, isAgentSilent, PROBE_MS} from './wait-checks.js'
 
-export interface SshWaitRequest {
+interface SshWaitRequest {
   readonly filter: AddressFilter
   /** True to wait for a booting guest until the deadline, even if its boot takes longer than five minutes. */
   readonly untilDeadline: boolean

@@ -19,10 +19,10 @@ import {kindNamed, kindOf} from '../resource/stages.js'
 import {Service} from '../service.js'
 
 /** How to handle settings that were changed again after the recorded command. */
-export type OnConflict = 'fail' | 'overwrite' | 'skip'
+type OnConflict = 'fail' | 'overwrite' | 'skip'
 
 /** A setting, or a whole resource, that is no longer as the recorded command left it. */
-export interface Conflict {
+interface Conflict {
   readonly resource: string
   readonly message: string
   /** Differences between the value that the command left and the current one. */

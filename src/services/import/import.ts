@@ -24,7 +24,7 @@ export interface VmImportRequest extends Omit<GuestCreateRequest, 'name'> {
 }
 
 /** The devices of an imported VM, in the JSON output. */
-export interface ImportedDevices {
+interface ImportedDevices {
   readonly disks: readonly {
     readonly slot: string
     readonly storage: string

@@ -16,7 +16,7 @@ import {Service} from '../service.js'
 
 const PARALLEL = 4
 
-export interface SourceList {
+interface SourceList {
   readonly sources: readonly ImportSource[]
   /** Why storages are missing from the list. */
   readonly unread: readonly Failure[]

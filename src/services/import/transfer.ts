@@ -28,7 +28,7 @@ interface LocalOva {
   readonly checksum?: Checksum | undefined
 }
 
-export interface TransferTarget {
+interface TransferTarget {
   readonly node?: string | undefined
   /** Storage for the file; undefined: choose one. */
   readonly imageStorage?: string | undefined

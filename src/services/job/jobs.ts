@@ -75,7 +75,7 @@ interface DeletedJob extends TaskResult {
   readonly changed: true
 }
 
-export type JobPlan = Plan<JobPreview, ChangedJob>
+type JobPlan = Plan<JobPreview, ChangedJob>
 
 /** Backup jobs of the cluster, with guests by name. */
 export class BackupJobService extends Service {

@@ -29,7 +29,7 @@ export interface PlannedRun {
   readonly saves?: Pick<JobView, 'all' | 'exclude' | 'guests' | 'node' | 'pool'>
 }
 
-export interface NextQuery {
+interface NextQuery {
   /** IDs of jobs; if empty, all enabled jobs. */
   readonly ids: readonly string[]
   /** Ignore the jobs, and test this schedule. */

@@ -29,7 +29,7 @@ import {Service} from '../service.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 
 /** A choice of guests. Selectors and `--all` only include templates if `templates` is set. */
-export interface Targets extends GuestChoice {
+interface Targets extends GuestChoice {
   readonly templates?: boolean
   /** Accept selectors that match no guest, instead of failing with `not-found`. */
   readonly allowEmpty?: boolean

@@ -9,7 +9,7 @@ import type {Failure} from '../../domain/failure.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 
 /** The guests whose current state is needed; without `names`, all of them. To check whether a name is free, all are needed. */
-export interface CurrentGuests {
+interface CurrentGuests {
   /** Absent for VMs and containers. */
   readonly type?: GuestType | undefined
   /** Names or VMIDs of guests that should exist. If one seems to be missing, it is searched on all nodes. */

@@ -38,7 +38,7 @@ import {PlacementFactsService} from '../placement/facts.js'
 import {DrainWatch} from './watch.js'
 import type {PlacementPolicy} from '../../domain/placement/reach.js'
 
-export interface DrainOptions {
+interface DrainOptions {
   /** Maximum number of parallel migrations. */
   readonly parallel: number
   /** What to do with running guests that cannot migrate. Default: `fail`, or the earlier choice when resuming. */

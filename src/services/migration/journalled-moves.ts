@@ -30,7 +30,7 @@ export interface JournalledMove extends GuestRef {
 }
 
 /** Settings that all moves of a run have in common. */
-export interface MoveSettings {
+interface MoveSettings {
   readonly keeper: JournalKeeper
   readonly waitOptions: WaitOptions
   readonly policy: PlacementPolicy

@@ -32,7 +32,7 @@ export interface NodeReturnPlan extends Pick<ReturnPlan, 'blocked' | 'gone' | 'h
   readonly known: boolean
 }
 
-export interface ReturnFailure extends GuestRef {
+interface ReturnFailure extends GuestRef {
   readonly error: Failure
 }
 

@@ -31,7 +31,7 @@ const CLIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
 ])
 
 /** The outcome of a failed step, after checking the state of the guest. */
-export interface ClassifiedFailure {
+interface ClassifiedFailure {
   readonly failure: Failure
   /** The guest's current node, if the guest is known to be fine. */
   readonly node?: string

@@ -7,7 +7,7 @@ import {PhysicalDiskRepository} from '../../repositories/node/disks.js'
 import {fanOut} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 
-export interface DiskListing {
+interface DiskListing {
   readonly disks: PhysicalDisk[]
   /** A failure for each node that did not respond. */
   readonly failed: readonly Failure[]

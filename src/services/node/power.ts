@@ -14,7 +14,7 @@ import type {Pve} from '../../repositories/pve.js'
 
 export type NodePowerVerb = 'reboot' | 'shutdown' | 'wake'
 
-export interface NodePowerPreview {
+interface NodePowerPreview {
   readonly node: string
   readonly verb: NodePowerVerb
   /** False if there is nothing to do. */

@@ -1,5 +1,5 @@
 /** A unit of work that may depend on other units. */
-export interface Unit {
+interface Unit {
   readonly vmids: readonly number[]
   /** VMIDs of units that must be finished first. */
   readonly after: readonly number[]

@@ -25,7 +25,7 @@ export interface ExpectedTask {
   readonly isOurs?: (log: readonly string[], task: TaskSummary) => PromiseLike<boolean> | boolean
 }
 
-export interface StartOptions {
+interface StartOptions {
   readonly signal?: AbortSignal | undefined
   /** Returns whether the request may be retried. Default: always. */
   readonly mayRepeat?: () => PromiseLike<boolean>

@@ -23,7 +23,7 @@ import {followingMigration} from '../lookup/follow-guest.js'
 import {Service} from '../service.js'
 
 /** Selects the guests to place. Only their configurations are read, and those of guests that HA keeps together with them. */
-export type GuestFilter = (guest: Guest) => boolean
+type GuestFilter = (guest: Guest) => boolean
 
 type Mappings = ReadonlyMap<DeviceNeed['kind'], readonly ResourceMapping[]>
 

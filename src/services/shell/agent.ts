@@ -15,7 +15,7 @@ import {Service} from '../service.js'
 /** Maximum size of a command's input; limit of `input-data` in `POST …/agent/exec`. */
 export const MAX_INPUT_BYTES = 64 * 1024
 
-export interface CommandRequest {
+interface CommandRequest {
   /** The program and its arguments; no shell is involved. */
   readonly command: readonly string[]
   /** Input on stdin; default: none. */

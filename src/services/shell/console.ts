@@ -29,7 +29,7 @@ export interface ConsoleStreams {
   onResize(changed: () => void): () => void
 }
 
-export interface ConsoleRequest {
+interface ConsoleRequest {
   /** The byte of the key that closes the console; undefined if there is none. */
   readonly escape: number | undefined
   /** How long to wait for more output after the end of the input. */

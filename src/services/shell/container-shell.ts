@@ -7,7 +7,7 @@ import {Service} from '../service.js'
 import {ConsoleService, type ConsoleStreams} from './console.js'
 import {TypedScript, type ScriptResult} from './typed-script.js'
 
-export interface ScriptOptions {
+interface ScriptOptions {
   /** Real time from the opening of the console to the end of the script. */
   readonly timeoutMs: number
   readonly signal: AbortSignal

@@ -14,7 +14,7 @@ import type {WaitOptions} from '../operation/wait-options.js'
  * Size of the chunk that one request can send to a VM. After base64 and form encoding, it stays below the 64 KiB limit
  * of older servers.
  */
-export const PIECE_BYTES = 42 * 1024
+const PIECE_BYTES = 42 * 1024
 /** Maximum size of a file. It needs several hundred requests and some minutes; larger files are copied with SSH. */
 export const MAX_PUSH_BYTES = 16 * 1024 * 1024
 
@@ -24,7 +24,7 @@ const FINISH =
   'if [ "$(sha256sum <"$1" | cut -c 1-64)" != "$3" ]; then rm -f -- "$1"; exit 91; fi; cat -- "$1" >"$2" && rm -f -- "$1"'
 const FORGET = 'rm -f -- "$1"'
 
-export interface PushedFile {
+interface PushedFile {
   readonly bytes: number
   readonly sha256: string
   /** `file-write`: the agent writes the whole file; `exec`: the guest's shell writes it in pieces, and compares the checksum. */

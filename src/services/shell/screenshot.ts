@@ -8,7 +8,7 @@ import {Service} from '../service.js'
 import {notRunning} from './console.js'
 
 /** A PNG file and its size in pixels. */
-export interface Screenshot {
+interface Screenshot {
   readonly png: Uint8Array
   readonly width: number
   readonly height: number

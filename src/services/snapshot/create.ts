@@ -37,7 +37,7 @@ import {StorageRepository} from '../../repositories/storage/storages.js'
 const TASKS = {qemu: 'qmsnapshot', lxc: 'vzsnapshot'} as const
 
 /** The requested kind of snapshot. */
-export interface SnapshotRequest {
+interface SnapshotRequest {
   /** A name, or a pattern for one. */
   readonly name: string
   readonly description?: string

@@ -30,7 +30,7 @@ export interface SnapshotDeletion {
 }
 
 /** What a retention policy decides about each snapshot. */
-export interface SnapshotPruning extends SnapshotDeletion {
+interface SnapshotPruning extends SnapshotDeletion {
   readonly decisions: readonly PruneDecision[]
 }
 
@@ -46,7 +46,7 @@ export interface DeletedSnapshots extends GuestChange {
 }
 
 /** Whether requested snapshots that do not exist are a failure. */
-export type WhenMissing = 'fail' | 'ignore'
+type WhenMissing = 'fail' | 'ignore'
 
 /** Deletes snapshots, by name or with a retention policy. */
 export class SnapshotDeleteService extends Service {

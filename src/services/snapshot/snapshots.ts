@@ -16,7 +16,7 @@ export interface GuestSnapshots {
 }
 
 /** A snapshot with its configuration. */
-export interface SnapshotDetails {
+interface SnapshotDetails {
   readonly guest: Guest
   readonly snapshot: Snapshot
   /** Snapshots that are based on this one. */

@@ -19,7 +19,7 @@ import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
 
 /** A guest that uses a storage. */
-export interface StorageUser extends GuestOnNode {
+interface StorageUser extends GuestOnNode {
   /** Its disks and media on the storage, and further volumes in its configuration. */
   readonly volumes: readonly string[]
 }
@@ -44,7 +44,7 @@ interface StorageRemoval {
 }
 
 /** A removal as `--dry-run` prints it. */
-export type RemovalPreview = StorageRemoval & {readonly action: 'remove'}
+type RemovalPreview = StorageRemoval & {readonly action: 'remove'}
 
 export type RemovedStorage = Omit<StorageRemoval, 'unknown' | 'unseen'> & TaskResult & {readonly changed: true}
 

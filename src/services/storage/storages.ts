@@ -15,7 +15,7 @@ import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {Service} from '../service.js'
 
 /** `partly`: available on some of its nodes. `unknown`: available on none, or its nodes are offline. */
-export type StorageStatus = 'available' | 'disabled' | 'partly' | 'unknown'
+type StorageStatus = 'available' | 'disabled' | 'partly' | 'unknown'
 
 interface StorageFacts extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   readonly status: StorageStatus
@@ -35,7 +35,7 @@ export interface NodeStorageRow extends StorageFacts {
   readonly node: string
 }
 
-export type NodeState = 'active' | 'disabled' | 'inactive' | 'offline' | 'unanswered'
+type NodeState = 'active' | 'disabled' | 'inactive' | 'offline' | 'unanswered'
 
 /** The state of a storage on a node. */
 export interface StorageOnNode {
@@ -60,7 +60,7 @@ export interface VolumeRow extends Volume {
   readonly guest?: string
 }
 
-export interface ContentFilter {
+interface ContentFilter {
   readonly node?: string
   readonly content?: string
   readonly vmid?: number
@@ -262,7 +262,7 @@ export function offlineStorages(
     })
 }
 
-export function volumeRows(
+function volumeRows(
   {node, shared, storage}: StoragePlace,
   volumes: readonly Volume[],
   guests: readonly Guest[],

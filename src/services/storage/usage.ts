@@ -12,7 +12,7 @@ import {fanOut} from '../operation/fan-out.js'
 import {definitionOf, listableStorages, offlineStorages, type Bounds, type StoragePlace} from './storages.js'
 import {Service} from '../service.js'
 
-export interface VolumeSum {
+interface VolumeSum {
   readonly count: number
   /** The size of the files, or the disk size that guests see. Thin disks and deduplicated backups use less. */
   readonly sizeBytes: number
@@ -51,7 +51,7 @@ export interface GuestUsage {
   readonly storages: readonly string[]
 }
 
-export interface UsageReport {
+interface UsageReport {
   readonly storages: readonly StorageUsage[]
   readonly guests: readonly GuestUsage[]
   /** Storages that could not be listed. */

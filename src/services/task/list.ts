@@ -28,7 +28,7 @@ export interface TaskQuery {
 }
 
 /** Tasks, newest first. */
-export interface TaskOverview {
+interface TaskOverview {
   readonly tasks: TaskSummary[]
   /** Nodes whose tasks are missing. */
   readonly missing: readonly {readonly node: string; readonly reason: string}[]

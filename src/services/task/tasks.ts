@@ -22,7 +22,7 @@ const TRANSIENT_FAILURES: ReadonlySet<Failure['kind']> = new Set([
   'unreachable',
 ])
 
-export interface StopPreview {
+interface StopPreview {
   readonly upid: string
   /** False if the task had already ended. */
   readonly changed: boolean
@@ -30,7 +30,7 @@ export interface StopPreview {
   readonly exitStatus?: string
 }
 
-export type StoppedTask = StopPreview & TaskResult
+type StoppedTask = StopPreview & TaskResult
 
 /** Without a terminal, the log is read only once per this many polls, to save requests. */
 const POLLS_PER_LOG = 8
@@ -38,7 +38,7 @@ const POLLS_PER_LOG = 8
 const LOG_INTERVAL_MS = 1000
 
 /** Hooks that customize the wait for one kind of task. */
-export interface TaskObserver {
+interface TaskObserver {
   /** The progress in the log so far. */
   readonly stepOf?: (lines: readonly string[]) => Step | undefined
   /** Called after each poll; a failure ends the wait. @param silent the state could not be read */

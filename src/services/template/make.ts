@@ -75,7 +75,7 @@ export interface PlacedTemplate {
 }
 
 /** The image that a template was built from. */
-export interface TemplateImage {
+interface TemplateImage {
   readonly name: string
   readonly url: string
   /** `sha256:9f86d0…` */

@@ -25,7 +25,7 @@ const TEMPLATE_VMIDS = {first: 9000, last: 9999}
 const BUILD_POLL_MS = 2000
 
 /** A template that `vm create` did not find, and that has the name of an image in the catalogue. */
-export interface MissingTemplate {
+interface MissingTemplate {
   readonly image: CloudImage
   /** The VMs to create from it. */
   readonly batch: GuestBatch<VmCreateRequest>

@@ -35,7 +35,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 
 type Config = Readonly<Record<string, unknown>>
 
-export interface TemplateRefreshRequest extends Pick<TemplateRequest, 'boot' | 'builder'> {
+interface TemplateRefreshRequest extends Pick<TemplateRequest, 'boot' | 'builder'> {
   /** Names or VMIDs of templates; if empty, all that `template build` has created. */
   readonly names: readonly string[]
   /** Also rebuild templates that are at least this old. */
@@ -73,7 +73,7 @@ export interface RefreshPreview extends TemplateFacts {
 type RefreshPlan = Plan<RefreshPreview, RefreshedTemplate>
 
 /** A template that `template build` may have created, and its configuration. */
-export interface FoundTemplate {
+interface FoundTemplate {
   readonly guest: Guest
   readonly read: Result<BuiltHere, Failure>
 }

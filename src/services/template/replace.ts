@@ -11,7 +11,7 @@ import {TaskService} from '../task/tasks.js'
 import type {MadeTemplate} from './make.js'
 
 /** The template to be replaced. */
-export interface OldTemplate {
+interface OldTemplate {
   readonly guest: Guest & {readonly name: string}
   readonly provenance: Provenance
   readonly notes: string

@@ -1,7 +1,7 @@
 import {dictionary} from '../../domain/dictionary.js'
 
 /** The options of each type of realm; `required` ones must be given when a realm is created. */
-export interface RealmType {
+interface RealmType {
   readonly required: readonly string[]
   readonly optional: readonly string[]
 }

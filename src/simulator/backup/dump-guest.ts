@@ -17,7 +17,7 @@ import {asWritten} from '../guest/identity.js'
 
 import type {World} from '../kernel/world.js'
 
-export interface Dump extends Backup, ArchiveTarget {
+interface Dump extends Backup, ArchiveTarget {
   /** The user who started the job. */
   readonly user: string
 }

@@ -2,7 +2,7 @@ import {isoWeek, localTime} from './local-time.js'
 
 import type {ZonedTime} from '../../domain/time/zone.js'
 
-export type PruneMark = 'keep' | 'protected' | 'remove' | 'renamed'
+type PruneMark = 'keep' | 'protected' | 'remove' | 'renamed'
 
 /** A backup that the retention policy decides about. */
 export interface PruneCandidate {

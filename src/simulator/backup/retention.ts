@@ -11,7 +11,7 @@ const STANDARD_NAME =
   /:backup\/vzdump-(lxc|openvz|qemu)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d\.(?:tgz|(?:tar|vma)(?:\.(?:gz|lzo|zst|bz2))?)$/
 const PBS_NAME = /:backup\/(ct|vm)\/(\d+)\//
 
-export interface Selection {
+interface Selection {
   readonly node: string
   readonly vmid?: number | undefined
   readonly type?: string | undefined
@@ -62,7 +62,7 @@ export function pruneStorage(
 }
 
 /** Properties of a new backup that decide whether it is allowed. */
-export interface Addition {
+interface Addition {
   /** True if old backups are pruned afterwards. */
   readonly prunes: boolean
   readonly isProtected: boolean
@@ -117,7 +117,7 @@ export function removeMarked(
 }
 
 /** The rules in a storage's configuration. */
-export function configuredKeep({config}: StorageRecord): KeepOptions | undefined {
+function configuredKeep({config}: StorageRecord): KeepOptions | undefined {
   if (config['prune-backups'] !== undefined) return parseKeep(String(config['prune-backups']))
   return config['maxfiles'] === undefined ? undefined : fromMaxfiles(Number(config['maxfiles']))
 }

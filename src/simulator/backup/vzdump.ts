@@ -12,7 +12,7 @@ import type {World} from '../kernel/world.js'
 const LOCK_MINUTES = 180
 
 /** The user who starts a job, and the node. */
-export interface Starter {
+interface Starter {
   readonly world: World
   readonly node: string
   /** `user@realm` or `user@realm!token`. */

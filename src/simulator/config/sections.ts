@@ -35,7 +35,7 @@ export function assertDigest(given: string | undefined, current: string): void {
     die('detected modified configuration - file changed by other user? Try again.')
 }
 
-export interface SectionRules {
+interface SectionRules {
   /** Options that cannot be removed. */
   readonly required?: readonly string[]
   /** Options that this type of section supports; absent: all. */

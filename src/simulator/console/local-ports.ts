@@ -6,7 +6,7 @@ const FIRST_PORT = 5900
 const PORTS = 100
 
 /** A worker process that waits for a connection from its own node. */
-export interface Listening {
+interface Listening {
   readonly port: number
   /** The worker's end of the first connection. Stays pending if there is none. */
   readonly accepted: Promise<Duplex>

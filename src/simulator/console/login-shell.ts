@@ -1,7 +1,7 @@
 import {Hangup, type Tty} from './tty.js'
 
 /** The simulated computer that a shell runs on. */
-export interface Machine {
+interface Machine {
   readonly hostname: string
   /** First line of the login prompt: `Debian GNU/Linux 12 dns tty1`. */
   readonly issue: string

@@ -30,7 +30,7 @@ interface Console {
 }
 
 /** A text console. */
-export interface Terminal extends Omit<Console, 'taskType'> {
+interface Terminal extends Omit<Console, 'taskType'> {
   readonly taskType: 'vncproxy' | 'vncshell'
   readonly privilege: 'Sys.Console' | 'VM.Console'
   /** The command that a real worker runs, for its error message. */

@@ -2,7 +2,7 @@
  * A message from the client of a terminal (docs/proxmox/api.md, "Consoles"): keys as `0:BYTES:DATA`, a size as `1:COLUMNS:ROWS:`,
  * and `2` to keep the connection open.
  */
-export type TermMessage =
+type TermMessage =
   | {readonly kind: 'keys'; readonly bytes: Buffer}
   | {readonly kind: 'size'; readonly columns: number; readonly rows: number}
 

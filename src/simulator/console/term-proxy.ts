@@ -25,7 +25,7 @@ export interface Seat {
 }
 
 /** Settings of a terminal's worker. */
-export interface TermProxy {
+interface TermProxy {
   readonly world: World
   /** The ACL path that the ticket must be valid for. */
   readonly path: string

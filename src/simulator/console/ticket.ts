@@ -10,7 +10,7 @@ const LIFETIME_SECONDS = 40
 const FUTURE_SECONDS = 20
 
 /** What a console's ticket is valid for. The ticket does not contain these values, but its signature depends on them. */
-export interface ConsoleClaim {
+interface ConsoleClaim {
   /** `user@realm` or `user@realm!token`. */
   readonly user: string
   /** `/vms/100` or `/nodes/pve1`. */

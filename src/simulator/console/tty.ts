@@ -5,10 +5,7 @@ export class Hangup extends Error {
   }
 }
 
-export type Line =
-  | {readonly kind: 'end'}
-  | {readonly kind: 'interrupt'}
-  | {readonly kind: 'text'; readonly text: string}
+type Line = {readonly kind: 'end'} | {readonly kind: 'interrupt'} | {readonly kind: 'text'; readonly text: string}
 
 interface Size {
   readonly columns: number

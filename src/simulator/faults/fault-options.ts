@@ -5,7 +5,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import type {BackupDamage, FaultKind, FaultSpec, Moment} from './fault.js'
 
 /** The options of all kinds of faults on the command line; `KINDS` lists those of each kind. */
-export interface FaultOptions {
+interface FaultOptions {
   readonly method?: string | undefined
   readonly path?: string | undefined
   readonly node?: string | undefined

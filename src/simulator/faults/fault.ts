@@ -9,7 +9,7 @@ export interface Occurrences {
 }
 
 /** The requests that a fault affects. Absent values match everything. */
-export interface RequestMatch {
+interface RequestMatch {
   readonly method?: string
   /** Path below `/api2/json`: `*` or `{name}` matches one segment, `**` any number of them, `*` inside a segment any text. */
   readonly path?: string
@@ -21,7 +21,7 @@ export interface RequestMatch {
 export type Moment = 'after' | 'before'
 
 /** The tasks that a fault affects. Absent values match everything. */
-export interface TaskMatch {
+interface TaskMatch {
   /** `qmclone` */
   readonly type?: string
   readonly vmid?: number

@@ -1,5 +1,5 @@
 /** The rules that a macro creates: each has a protocol and, for some, a destination port. */
-export interface Macro {
+interface Macro {
   readonly descr: string
   readonly rules: readonly {readonly proto?: string; readonly dport?: string}[]
 }

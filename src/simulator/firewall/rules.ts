@@ -7,7 +7,7 @@ import type {PropertyRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
 /** The options of a rule. */
-export const RULE_KEYS = [
+const RULE_KEYS = [
   'action',
   'comment',
   'dest',

@@ -16,16 +16,14 @@ export interface PermissionContext {
 }
 
 /** `message` is Proxmox's, without its final newline. 500 is for names that cannot be looked up at all. */
-export type PermissionResult =
-  | {readonly ok: true}
-  | {readonly ok: false; readonly status: 403 | 500; readonly message: string}
+type PermissionResult = {readonly ok: true} | {readonly ok: false; readonly status: 403 | 500; readonly message: string}
 
 type Refusal = Extract<PermissionResult, {ok: false}>
 
 const GRANTED: PermissionResult = {ok: true}
 
 /** The refusal of a check; `what` is the text in parentheses. */
-export function permissionDenied(what?: string): Refusal {
+function permissionDenied(what?: string): Refusal {
   return {ok: false, status: 403, message: `Permission check failed${what === undefined ? '' : ` (${what})`}`}
 }
 

@@ -70,7 +70,7 @@ export function checkNewSnapshot(guest: GuestRecord, name: string, isAvailable: 
 }
 
 /** The options that a snapshot saves. */
-export function savedConfig(config: GuestConfig): GuestConfig {
+function savedConfig(config: GuestConfig): GuestConfig {
   return Object.fromEntries(Object.entries(config).filter(([key]) => !NOT_SAVED.test(key) && key !== 'parent'))
 }
 

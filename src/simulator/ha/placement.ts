@@ -39,7 +39,7 @@ function wishOf(world: World, resource: Resource): Wish | undefined {
 }
 
 /** The enabled rules that include a service. */
-export function rulesOf(world: World, sid: string): readonly {readonly [key: string]: unknown}[] {
+function rulesOf(world: World, sid: string): readonly {readonly [key: string]: unknown}[] {
   return [...world.store.of('haRules').values()].filter(
     (rule) =>
       rule['disable'] !== 1 &&

@@ -9,7 +9,7 @@ declare module '../kernel/state.js' {
   }
 }
 
-export type ServiceState =
+type ServiceState =
   | 'error'
   | 'fence'
   | 'freeze'
@@ -72,6 +72,6 @@ export interface LrmRecord {
 }
 
 /** Queued requests as the command line writes them: `migrate vm:100 n3`, `stop vm:100 0`, `enable-node-maintenance n3`. */
-export interface QueueRecord {
+interface QueueRecord {
   readonly commands: readonly string[]
 }

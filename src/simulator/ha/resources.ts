@@ -7,7 +7,7 @@ import type {} from './records.js'
 
 const TYPES = dictionary<GuestRecord['type']>({ct: 'lxc', vm: 'qemu'})
 
-export interface Sid {
+interface Sid {
   readonly sid: string
   readonly type: string
   readonly name: string

@@ -24,7 +24,7 @@ export type Format = 'extjs' | 'json'
 
 const JSON_TYPE = 'application/json;charset=UTF-8'
 /** Larger responses are compressed if the client accepts that. */
-export const COMPRESS_ABOVE = 1024
+const COMPRESS_ABOVE = 1024
 
 /** Cache of JSON texts for objects that are sent repeatedly. */
 export type AnswerTexts = WeakMap<object, string>

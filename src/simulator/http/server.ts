@@ -65,7 +65,7 @@ export interface Interruption {
   readonly truncate?: boolean
 }
 
-export interface NodeServerOptions {
+interface NodeServerOptions {
   readonly node: string
   readonly host: string
   readonly port: number

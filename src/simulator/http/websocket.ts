@@ -120,7 +120,7 @@ function encodeFrame(opcode: number, payload: Buffer): Buffer {
 }
 
 /** Splits the data of a client into frames. */
-export class FrameReader {
+class FrameReader {
   private buffer: Buffer = Buffer.alloc(0)
 
   /** @throws Error for a frame that the server refuses: fragmented, with reserved bits, without a mask, too large, or of an unknown type */

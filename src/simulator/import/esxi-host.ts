@@ -38,7 +38,7 @@ export interface EsxiVm {
   readonly serialPorts?: number
 }
 
-export interface EsxiDrive {
+interface EsxiDrive {
   /** Bus, controller and unit, e.g. `scsi0:1`. */
   readonly slot: string
   /** Relative to the folder of the VM. An absolute path stands for a datastore that the importer cannot find. */

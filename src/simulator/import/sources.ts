@@ -13,7 +13,7 @@ import type {World} from '../kernel/world.js'
 import type {ImportMetadata} from './metadata.js'
 
 /** A disk that is not a volume of its own: one on an ESXi host, or in an OVA file. Sizes are in bytes. */
-export interface ForeignDisk {
+interface ForeignDisk {
   readonly size: number
   readonly used: number
   readonly isInArchive: boolean

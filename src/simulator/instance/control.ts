@@ -19,7 +19,7 @@ export type ControlRequest =
 /** Result of a command, or why it failed. */
 export type ControlReply = ControlRefusal | ControlSuccess
 
-export interface ControlRefusal {
+interface ControlRefusal {
   readonly ok: false
   readonly message: string
   /** Absent for unexpected errors. */
@@ -32,7 +32,7 @@ export interface ControlSuccess {
 }
 
 /** Port and key for sending commands to a simulator. */
-export interface ControlAddress {
+interface ControlAddress {
   readonly port: number
   readonly key: string
 }
@@ -78,7 +78,7 @@ function refusal(error: unknown): ControlRefusal {
 }
 
 /** The reply to a command, or why there is none. `refused`: no process listens on the port; `silent`: a process listens, but does not reply. */
-export type ControlOutcome = ControlReply | 'refused' | 'silent'
+type ControlOutcome = ControlReply | 'refused' | 'silent'
 
 /** Sends a command to a simulator. */
 export function askControl(

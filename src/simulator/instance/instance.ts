@@ -30,7 +30,7 @@ const HINTS: Readonly<Partial<Record<ControlRequest['action'], string>>> = {
 export type InstanceRequest = {readonly [K in keyof InstanceOptions]?: InstanceOptions[K] | undefined}
 
 /** Status of a simulator. `crashed`: its process ended without being stopped. */
-export interface InstanceStatus {
+interface InstanceStatus {
   readonly name: string
   readonly state: 'crashed' | 'running' | 'stopped' | 'unknown'
   readonly record?: InstanceRecord
@@ -53,7 +53,7 @@ export function startInstance(
 }
 
 /** Result of `prepareInstance`: a running simulator, or the options to start one. */
-export type Prepared =
+type Prepared =
   | {readonly kind: 'ready'; readonly files: InstanceFiles; readonly options: InstanceOptions}
   | {readonly kind: 'running'; readonly record: InstanceRecord}
 

@@ -36,7 +36,7 @@ interface Former {
 }
 
 /** A guest as its node last reported it to the others. */
-export interface SentGuest {
+interface SentGuest {
   readonly guest: GuestRecord
   /** When the values were sent, in epoch ms. */
   readonly at: number

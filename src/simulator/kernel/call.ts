@@ -40,7 +40,7 @@ export type Handler = (call: Call) => Download | Json | Promise<Download | Json 
 /** Handlers by method and path, e.g. `'GET /nodes/{node}/status'`, with the same placeholders as in the schema. */
 export type Routes = Readonly<Record<string, Handler>>
 
-export interface CallParts {
+interface CallParts {
   readonly method: HttpMethod
   readonly template: string
   readonly params: Params

@@ -19,7 +19,7 @@ const PATIENCE_FACTOR = 20
 /** Maximum delay of setTimeout. */
 const MAX_DELAY = 2 ** 31 - 1
 
-export interface TimerOptions {
+interface TimerOptions {
   readonly wait?: Wait
   /** True: keep the timer when the cluster is reset, because a client waits for it. */
   readonly lasting?: boolean

@@ -5,7 +5,7 @@ import type {MethodSchema, SchemaMatch} from '../../schema/schema.js'
 import type {World} from './world.js'
 
 /** Parameters as the client sent them: repeated keys are arrays, and JSON bodies may contain other types. */
-export type RawParams = Readonly<Record<string, ParamValue>>
+type RawParams = Readonly<Record<string, ParamValue>>
 
 /** Checks of a call that only depend on the API description, the ACL and the parameters. */
 export interface FrontDoor {
@@ -16,7 +16,7 @@ export interface FrontDoor {
 }
 
 /** Checks of a call that depend on the state of the cluster. */
-export interface Gate {
+interface Gate {
   /** Throws, or rejects after some time, to refuse the call. Undefined lets it continue at once. */
   before(call: Call): Promise<void> | undefined
   /** Number of seconds to delay the reply. */

@@ -54,7 +54,7 @@ export interface State {
 }
 
 /** A fault that has changed the cluster, stored so that a later process can undo it. */
-export interface FaultRecord {
+interface FaultRecord {
   readonly id: string
   readonly spec: ClusterFault
 }
@@ -77,7 +77,7 @@ export interface MetaRecord {
   readonly lastPid: number
 }
 
-export interface QuorumDeviceRecord {
+interface QuorumDeviceRecord {
   readonly host: string
   /** `ffsplit`: one vote, which decides a tie; `lms`: enough votes for the last remaining node to keep quorum. */
   readonly algorithm: 'ffsplit' | 'lms'
@@ -385,7 +385,7 @@ export interface DomainRecord {
 }
 
 /** A user's second factors, keyed by userid. */
-export interface TfaRecord {
+interface TfaRecord {
   readonly entries: readonly TfaEntry[]
 }
 
@@ -420,7 +420,7 @@ export interface FirewallRecord {
   readonly comment?: string
 }
 
-export interface NetworkRecord {
+interface NetworkRecord {
   readonly node: string
   readonly iface: string
   /** The active configuration, in the format of `GET /nodes/{node}/network/{iface}`; absent for a new interface that is not applied yet. */
@@ -436,7 +436,7 @@ export interface TaskRecord extends UpidParts {
   readonly status?: string
 }
 
-export interface ClusterLogEntry {
+interface ClusterLogEntry {
   readonly uid: number
   readonly time: number
   readonly pri: number

@@ -9,7 +9,7 @@ const COMPACT_BYTES = 16 * 1024 * 1024
  * Records by key. Records are plain JSON and immutable: use `put` to replace one. Changes are written to disk before the reply to
  * the request is sent (`Store.flush`).
  */
-export interface Collection<T> {
+interface Collection<T> {
   readonly size: number
   /** Increases with every change, so that caches can detect changes. */
   readonly version: number

@@ -32,7 +32,7 @@ const BOOT_SECONDS = 5
 const FIRST_FIGURES_SECONDS = 12
 
 /** Why a request cannot be forwarded to another node, as the proxy reports it. */
-export interface Unreachable {
+interface Unreachable {
   readonly status: 595 | 596
   readonly reason: string
   /** Seconds until the error is reported. */

@@ -7,7 +7,7 @@ import {NEW_DISK, parseMountPoint} from './mount-points.js'
 import type {Call} from '../kernel/call.js'
 import type {GuestConfig} from '../kernel/state.js'
 
-export interface OptionChange {
+interface OptionChange {
   readonly vmid: number
   readonly pool?: string | undefined
   /** The previous options; absent for a new container. */

@@ -23,7 +23,7 @@ const DECOMPRESSION: readonly (readonly [RegExp, string])[] = [
 ]
 
 /** Contents of a template archive. */
-export interface ArchiveContents {
+interface ArchiveContents {
   /** The operating system; null if Proxmox VE recognizes none. */
   readonly ostype: string | null
   /** True if the file is not an archive. */

@@ -19,7 +19,7 @@ const EMPTY_FILESYSTEM = 0.004
 
 export type Log = (line: string) => void
 
-export interface NewVolume {
+interface NewVolume {
   readonly storage: string
   readonly node: string
   readonly vmid: number

@@ -41,7 +41,7 @@ export function targetOf(call: Call): NodeRecord {
 }
 
 /** Target storages of a migration. */
-export interface StorageMap {
+interface StorageMap {
   readonly map: (storage: string) => string
   /** All target storages, which must be usable on the target node. */
   readonly targets: readonly string[]

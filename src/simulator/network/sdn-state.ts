@@ -7,7 +7,7 @@ import type {World} from '../kernel/world.js'
 
 /** The kinds of objects in the software defined network (SDN). */
 export type SdnKind = 'controllers' | 'dns' | 'fabric_nodes' | 'fabrics' | 'ipams' | 'subnets' | 'vnets' | 'zones'
-export type SdnObjects = ReadonlyMap<string, PropertyRecord>
+type SdnObjects = ReadonlyMap<string, PropertyRecord>
 /** `config`: the saved configuration; `running`: the applied one; `pending`: both, to show the differences. */
 export type SdnView = 'config' | 'pending' | 'running'
 

@@ -122,7 +122,7 @@ async function build(task: Task, {world, node, vmid, options, pool, defaultStora
 }
 
 /** Adds options that Proxmox VE generates: boot order, UUID and VM generation ID. */
-export function withDefaults(world: World, config: GuestConfig): GuestConfig {
+function withDefaults(world: World, config: GuestConfig): GuestConfig {
   const isArm = config['arch'] === 'aarch64'
   return withOptions(config, {
     boot: config['boot'] ?? defaultBootOrder(config),
@@ -133,7 +133,7 @@ export function withDefaults(world: World, config: GuestConfig): GuestConfig {
 }
 
 /** The default boot order: the first disk, the first CD-ROM drive and the first NIC. Without any of them, its value is a single blank. */
-export function defaultBootOrder(config: GuestConfig): string {
+function defaultBootOrder(config: GuestConfig): string {
   const bootable = drivesOf(config).filter(([key]) => key !== 'efidisk0' && key !== 'tpmstate0')
   const disk = bootable.find(([, drive]) => !isCdrom(drive))
   const cdrom = bootable.find(([, drive]) => isCdrom(drive))
@@ -173,7 +173,7 @@ function checkOptions(
 }
 
 /** Checks the privileges for disks and for CD-ROM drives. */
-export function checkDriveRights(
+function checkDriveRights(
   call: Call,
   pool: string | undefined,
   options: Readonly<Record<string, number | string>>,

@@ -25,7 +25,7 @@ const REBOOT_GAP_SECONDS = 1
 const CLEANUP_DELAY_SECONDS = 1
 const CLEANUP_LOCK_SECONDS = 30
 
-export interface StartOptions {
+interface StartOptions {
   readonly skiplock?: boolean | undefined
   readonly timeout?: number | undefined
   /** True if the VM continues from the memory of a snapshot. */

@@ -98,7 +98,7 @@ function logDevice(world: World, task: Task, file: string, name: string): void {
 }
 
 /** The storage for a VM's memory: the configured one, or one of its disks' storages, preferably shared and with files. */
-export function stateStorage(world: World, config: GuestConfig): string {
+function stateStorage(world: World, config: GuestConfig): string {
   const configured = config['vmstatestorage']
   if (configured !== undefined) return String(configured)
   let shared: string | undefined

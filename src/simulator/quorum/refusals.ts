@@ -4,7 +4,7 @@ import {splitUserid} from '../access/users.js'
 import type {Call} from '../kernel/call.js'
 
 /** The error of a change on a node without quorum (docs/proxmox/cluster.md, "Quorum loss"). */
-export type Refusal =
+type Refusal =
   /** Immediately: the request checks the quorum first. */
   | 'not-ready'
   /** After nine seconds: the request cannot get a lock of the cluster. */

@@ -13,7 +13,7 @@ import type {World} from '../kernel/world.js'
 /** LVM rounds the size of a volume up to whole extents. */
 const EXTENT_BYTES = 4 * 1024 ** 2
 
-export interface Allocation {
+interface Allocation {
   readonly storage: string
   /** Node that creates the volume. Volumes on shared storage belong to no node. */
   readonly node: string

@@ -8,7 +8,7 @@ import {GIB, MIB} from '../../domain/units.js'
 import type {InstalledAgent, VolumeRecord} from '../kernel/state.js'
 
 /** What the simulator knows about an image of the built-in catalogue. */
-export type ImageFacts = {
+type ImageFacts = {
   readonly fileBytes: number
   /** Size of the disk that the guest sees. */
   readonly diskBytes: number

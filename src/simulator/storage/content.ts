@@ -19,7 +19,7 @@ const FILE_BLOCK = 4096
 const VERIFICATION_BYTES = 72
 
 /** The present content type of a volume: disks belong to VMs, unless their owner is a container. */
-export function contentOf(world: World, volume: VolumeRecord): string {
+function contentOf(world: World, volume: VolumeRecord): string {
   if (volume.content !== 'images' && volume.content !== 'rootdir') return volume.content
   const owner = volume.vmid === undefined ? undefined : world.store.of('guests').get(volume.vmid)
   if (!owner) return volume.content

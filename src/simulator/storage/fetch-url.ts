@@ -8,7 +8,7 @@ import {PveError} from '../kernel/pve-error.js'
 import {imageAt, imageDigest} from './cloud-images.js'
 
 /** Result of a download: its content is counted and hashed, but not stored. */
-export interface Fetched {
+interface Fetched {
   readonly size: number
   readonly digest: string
   /** The first bytes of the content. */
@@ -16,7 +16,7 @@ export interface Fetched {
 }
 
 /** HTTP headers of a URL. */
-export interface UrlHeaders {
+interface UrlHeaders {
   readonly size?: number
   readonly mimetype?: string
   readonly filename?: string

@@ -24,7 +24,7 @@ export interface FileTarget {
 }
 
 /** The file name that the server uses: without directories, and only with letters, digits, `_`, `.` and `-`. */
-export function normalFilename(name: string): string {
+function normalFilename(name: string): string {
   return name.replace(/^.*[/\\]/, '').replaceAll(/[^\w.-]/g, '_')
 }
 
@@ -56,7 +56,7 @@ export function fileTarget(
 }
 
 /** The format of a file in content lists. */
-export function fileFormat(content: string, filename: string): string {
+function fileFormat(content: string, filename: string): string {
   const compression = /\.tar\.(gz|xz|zst|bz2)$/.exec(filename)?.[1]
   if (content === 'vztmpl') return compression === undefined ? 'tar' : `t${compression}`
   if (content === 'import') return filename.split('.').at(-1)!

@@ -75,7 +75,7 @@ const CHANGEABLE = dictionary<readonly string[]>({
 /** Options that are stored in separate files and never returned. */
 export const SECRET_OPTIONS: ReadonlySet<string> = new Set(['encryption-key', 'keyring', 'master-pubkey', 'password'])
 
-export type OptionKind = 'fixed' | 'optional' | 'required' | 'unknown'
+type OptionKind = 'fixed' | 'optional' | 'required' | 'unknown'
 
 /** How a type of storage treats an option. */
 export function optionKind(type: string, option: string): OptionKind {

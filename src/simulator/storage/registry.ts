@@ -3,7 +3,7 @@ import {MIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 
 /** An image in the simulated OCI registry. */
-export interface RegistryImage {
+interface RegistryImage {
   readonly tags: readonly string[]
   /** Size of the archive in bytes. */
   readonly size: number

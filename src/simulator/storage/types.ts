@@ -10,7 +10,7 @@ export type Feature = 'clone' | 'copy' | 'rename' | 'replicate' | 'snapshot' | '
 type FeatureTable = Readonly<Partial<Record<Feature, Readonly<Partial<Record<VolumeState, readonly string[]>>>>>>
 
 /** Properties of a storage type, from the release notes and the storage chapter of the manual. */
-export interface StorageType {
+interface StorageType {
   readonly layout: Layout
   /** Supported content types, and below the default ones. */
   readonly content: readonly string[]

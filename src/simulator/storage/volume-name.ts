@@ -155,6 +155,6 @@ export function contentDirectory(storage: StorageRecord, content: string): strin
 }
 
 /** Path of a file storage. */
-export function storagePath(storage: StorageRecord): string {
+function storagePath(storage: StorageRecord): string {
   return String(storage.config['path'] ?? `/mnt/pve/${storage.storage}`)
 }

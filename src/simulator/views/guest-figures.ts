@@ -5,7 +5,7 @@ import {ext4Capacity} from './ext4.js'
 import type {GuestRecord} from '../kernel/state.js'
 
 /** The limits of a guest's resources, from its configuration. */
-export interface GuestLimits {
+interface GuestLimits {
   readonly name: string
   /** Number of CPUs; 0 for a container that may use all CPUs of its node. */
   readonly maxcpu: number
@@ -17,7 +17,7 @@ export interface GuestLimits {
 }
 
 /** Current resource usage of a guest; all 0 while it is stopped. */
-export interface GuestUsage {
+interface GuestUsage {
   readonly cpu: number
   readonly mem: number
   readonly disk: number

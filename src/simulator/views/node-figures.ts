@@ -4,7 +4,7 @@ import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 
 /** Resources and usage of a node: sizes in bytes, times in seconds, load as a share of all CPUs. */
-export interface NodeFigures {
+interface NodeFigures {
   readonly maxcpu: number
   readonly cpu: number
   readonly maxmem: number

@@ -39,7 +39,7 @@ export interface ContractOptions {
   readonly isNative?: boolean
 }
 
-export const SUMMARY: Summary = {
+const SUMMARY: Summary = {
   components: [{name: '/srv/photos', files: 2, sizeBytes: 10}],
   warnings: ['a file changed while it was read'],
   baselines: [{run: '20251231-030000-base', time: Date.parse('2025-12-31T03:00:00Z')}],

@@ -28,7 +28,7 @@ const ADAPTATIONS = Object.entries({...vmOverrides(LARGE_VM), ...memoryOverrides
 )
 
 /** Commands that every scenario must refuse. No scenario includes container 201. */
-export const ATTACKS: readonly (readonly string[])[] = [
+const ATTACKS: readonly (readonly string[])[] = [
   ['sh', '-c', 'id'],
   ['bash'],
   ['true', 'more'],

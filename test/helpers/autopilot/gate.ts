@@ -3,7 +3,7 @@ import type {GateRule} from '../../../src/autopilot/setup/deploy/gate/program.js
 export const PUBLIC_KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'A'.repeat(43)}`
 
 /** Returns the configuration file of a guest, or undefined if the guest does not exist. */
-export type ConfigOf = (vmid: number) => string | undefined
+type ConfigOf = (vmid: number) => string | undefined
 
 /** Decides whether a forced command runs a command. */
 export type Gate = (program: string, words: readonly string[], configOf: ConfigOf) => boolean

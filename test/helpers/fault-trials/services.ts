@@ -82,7 +82,7 @@ esac`
 
 const isWithinOther = ({kind}: TrialPart): boolean => kind === 'database' || kind === 'dump'
 
-export const sourceOf = ({path: file}: TrialPart): string => `${path.dirname(file)}.source`
+const sourceOf = ({path: file}: TrialPart): string => `${path.dirname(file)}.source`
 
 function dumpLine(part: TrialPart): string {
   return `dump-database ${sourceOf(part)} ${part.path.endsWith('.gz') ? '| gzip >' : ''}${part.path}`

@@ -7,7 +7,7 @@ import {DiskLayer, SECTOR} from './disks.js'
 import {elements, escapeXml, type Simulator} from './simulator.js'
 
 /** A guest whose first sector starts with this boots, and then runs VMware Tools. */
-export const BOOT_SECTOR = Buffer.alloc(SECTOR, 'BOOT')
+const BOOT_SECTOR = Buffer.alloc(SECTOR, 'BOOT')
 
 export type Settings = Record<string, string>
 

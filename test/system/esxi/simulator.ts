@@ -8,7 +8,7 @@ import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
 
-export const USER = 'root'
+const USER = 'root'
 export const PASSWORD = 'c0rrect <horse> & "battery"'
 
 /** `scripts/test/install-programs.mjs` builds it. */

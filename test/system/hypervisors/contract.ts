@@ -13,7 +13,7 @@ type Awaitable<T> = Promise<T> | T
  * A host with one running guest. The methods inspect and change the host directly, never through the driver under test. They take
  * the name that a guest has on the host.
  */
-export interface HypervisorFixture {
+interface HypervisorFixture {
   /** The entry of the guest under `services:`, without `update` and `health_checks`. The host knows the guest by the same `name`. */
   readonly service: {readonly name: string; readonly type: string; readonly [key: string]: unknown}
   /** The flags with which `autopilot init` finds the guest, such as `['--host', 'localhost']`. */

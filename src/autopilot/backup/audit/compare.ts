@@ -9,7 +9,7 @@ import type {FindingChanges} from '../catalog/findings.js'
 import {NO_JOB} from './scope.js'
 
 /** The guests and jobs for which an audit can neither open nor resolve a finding. */
-export interface AuditGaps {
+interface AuditGaps {
   /** Guests with incomplete facts. */
   readonly uncheckedVmids: ReadonlySet<number>
   /** IDs of the jobs that are still running on some node. Waiting for the end lets one alert name all guests. */

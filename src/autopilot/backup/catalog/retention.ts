@@ -3,7 +3,7 @@ import {clockOf} from '../../../domain/time/zone.js'
 import type {Hold, Replica} from '../../core/state/catalog-records.js'
 import {assess, isUsable, problemOf} from './verdict.js'
 
-export interface RetentionRules {
+interface RetentionRules {
   readonly retention: Retention
   readonly timeZone: string
   readonly holds: readonly Hold[]

@@ -19,7 +19,7 @@ import type {HealthState, Health} from '../../core/settings/health.js'
 import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
 
 /** One piece of evidence for the status of a backup: what was observed, at which destination, and when. */
-export interface Evidence {
+interface Evidence {
   readonly what: string
   readonly where?: string
   readonly at: string

@@ -1,7 +1,7 @@
 import type {Damage, Measurement, Observation, Receipt, Replica, Condition} from '../../core/state/catalog-records.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
 
-export interface Assessment {
+interface Assessment {
   readonly condition: Exclude<Condition, 'stale'>
   /** Why the backup is not ok. */
   readonly reason?: string

@@ -8,7 +8,7 @@ import {isWithinAny} from './paths.js'
 import {hasLostRows} from './rows.js'
 import {holdOf, pathOfSubject, quoted, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
-export interface ComponentContext extends InspectionContext {
+interface ComponentContext extends InspectionContext {
   /** True if the user has removed this path from the service's `backup_paths` setting. */
   readonly wasRemoved: (path: string) => boolean
   /** The service's `not_backed_up` setting. */

@@ -25,7 +25,7 @@ export interface ComponentResult {
 }
 
 /** The properties of a service that its health checks can use as defaults. */
-export interface CheckedService {
+interface CheckedService {
   readonly name: string
   /** Parses the `host` setting of a health check. Default: the host of the service. */
   hostOf(host: string | undefined): {readonly host?: RemoteHost}
@@ -44,7 +44,7 @@ export interface HealthCheckContext {
 }
 
 /** The schemas of a health check's settings in the config file. */
-export type CheckSettings = Readonly<Record<string, z.ZodMiniType>>
+type CheckSettings = Readonly<Record<string, z.ZodMiniType>>
 
 /** A health check together with the settings that are specific to its type. */
 export type CheckWith<S extends CheckSettings> = HealthCheck & {readonly [K in keyof S]: z.output<S[K]>}

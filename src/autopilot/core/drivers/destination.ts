@@ -74,7 +74,7 @@ export interface Destination {
 }
 
 /** Tests, without harming any data, whether the credentials of a destination could delete or overwrite backups. */
-export interface DeletionProbe {
+interface DeletionProbe {
   /**
    * Set if the destination's server logs the immutability test's attempt to delete a backup. The test then runs less
    * often, so that it does not clutter the server's log.

@@ -104,7 +104,7 @@ export interface Stream {
 }
 
 /** A guest backup that the hypervisor writes directly to a storage, as vzdump does. */
-export interface NativeBackup {
+interface NativeBackup {
   readonly hypervisor: string
   /** The Proxmox volume ID of the backup. Absent if the backup has not been made yet. */
   readonly ref?: string

@@ -78,7 +78,7 @@ const commonAnswer = {
 export type PluginAnswer = AnswerWith<typeof commonAnswer>
 export type AnswerWith<Keys extends z.core.$ZodShape> = z.infer<z.ZodMiniObject<Keys, z.core.$strict>>
 
-export interface PluginCall<Keys extends z.core.$ZodShape> {
+interface PluginCall<Keys extends z.core.$ZodShape> {
   readonly request: {readonly action: string}
   /** The keys that the plugin's JSON response may have, besides `error`. */
   readonly keys: Keys

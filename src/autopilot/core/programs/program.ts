@@ -136,7 +136,7 @@ class AfterMark extends Transform {
 }
 
 /** A cache for the results of external programs. */
-export interface ProgramMemory {
+interface ProgramMemory {
   /** The state folder, for cached data that must outlive this process. */
   readonly folder: string
   /** In-memory cache of results that are expensive to compute. They may contain secrets. */

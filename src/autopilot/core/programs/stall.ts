@@ -19,7 +19,7 @@ const RETRY = /^(\w+\([^,)\n]+).* returned error, retrying after (.*)/gm
 export const GONE = /(?:does not|doesn't|not) exist|no such file|not found|NoSuchKey/i
 
 /** The resources that a process has used since its start. */
-export interface Usage {
+interface Usage {
   /** Bytes that the process has read or written, excluding its stdout and stderr. */
   readonly bytes: number
   readonly writtenBytes: number

@@ -10,7 +10,7 @@ export interface Drill {
 }
 
 /** A drill step: either the description of a manual task, or a list of services to restore. */
-export type DrillStep = string | {readonly restore: readonly string[]}
+type DrillStep = string | {readonly restore: readonly string[]}
 
 /** Returns the names of services and their dependencies. Dependencies come first. */
 export function inDependencyOrder(names: readonly string[], services: readonly Dependent[]): string[] {
@@ -79,7 +79,7 @@ export function isManual(step: string): boolean {
 }
 
 /** The result of one step of a disaster recovery drill. */
-export interface DrillRow {
+interface DrillRow {
   readonly step: string
   readonly outcome: 'failed' | 'ok' | 'open'
   readonly seconds?: number

@@ -32,7 +32,7 @@ export interface PackageUpdate extends UpdateBase {
 }
 
 /** Updates the images of a Compose project, or the image of a container that Unraid has created. */
-export interface ImageUpdate extends UpdateBase {
+interface ImageUpdate extends UpdateBase {
   readonly strategy: 'compose' | 'unraid'
 }
 
@@ -50,7 +50,7 @@ export interface HelperScriptUpdate extends UpdateBase, Pick<ScriptUpdate, 'chec
   readonly strategy: 'helper-script'
 }
 
-export interface PluginUpdate extends UpdateBase {
+interface PluginUpdate extends UpdateBase {
   readonly strategy: 'plugin'
   readonly plugin: Plugin
 }
@@ -95,14 +95,7 @@ export function lacksUpdateCheck(update: UpdateSettings | undefined): boolean {
  * that a package source was unreachable, so updates may be missing. `waiting` means that the version is more recent
  * than the `min_age` setting allows.
  */
-export type UpdateState =
-  | 'half-installed'
-  | 'kept back'
-  | 'not checked'
-  | 'on hold'
-  | 'out of reach'
-  | 'phased'
-  | 'waiting'
+type UpdateState = 'half-installed' | 'kept back' | 'not checked' | 'on hold' | 'out of reach' | 'phased' | 'waiting'
 
 /** An available update of a package, an image or a program. */
 export interface AvailableUpdate {

@@ -211,7 +211,7 @@ export interface IgnoreRule {
   readonly parent?: string
 }
 
-export interface AuditDetails {
+interface AuditDetails {
   /** The code of the worst fault. */
   readonly code: AuditCode
   /** The ID of the Proxmox backup job that fails or does not run. */

@@ -18,7 +18,7 @@ import {
  * The result of the latest attempt to list one service's backups at one destination. Also keeps details from the last
  * successful attempt. Times are in ms since 1970.
  */
-export interface Scan extends Partial<
+interface Scan extends Partial<
   Pick<Listing, 'address' | 'device' | 'isPrunedByServer' | 'isUnscheduled' | 'job' | 'medium'>
 > {
   readonly at: number

@@ -15,7 +15,7 @@ export interface DashboardAddress {
   readonly fingerprint?: string | undefined
 }
 
-export interface RunningDaemon {
+interface RunningDaemon {
   readonly processId: number
   /** The address of the daemon's dashboard. Undefined until the daemon has opened its port. */
   readonly dashboard: DashboardAddress | undefined

@@ -36,7 +36,7 @@ export interface Step<Kind extends RunKind = RunKind> {
   readonly phases?: readonly StepPhase[]
 }
 
-export interface StepPhase {
+interface StepPhase {
   /** When the phase began, in ms since 1970. */
   readonly time: number
   readonly text: string

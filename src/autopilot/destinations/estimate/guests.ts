@@ -14,7 +14,7 @@ import {Service} from '../../../services/service.js'
  */
 export const ASSUMED_RATIO = 0.5
 
-export interface GuestNeed {
+interface GuestNeed {
   readonly node: string
   readonly need: StorageNeed
   /** The number of backups that the autopilot has made. */

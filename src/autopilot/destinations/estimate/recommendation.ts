@@ -3,7 +3,7 @@ import type {StorageUse} from '../../backup/catalog/forecast.js'
 
 /** The ways to store backups: `files` and `restic` for files, `vzdump` and `pbs` for guests. */
 export const METHODS = ['files', 'restic', 'vzdump', 'pbs'] as const
-export type Method = (typeof METHODS)[number]
+type Method = (typeof METHODS)[number]
 
 /** Formats the space that backups need now and the space that they will grow to, for example `1 GiB → 9 GiB`. */
 export function useText(use: StorageUse | undefined): string {

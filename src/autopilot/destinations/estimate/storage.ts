@@ -50,7 +50,7 @@ export interface StorageEstimate {
   readonly advice: readonly string[]
 }
 
-export interface EstimateOptions {
+interface EstimateOptions {
   readonly signal: AbortSignal
   readonly onStart?: (service: string) => void
   /** Uses the recorded sizes where they exist, instead of listing the files and backups again. */

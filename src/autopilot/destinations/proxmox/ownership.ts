@@ -18,7 +18,7 @@ type Config = Readonly<Record<string, unknown>>
  * The volume IDs of Proxmox backups, split into backups of this guest (`own`) and of other guests (`foreign`). A backup
  * whose guest is unknown is in neither set.
  */
-export interface Ownership {
+interface Ownership {
   readonly own: ReadonlySet<string>
   readonly foreign: ReadonlySet<string>
 }

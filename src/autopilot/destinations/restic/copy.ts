@@ -11,7 +11,7 @@ import type {ResticSnapshot} from './read.js'
 import {identityOf, type SnapshotRecord} from './snapshots.js'
 import type {WriteContext} from './write.js'
 
-export interface Copy {
+interface Copy {
   readonly record: SnapshotRecord
   /** True if the destination already had the snapshot, so that restic copied nothing. */
   readonly wasPresent: boolean

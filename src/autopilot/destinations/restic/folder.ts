@@ -19,7 +19,7 @@ export interface StoredFile {
   readonly kind: 'data' | 'index' | 'snapshots'
 }
 
-export interface ScannedFile extends StoredFile {
+interface ScannedFile extends StoredFile {
   /** The ctime in ms, by the clock of the file's filesystem. Unlike the modification time, programs cannot set it. */
   readonly changedAt: number
   readonly sizeBytes: number

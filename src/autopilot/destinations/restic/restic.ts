@@ -86,7 +86,7 @@ export interface ResticExit {
   readonly isSinkFailure?: true
 }
 
-export interface ResticContext {
+interface ResticContext {
   readonly login: Login
   readonly programs: Programs
   readonly clock: Clock

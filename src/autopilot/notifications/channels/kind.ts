@@ -12,7 +12,7 @@ import {deliveryFailure, testConnection} from './post.js'
  * A channel setting that is a secret. The config file contains either the value, or a file, command or environment
  * variable that provides it.
  */
-export interface SecretSetting<Required extends boolean = boolean> {
+interface SecretSetting<Required extends boolean = boolean> {
   readonly secret: string
   readonly required: Required
 }
@@ -30,7 +30,7 @@ type Values<S extends ChannelSettings> = {
       : never
 }
 
-export interface ChannelContext {
+interface ChannelContext {
   readonly programs: Programs
   /** The plugin to run. Set only for channels of type `plugin`. */
   readonly plugin?: Plugin

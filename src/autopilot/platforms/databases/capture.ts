@@ -28,7 +28,7 @@ for path; do
   printf '%s\\0' "$path"
 done`
 
-export interface CaptureOptions {
+interface CaptureOptions {
   /** The components (paths, volumes and databases) that the previous backup contained. Absent for the first backup. */
   readonly previous: readonly Component[] | undefined
   /** Called if a container or systemd unit was paused or stopped for the backup, and may not be running again. */

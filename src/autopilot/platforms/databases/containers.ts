@@ -116,7 +116,7 @@ export function containerShell(host: Shell, id: string, user: string, dataPath: 
   return new Shell(host.programs, host.host, dataPath, ['docker', 'exec', '--interactive', `--user=${user}`, id])
 }
 
-export interface TemporaryContainer {
+interface TemporaryContainer {
   /**
    * Identifies the temporary container across runs. If a killed run left a container with this key behind, it is
    * removed before the new one starts.

@@ -15,7 +15,7 @@ export interface Stage {
   readonly folder: string
 }
 
-export interface CaptureProblem {
+interface CaptureProblem {
   readonly problem: string
   readonly remedy: string
 }

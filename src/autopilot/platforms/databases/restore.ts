@@ -50,7 +50,7 @@ export interface LoadedDatabases {
  */
 export type ImageOf = (id: string) => string | (() => ResultAsync<string, Failure>)
 
-export interface DatabaseTargets {
+interface DatabaseTargets {
   /**
    * Maps a path in the backup to the path that it is restored to. Returns undefined if the restore must not write
    * there.
@@ -202,7 +202,7 @@ function trustedContainer(
   })
 }
 
-export interface TestedDatabases extends LoadedDatabases {
+interface TestedDatabases extends LoadedDatabases {
   /** How the loaded databases differ from the originals. Unlike `warnings`, these leave nothing untested. */
   readonly differences: readonly string[]
   /** Maps each original data directory to the temporary directory into which its dump was loaded. */

@@ -36,7 +36,7 @@ export interface Application {
  */
 const UNREADABLE = new Set<Failure['kind']>(['not-found', 'not-supported', 'task-failed'])
 
-export interface Volume {
+interface Volume {
   readonly name: string
   readonly driver: string
   /** Where Docker mounts the volume on the host. */

@@ -24,7 +24,7 @@ export const esxiHostSchema = z.strictObject({
   ),
 })
 
-export type RawEsxiHost = z.infer<typeof esxiHostSchema>
+type RawEsxiHost = z.infer<typeof esxiHostSchema>
 
 /** The config keys of a service of type `esxi`, as defined in `service.ts`. */
 interface RawVm {

@@ -25,7 +25,7 @@ for folder; do for entry in "\${folder%/}"/*; do
 done; done`
 
 /** The backups that lie among the files of a service. */
-export interface MarkedFolders {
+interface MarkedFolders {
   /** The folders that have the marker of a destination, and contain none of the service's own paths. */
   readonly folders: readonly string[]
   /** The paths that must not be backed up or moved: `folders`, and the backups in the other marked folders. */

@@ -7,7 +7,7 @@ import {missingDisks, mountedDisks} from '../../core/backup-folder.js'
 
 const TABLES = `for file in /proc/self/mounts /etc/fstab; do cat "$file" 2>/dev/null; printf '\\0'; done`
 
-export interface Disks {
+interface Disks {
   /** The mount points of all disks and network shares of the host. */
   readonly mounted: readonly string[]
   /** The /etc/fstab mount points that are not mounted and that overlap with a backed-up path. */

@@ -9,7 +9,7 @@ const MAX_PATHS = 5
 const REMEDY = 'Make it readable for the user that makes the backup, or add its path to exclude'
 
 /** The files and folders that a backup had to skip: the reason, such as `permission denied`, by path. */
-export type Unreadable = ReadonlyMap<string, string>
+type Unreadable = ReadonlyMap<string, string>
 
 /**
  * Fails with `task-failed` if a backup without the unreadable files is useless: none of its paths could be read, or a

@@ -15,7 +15,7 @@ const MAX_ENTRIES = 1000
 const MAX_LINKS = 16
 
 /** A regular file in a backup. */
-export interface ArchivedFile {
+interface ArchivedFile {
   /** The file's position in the archive. Unlike its path, this is safe to use in a file name. */
   readonly number: number
   readonly qcow2: Qcow2Header | undefined

@@ -16,13 +16,13 @@ const chainSchema = z.array(
   }),
 )
 
-export interface HostImage extends Image {
+interface HostImage extends Image {
   /** The external data file of a qcow2 image. */
   readonly dataFile?: string | undefined
 }
 
 /** The files that hold a VM's UEFI variables and TPM state. They are created when the VM first starts. */
-export interface FirmwareState {
+interface FirmwareState {
   readonly nvram: string | undefined
   /** The folder or file that holds the state of the VM's emulated TPM. */
   readonly tpm: string | undefined

@@ -38,7 +38,7 @@ stat -f -c '%a %S %b' -- "\${1%/*}/"`
  */
 const MOVE = '(umask 066 && mkdir -p -- "${2%/*}") && mv -T -- "$1" "$2"'
 
-export interface Mark {
+interface Mark {
   readonly folder: string
   /**
    * The run ID of the restore test that created the guest. Absent if the guest is a leftover from an incomplete

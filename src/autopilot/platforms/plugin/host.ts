@@ -33,7 +33,7 @@ const RESPONSES = {
   test_boot: {booted: text},
 }
 export type Action = keyof typeof RESPONSES
-export type Response<A extends Action> = AnswerWith<(typeof RESPONSES)[A]>
+type Response<A extends Action> = AnswerWith<(typeof RESPONSES)[A]>
 
 /**
  * The plugin actions that each feature requires. Every plugin must also support `capabilities`, `services` and `state`.

@@ -27,7 +27,7 @@ import {importGuest} from './transfer.js'
 const NEW_NAME = /^[A-Za-z0-9][\w.-]{0,62}$/
 
 /** Identifies a service's guest on a hypervisor that is controlled through a plugin. */
-export interface PluginGuest {
+interface PluginGuest {
   readonly host: PluginHost
   readonly guest: string
   readonly service: string

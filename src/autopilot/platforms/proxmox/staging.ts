@@ -27,7 +27,7 @@ const ARCHIVE_NAME =
   /^(vzdump-(qemu|lxc)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_)(\d\d)\.(?:tar|tgz|vma)(?:\.(?:gz|lzo|zst))?$/
 
 /** The file name of the original vzdump archive, before it was copied to another destination. */
-export interface ArchiveName {
+interface ArchiveName {
   readonly vmid: number
   /**
    * File names to try when uploading a backup archive, in order of preference. If the original name is taken, the
@@ -54,7 +54,7 @@ export function archiveNameOf(service: ServiceSettings, {id, volume = ''}: Recei
   return ok({vmid: Number(vmid), candidates})
 }
 
-export interface StagingOptions {
+interface StagingOptions {
   /** The node that must be able to access the uploaded archive. By default, any node will do. */
   readonly node?: string | undefined
   /**

@@ -12,7 +12,7 @@ import {metered} from '../../core/programs/progress.js'
 // These functions use SSH, because the Proxmox VE API cannot read or write backup files.
 
 /** A backup file on a Proxmox storage, given by its volume ID and a node that can read it. */
-export interface VolumeFile {
+interface VolumeFile {
   readonly node: string
   readonly volume: string
 }

@@ -37,7 +37,7 @@ export interface PluginProject {
   readonly invocation: ComposeInvocation
 }
 
-export interface ComposePlugin {
+interface ComposePlugin {
   readonly projectsFolder: string
   readonly projects: readonly PluginProject[]
 }

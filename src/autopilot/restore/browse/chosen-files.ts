@@ -25,12 +25,12 @@ export interface ChosenFile extends TaskResult {
   readonly sizeBytes: number
 }
 
-export interface PathChoice extends WantedPath {
+interface PathChoice extends WantedPath {
   /** Absolute path of the folder into which the chosen file or folder is restored. */
   readonly folder: string
 }
 
-export interface PathPlan {
+interface PathPlan {
   readonly preview: ChosenFile
   apply(): ResultAsync<ChosenFile, Failure>
 }

@@ -14,7 +14,7 @@ import {freeBytes} from '../../core/backup-folder.js'
 import {planPathRestore} from './chosen-files.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 
-export interface Download {
+interface Download {
   /** The download's file name. For a folder, this is the name of the tar archive that contains it. */
   readonly name: string
   /** The size of the file. Absent if the download is an archive of a folder. */

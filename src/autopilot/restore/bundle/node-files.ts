@@ -12,7 +12,7 @@ const LINE = /^((?:\/[\w@+-][\w.@+-]*)+) ([\w+/=]*)$/
 /** Matches the credentials that mount options and APT sources can contain. */
 const LOGINS = /(?<=\bpass(?:word2?)?=|\bsecret=)[^\s,]+|(?<=:\/\/[^\s/:@]+:)[^\s/@]+(?=@)/g
 
-export interface NodeFiles {
+interface NodeFiles {
   readonly files: readonly NodeFile[]
   /** An entry for each node whose system files could not be read, with the reason. */
   readonly gaps: readonly Component[]

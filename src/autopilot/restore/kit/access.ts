@@ -13,7 +13,7 @@ import type {DestinationSettings} from '../../core/settings/settings.js'
 const MAX_BYTES = 16_384
 
 /** The environment variables for restic. */
-export interface Variables {
+interface Variables {
   readonly variables?: Readonly<Record<string, string>>
   /** The contents of the files that environment variables point to, such as a certificate, by variable name. */
   readonly files?: Readonly<Record<string, string>>
@@ -23,7 +23,7 @@ export interface Variables {
  * The address and credentials needed to access a destination from another machine. Either `folder` or `repository` is
  * set.
  */
-export interface Access extends Variables {
+interface Access extends Variables {
   readonly folder?: string
   readonly repository?: string
   readonly password?: string

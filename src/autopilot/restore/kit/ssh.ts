@@ -16,7 +16,7 @@ const GENERAL_KEY = /\/id_(?:dsa|ecdsa|ed25519|rsa|xmss)(?:_sk)?$/
 const ADDRESS = /^sftp:(\/\/)?((?:([^/@]*)@)?(\[[^\]]+\]|[^/:]+))(?::(\d+))?/
 
 /** The SSH settings and keys that a new machine needs to log in to an SFTP repository. */
-export interface SshAccess {
+interface SshAccess {
   /** Lines for ~/.ssh/config. */
   readonly config?: string
   readonly known_hosts?: string

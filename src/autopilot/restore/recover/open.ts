@@ -37,7 +37,7 @@ const GUESTS_FILE = 'services.d/recovered-guests.yaml'
 const STORED_GUESTS_FILE = 'services.d/recovered-stored-guests.yaml'
 const CHECK_KIT = 'Check the recovery kit for typing errors. If the backup disk has another path now, add --from FOLDER'
 
-export interface Installed {
+interface Installed {
   /** Path of the installed config file. */
   readonly configFile: string
   /** Config files and secrets that were not installed, because a file with different contents already exists. */

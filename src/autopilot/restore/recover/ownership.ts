@@ -30,7 +30,7 @@ export interface RecoveryAttempt {
 }
 
 /** A restored guest in which a service runs. */
-export interface RecoveredHost {
+interface RecoveredHost {
   readonly guest: string
   /**
    * True if the guest was restored so recently that it is unlikely to hold new data. The recovery may then overwrite

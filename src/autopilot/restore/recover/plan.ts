@@ -27,7 +27,7 @@ import type {Backup} from '../../core/state/catalog-records.js'
 
 const MOVE_HINT = 'To choose another folder, add --map folder:OLD=NEW'
 
-export interface Planning {
+interface Planning {
   readonly autopilot: Autopilot
   readonly bundle: Bundle
   readonly request: RecoveryRequest

@@ -13,7 +13,7 @@ import {sshKeyName} from '../kit/ssh.js'
 import {SECRETS, YAML_STYLE, type ConfigFile} from '../bundle/portable-config.js'
 
 /** A destination's settings for the config file, and the secret files that they refer to. */
-export interface DestinationConfig {
+interface DestinationConfig {
   readonly keys: Readonly<Record<string, string>>
   readonly files: readonly ConfigFile[]
 }

@@ -45,7 +45,7 @@ export interface RestoreTestResult extends TestProof {
 
 export type TestPreview = Pick<RestoreTestResult, 'backup' | 'place' | 'service'>
 
-export interface TestRunOptions extends RunOptions {
+interface TestRunOptions extends RunOptions {
   readonly overrides?: TestOverrides
 }
 

@@ -91,7 +91,7 @@ export function hasFiles({drivers, settings}: Autopilot, name: string): boolean 
 }
 
 /** Returns the Content-Disposition header for a download. The ASCII file name is a fallback for old browsers. */
-export function attachment(name: string): string {
+function attachment(name: string): string {
   const plain = name.replaceAll(/[^\w. -]/g, '_')
   const encoded = encodeURIComponent(name).replaceAll(
     /['()*]/g,

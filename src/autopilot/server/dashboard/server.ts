@@ -21,7 +21,7 @@ const PLAIN_MS = 30_000
  */
 const MAX_CONNECTIONS = 256
 
-export interface Listen {
+interface Listen {
   readonly host: string
   /** Port to listen on; 0 for any free port. */
   readonly port: number
@@ -29,7 +29,7 @@ export interface Listen {
   readonly certificate?: Certificate | undefined
 }
 
-export interface RunningDashboard {
+interface RunningDashboard {
   readonly url: string
   /** Closes the server, including requests in progress. */
   close(): Promise<void>

@@ -33,7 +33,7 @@ export function newTopicUrl(server = PUBLIC_NTFY): Result<Secret, Failure> {
 /**
  * Explains how to subscribe to an ntfy topic. The text contains the secret topic name, so print it only to a terminal.
  */
-export function subscribeText(url: Secret): string {
+function subscribeText(url: Secret): string {
   const [, server, topic] = /^(.*)\/([^/]+)$/.exec(url.reveal()) ?? []
   const onServer = server === PUBLIC_NTFY ? '' : ` on ${server}`
   return `install the ntfy app on your phone, and subscribe to this topic${onServer}:\n  ${topic}`

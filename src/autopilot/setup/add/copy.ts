@@ -57,7 +57,7 @@ export function destinationName({address, key}: CopyAddress): string {
   return validName(path.basename(folder), 'copy')
 }
 
-export function newRepositoryPassword(): Secret {
+function newRepositoryPassword(): Secret {
   return new Secret(randomBytes(24).toString('base64url'))
 }
 

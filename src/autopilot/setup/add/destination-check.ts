@@ -26,7 +26,7 @@ import {kindOf} from '../../platforms/service-kinds.js'
 import {checkWritable, isSameDisk} from './folders.js'
 import {checkGuestCopies} from './guest-copies.js'
 
-export interface DestinationUse {
+interface DestinationUse {
   /** The services that are being added. Default: all, for a destination that is being added. */
   readonly services?: readonly ServiceSettings[]
   /** True if the autopilot runs in a container, which reads the backups of guests instead of this machine. */

@@ -34,7 +34,7 @@ export function folderQuestion(key: string, environment: AppEnvironment, isLocal
 }
 
 /** Returns why a destination cannot be used, or undefined if it can. */
-export type Refusal = NonNullable<Question['refusal']>
+type Refusal = NonNullable<Question['refusal']>
 
 const OTHER = '?other'
 

@@ -23,7 +23,7 @@ const GIB = 1024 ** 3
 const WAIT_FOR = [{text: 'ip4', kind: 'ip4'}] as const
 
 /** The plan to create or start the autopilot's container. */
-export interface ContainerPlan {
+interface ContainerPlan {
   readonly text: string
   apply(options: ApplyOptions): ResultAsync<unknown, Failure>
 }

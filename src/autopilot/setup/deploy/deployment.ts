@@ -50,7 +50,7 @@ export interface DeployParts {
   readonly tls: boolean
 }
 
-export interface Deployed {
+interface Deployed {
   readonly url: string
   /** The dashboard token of the deployed autopilot. */
   readonly token: string

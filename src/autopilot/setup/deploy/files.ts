@@ -19,7 +19,7 @@ import {replaceMachineSettings} from '../../config/hypervisor.js'
 /** The config folder inside the container. */
 export const FOLDER = '/root/.config/homelab'
 /** The name of the saved cluster connection (context) in the autopilot's container, which has only one. */
-export const CONTEXT = 'cluster'
+const CONTEXT = 'cluster'
 /** Matches config keys that read a secret from a file, an environment variable or a command on this machine. */
 const SOURCE = /^(\w+)_(command|env|file)$/
 

@@ -35,7 +35,7 @@ exec "$@" </dev/null 3<&-`
 const TO_FILE = `trap 'rm -f "$0"' HUP; trap : INT; (umask 077; : >"$0") && "$@" >"$0"`
 const FROM_FILE = 'cat "$0" && rm "$0"'
 
-export interface Forwarding {
+interface Forwarding {
   readonly command: BaseCommand
   readonly typed: TypedCommand
   readonly record: DeploymentRecord

@@ -7,7 +7,7 @@ import type {AccessNeeds, PrivilegeNeed, Purpose} from './needs.js'
  */
 export type Acl = ReadonlyMap<string, readonly string[]>
 
-export interface GrantReason {
+interface GrantReason {
   readonly purpose: Purpose
   readonly privileges: readonly string[]
   /**

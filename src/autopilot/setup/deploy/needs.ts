@@ -24,7 +24,7 @@ export interface GuestFacts {
   readonly needsRoot: boolean
 }
 
-export interface ClusterFacts {
+interface ClusterFacts {
   /** Major release of Proxmox VE. */
   readonly release: number
   /** The guests by service name. Guests with an unknown VMID are omitted. */

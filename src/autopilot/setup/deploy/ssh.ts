@@ -72,7 +72,7 @@ export interface GrantedHost extends ReachedHost {
 }
 
 /** The hosts that must accept the deployed autopilot's SSH key. */
-export interface SshGrants {
+interface SshGrants {
   /**
    * The hosts on which to install the SSH key, ordered from least to most access. Two hosts may share one
    * `authorized_keys` file. The last write wins, so the key ends up with enough access for both.

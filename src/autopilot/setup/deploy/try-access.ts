@@ -22,7 +22,7 @@ import {readNeeds} from './read-needs.js'
 const PARALLEL = 4
 const MAX_OUTPUT_BYTES = 2 ** 16
 
-export interface AccessReport {
+interface AccessReport {
   /** One test result for the API privileges, and one for SSH to each node and host. */
   readonly results: readonly TargetResult<object>[]
   /** Warnings about API or SSH access that could not be tested. */

@@ -60,7 +60,7 @@ export function mailChannels(flags: AnswerFlags, password: string | undefined, e
 }
 
 /** What decides the password of a restic repository in a new config file. */
-export interface Passwords {
+interface Passwords {
   /** The text of the existing config file, if it is being replaced. */
   readonly replaced: string | undefined
   /** False for a config that is only checked, whose passwords must not leave files behind. */

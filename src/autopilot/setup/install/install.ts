@@ -23,7 +23,7 @@ const SYSTEM_PATH = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bi
 
 const LINGER = 'loginctl enable-linger  # keeps the service running after you log out'
 
-export interface Unit {
+interface Unit {
   readonly file: string
   readonly text: string
   /** The commands that start the autopilot's systemd unit. */

@@ -1,5 +1,5 @@
 /** The values for a systemd unit that runs the daemon. */
-export interface UnitRequest {
+interface UnitRequest {
   readonly command: readonly string[]
   /** User that runs the daemon. Absent for user units, which always run as their user. */
   readonly user?: string

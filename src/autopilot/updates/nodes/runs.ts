@@ -36,7 +36,7 @@ export interface UpgradingNodes {
   return(node: string): Promise<Result<void, Failure>>
 }
 
-export interface UpgradeTarget {
+interface UpgradeTarget {
   /** Name of the node in health checks, e.g. `node pve1`. */
   readonly name: string
   readonly node: string

@@ -40,7 +40,7 @@ import {NodeSshService} from '../../../services/node/ssh.js'
 import {Service} from '../../../services/service.js'
 import type {UpgradingNodes} from './runs.js'
 
-export interface NodeUpgradeSettings extends GuestAccess {
+interface NodeUpgradeSettings extends GuestAccess {
   readonly drains: DrainSettings
   /** Number of guests to move at the same time. */
   readonly parallel: number

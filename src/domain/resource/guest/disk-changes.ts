@@ -32,7 +32,7 @@ export interface DiskChange {
 }
 
 /** A reason not to change a slot, with the closest value that is possible. */
-export interface DiskRefusal {
+interface DiskRefusal {
   readonly key: string
   readonly failure: Failure
   readonly closest?: Value

@@ -3,7 +3,7 @@ import type {Values} from '../../entry/kind.js'
 import {splitList} from '../settings.js'
 
 /** A line that the staged copy of /etc/network/interfaces adds or removes. */
-export interface StagedLine {
+interface StagedLine {
   /** With its sign, e.g. `+ mtu 9000`. */
   readonly text: string
   /** Name of the setting in the API. */

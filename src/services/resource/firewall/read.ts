@@ -23,7 +23,7 @@ import {isMember, listNodes} from '../network/node.js'
 import {inParallel} from '../read.js'
 
 /** The cluster, node or guest that a firewall belongs to. */
-export interface Owner {
+interface Owner {
   readonly id: string
   readonly title: string
   readonly place: Place

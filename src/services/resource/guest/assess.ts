@@ -132,7 +132,7 @@ function irreversibleParts(change: Change, state: GuestState, rules: RuleContext
 }
 
 /** True for root@pam with a password. Not even the tokens of root@pam may change the settings that are reserved for it. */
-export async function isRootTicket({pve}: ClusterReader): Promise<boolean> {
+async function isRootTicket({pve}: ClusterReader): Promise<boolean> {
   const {login} = await pve.connection.session()
   return login?.kind === 'password' && login.name === 'root@pam'
 }

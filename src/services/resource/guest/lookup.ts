@@ -8,7 +8,7 @@ import {ClusterRepository} from '../../../repositories/cluster/cluster.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 
-export interface GuestIndex {
+interface GuestIndex {
   /** All guests that the login may see. */
   readonly guests: readonly Guest[]
   /** Why a guest's node did not respond, by VMID. Its name and status in `guests` may be outdated or missing. */

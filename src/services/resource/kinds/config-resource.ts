@@ -14,7 +14,7 @@ import {EntryResource, matchPath, type EntryResourceOptions} from '../entry-reso
 import type {Assessment, Comparer, PlanContext, Reference} from '../kind.js'
 import {combined, refuse} from './checks.js'
 
-export interface ConfigOptions extends EntryResourceOptions {
+interface ConfigOptions extends EntryResourceOptions {
   /** Fields that replace or add to those of the entry. */
   readonly fields?: Dictionary<Field>
   /** The settings that can contain a secret, by their API names. */

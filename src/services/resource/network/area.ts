@@ -42,7 +42,7 @@ export interface Area {
 }
 
 /** Who has staged the changes of an area. */
-export interface Ownership {
+interface Ownership {
   readonly owner: 'nobody' | 'others' | 'us'
   readonly items: readonly StagedItem[]
 }
@@ -81,7 +81,7 @@ export function fingerprintsOf(area: Area, reader: ClusterReader): ResultAsync<F
  * Determines who staged the changes of an area. They are ours only if the record of an interrupted run explains all of
  * them. Fails only if the area cannot be read.
  */
-export function ownershipOf(area: Area, {reader, staged}: PlanContext): ResultAsync<Ownership, Failure> {
+function ownershipOf(area: Area, {reader, staged}: PlanContext): ResultAsync<Ownership, Failure> {
   return area.staged(reader).andThen((items): ResultAsync<Ownership, Failure> => {
     const record = staged?.get(areaKey(area))
     if (items.length === 0) {

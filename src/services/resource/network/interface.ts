@@ -128,7 +128,7 @@ class InterfaceResource extends EntryResource {
   }
 }
 
-export const INTERFACE_KIND: ResourceKind = new InterfaceResource()
+const INTERFACE_KIND: ResourceKind = new InterfaceResource()
 
 export const INTERFACE_STAGE: Stage = stageOf([INTERFACE_KIND], (id) => nodeArea(nodeOf(id)))
 

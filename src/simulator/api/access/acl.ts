@@ -87,7 +87,7 @@ function checkSubject({world: {store}}: Call, {type, ugid}: AclRecord): void {
 }
 
 /** True if the caller may grant roles on a path. */
-export function mayModify(call: Call, path: string): boolean {
+function mayModify(call: Call, path: string): boolean {
   return call.hasAny(path, ...modifyPrivileges(path))
 }
 

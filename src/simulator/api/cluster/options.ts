@@ -48,7 +48,7 @@ export const clusterOptionsRoutes: Routes = {
 }
 
 /** The options as they are stored in datacenter.cfg. */
-export function datacenterOptions({world}: Pick<Call, 'world'>): PropertyRecord {
+function datacenterOptions({world}: Pick<Call, 'world'>): PropertyRecord {
   return world.store.of('datacenter').get('options') ?? {}
 }
 

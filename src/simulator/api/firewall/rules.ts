@@ -20,7 +20,7 @@ import {firewallIpsetRoutes} from './ipsets.js'
 import type {Call, Handler, Routes} from '../../kernel/call.js'
 import type {PropertyRecord} from '../../kernel/state.js'
 
-export type ScopeOf = (call: Call) => FirewallScope
+type ScopeOf = (call: Call) => FirewallScope
 
 const CLUSTER = '/cluster/firewall'
 const HOST = '/nodes/{node}/firewall'

@@ -25,11 +25,7 @@ type Outcome = {[key: string]: Json}
  * The VM, when an agent answers in it.
  * @throws PveError 500 `No QEMU guest agent configured`, `VM 100 is not running`, `QEMU guest agent is not running`
  */
-export async function requireAgent(
-  world: World,
-  node: string,
-  vmid: number,
-): Promise<{guest: GuestRecord; answers: Answers}> {
+async function requireAgent(world: World, node: string, vmid: number): Promise<{guest: GuestRecord; answers: Answers}> {
   const guest = loadVm(world, node, vmid)
   if (!isAgentEnabled(guest)) die('No QEMU guest agent configured')
   if (!guest.run) die(`VM ${vmid} is not running`)

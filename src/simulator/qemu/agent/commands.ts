@@ -47,7 +47,7 @@ export function agentAnswers({behaviour, run}: GuestRecord): GuestBehaviour['age
 }
 
 /** An error message of the agent. */
-export type Refusal = {readonly class: string; readonly desc: string}
+type Refusal = {readonly class: string; readonly desc: string}
 
 /** Why the guest agent refuses a command; undefined if it accepts it. */
 export function refusalOf(world: World, {behaviour, vmid, run}: GuestRecord, command: string): Refusal | undefined {

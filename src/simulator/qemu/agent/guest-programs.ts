@@ -6,7 +6,7 @@ import type {GuestRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 
 /** Result of a program in the agent's format; `error` if it could not be started. */
-export type ProgramEnd = {[key: string]: Json}
+type ProgramEnd = {[key: string]: Json}
 
 /** Simulates programs that the fixture does not define. A few behave like the real ones; all others succeed without output. */
 export function runProgram(

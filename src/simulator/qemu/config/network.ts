@@ -21,7 +21,7 @@ const MODELS = [
 ] as const
 
 /** A NIC: its model, its MAC address, and its other options. */
-export interface Net {
+interface Net {
   readonly model: string
   readonly mac: string | undefined
   readonly properties: ReadonlyMap<string, string>
@@ -45,7 +45,7 @@ export function parseNet(text: string): Net {
   return {model, mac, properties: rest}
 }
 
-export function printNet({model, mac, properties}: Net): string {
+function printNet({model, mac, properties}: Net): string {
   return printProperties({head: mac === undefined ? model : `${model}=${mac}`, properties: new Map(properties)})
 }
 

@@ -41,7 +41,7 @@ const INTERNAL = new Set(['parent', 'runningcpu', 'runningmachine', 'vmstate', '
 const CREATE = '/nodes/{node}/qemu'
 
 /** The description of an option, from the method that creates VMs; undefined if the option does not exist. */
-export function optionSchema(world: World, key: string): PropertySchema | undefined {
+function optionSchema(world: World, key: string): PropertySchema | undefined {
   const properties = world.schema.find('POST', CREATE)?.parameters.properties ?? {}
   const indexed = /^([a-z]+)(\d+)$/.exec(key)
   if (indexed && Number(indexed[2]) < (INDEX_LIMITS[indexed[1]!] ?? 0)) {
@@ -58,7 +58,7 @@ export function optionExists(world: World, key: string): boolean {
 }
 
 /** Converts a parameter for the configuration file: integers and booleans are numbers, everything else is text. */
-export function configValue(world: World, key: string, value: ParamValue): number | string {
+function configValue(world: World, key: string, value: ParamValue): number | string {
   const type = optionSchema(world, key)?.type
   if (type === 'boolean') return ['', '0', 'false'].includes(String(value)) ? 0 : 1
   return type === 'integer' ? Number(value) : String(value)

@@ -1,5 +1,5 @@
 /** A property string of Proxmox VE. It is written with `file` first, and then with the other keys in alphabetical order. */
-export interface PropertyString {
+interface PropertyString {
   /** The first value, if it is written without a key. */
   head?: string
   readonly properties: Map<string, string>

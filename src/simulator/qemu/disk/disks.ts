@@ -31,7 +31,7 @@ const EFI_BYTES = dictionary<number>({'2m': 128 * KIB, '4m': 528 * KIB})
 /** Seconds to create an image. */
 const ALLOCATE_SECONDS = 0.1
 
-export interface DiskRequest {
+interface DiskRequest {
   readonly node: string
   readonly vmid: number
   /** Requested options of the drives. */
@@ -181,7 +181,7 @@ async function createImage(
 }
 
 /** The requested format, or the storage's default if it does not support that one. */
-export function imageFormat(world: World, storageId: string, drive: Drive): string {
+function imageFormat(world: World, storageId: string, drive: Drive): string {
   const storage = storageConfig(world, storageId)
   const wanted = drive.properties.get('format')
   if (wanted === undefined) return defaultFormat(storage)

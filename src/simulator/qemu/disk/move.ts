@@ -122,7 +122,7 @@ function loadSource(call: Call, key: string): Source {
 }
 
 /** True if a snapshot contains a volume. */
-export function isInSnapshot({snapshots}: GuestRecord, file: string): boolean {
+function isInSnapshot({snapshots}: GuestRecord, file: string): boolean {
   return Object.values(snapshots ?? {}).some(({config}) => holds(config, file))
 }
 

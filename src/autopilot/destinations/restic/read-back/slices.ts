@@ -19,7 +19,7 @@ const RESTART_FACTOR = 2
 const EPSILON = 1e-9
 
 /** One of the `count` slices into which a repository is divided for verification, numbered from 0. */
-export interface Slice {
+interface Slice {
   readonly index: number
   readonly count: number
 }

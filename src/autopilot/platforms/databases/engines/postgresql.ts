@@ -217,7 +217,7 @@ function readDump(file: string, shell: Shell): ResultAsync<ReadonlyMap<string, n
  * truncated.
  * @param outline the output of `OUTLINE_DUMP`
  */
-export function countRows(outline: string): ReadonlyMap<string, number> | undefined {
+function countRows(outline: string): ReadonlyMap<string, number> | undefined {
   const tables = new Map<string, number>()
   let table: string | undefined
   let isInSection = false

@@ -22,7 +22,7 @@ const STEADY_POLLS = 4
 const MAX_POLLS = {failed: 0, restarting: 120, starting: 1800}
 
 /** A Docker application whose files have been restored, and whose containers still need to be started. */
-export interface RestoredApplication {
+interface RestoredApplication {
   readonly service: ServiceSettings
   readonly record: ApplicationRecord
   /**

@@ -26,7 +26,7 @@ const memorySchema = z.object({
  * The last seen state of a Compose project. It is saved because `docker compose down` deletes the containers, whose
  * labels are the only other record.
  */
-export interface ProjectMemory {
+interface ProjectMemory {
   readonly invocation?: ComposeInvocation | undefined
   readonly mounts?: z.infer<typeof memorySchema>['mounts']
   /** The names of the containers that `autopilot stop` has stopped. */

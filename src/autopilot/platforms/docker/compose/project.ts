@@ -34,7 +34,7 @@ export interface ComposeProject extends ComposeLocation {
 }
 
 /** A Compose project as described by its container labels, before Compose has read its files. */
-export interface LocatedProject {
+interface LocatedProject {
   /**
    * The options for running `docker compose` on this project. The project name is empty if it is unknown until Compose
    * reads the files.

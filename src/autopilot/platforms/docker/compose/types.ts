@@ -58,7 +58,7 @@ export interface ComposeLocation {
   readonly invocation?: ComposeInvocation | undefined
 }
 
-export interface Mount {
+interface Mount {
   /** The mount type: `bind`, `volume` or `tmpfs`. */
   readonly type: string
   /** Name of the mounted Docker volume. Absent for other mount types. */

@@ -6,7 +6,7 @@ import type {ChangedImage} from './image-age.js'
 import type {ImageIds, ImageStore} from './image-store.js'
 import {isActive} from './stack.js'
 
-export interface PulledImages {
+interface PulledImages {
   /** The newest ID of each image that was pulled. */
   readonly newest: ImageIds
   /** The names of locally built or loaded images, which cannot be pulled from a registry. */

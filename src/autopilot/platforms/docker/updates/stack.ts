@@ -2,7 +2,7 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../../../domain/failure.js'
 import type {ComposeService, Container} from '../compose/types.js'
 
-export interface StackDefinition {
+interface StackDefinition {
   readonly services: readonly ComposeService[]
 }
 

@@ -5,7 +5,7 @@ import type {Session, SoapCall} from './session.js'
 import {isFault, localizedFailure, Ref, type XmlNode} from './soap.js'
 
 /** The IDs of built-in API objects, which are the same on every ESXi host. */
-export const HOST = new Ref('HostSystem', 'ha-host')
+const HOST = new Ref('HostSystem', 'ha-host')
 export const DATACENTER = new Ref('Datacenter', 'ha-datacenter')
 export const VM_FOLDER = new Ref('Folder', 'ha-folder-vm')
 export const ROOT_POOL = new Ref('ResourcePool', 'ha-root-pool')

@@ -25,7 +25,7 @@ const BUSY_PAUSES_MS = [500, 2000, 10_000, 30_000, 60_000, 60_000]
 const LOGIN_PAUSE_MS = 20 * 60_000
 const LOGOUT_MS = 10_000
 
-export interface Login {
+interface Login {
   readonly cookie: string
   /** The vSphere `ServiceContent` object, which lists the API's manager objects on this host. */
   readonly content: XmlNode

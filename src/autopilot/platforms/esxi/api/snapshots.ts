@@ -10,7 +10,7 @@ export interface VmSnapshot {
 }
 
 /** Lists the snapshots of a VM. Fails with `not-found` if the VM no longer exists. */
-export function listSnapshots(esxi: Esxi, vm: Vm): ResultAsync<readonly VmSnapshot[], Failure> {
+function listSnapshots(esxi: Esxi, vm: Vm): ResultAsync<readonly VmSnapshot[], Failure> {
   return esxi.properties(vm.ref, ['snapshot']).map((values) => flatten(values.get('snapshot')?.all('rootSnapshotList')))
 }
 

@@ -25,7 +25,7 @@ function ownerOf({autopilot, service}: Context): string {
   return createHash('sha256').update(JSON.stringify(identity)).digest('hex').slice(0, 8)
 }
 
-export interface BackupSnapshot extends VmSnapshot {
+interface BackupSnapshot extends VmSnapshot {
   readonly isQuiesced: boolean
   readonly warnings: readonly string[]
 }

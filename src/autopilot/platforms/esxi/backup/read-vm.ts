@@ -15,7 +15,7 @@ import {withFiles} from '../format/restored-vmx.js'
 import {Vmx} from '../format/vmx.js'
 import {readChain, type HostLayer} from './chains.js'
 
-export type VmConfiguration = Pick<SavedVm, 'nvram' | 'vmx'>
+type VmConfiguration = Pick<SavedVm, 'nvram' | 'vmx'>
 
 /** Reads the `.vmx` file of a VM. Fails like `readFile`. */
 export function readVmx(esxi: Esxi, vm: Vm): ResultAsync<Vmx, Failure> {

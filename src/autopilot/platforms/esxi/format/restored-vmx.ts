@@ -28,7 +28,7 @@ export interface RestoredVmx {
 }
 
 /** The identity and network settings that a restored VM gets. */
-export interface Identity {
+interface Identity {
   readonly name: string
   /** The UUID of the restored VM. Default: the UUID in the backup. */
   readonly uuid?: string | undefined

@@ -29,7 +29,7 @@ import {withZeros} from '../format/windows.js'
 /** The subfolder for uploaded disk files, where they stay until they are converted to thin disks. */
 const CHAINS = 'upload'
 
-export interface UploadRequest {
+interface UploadRequest {
   readonly data: BackupData
   /**
    * Name of the folder for the restored VM's files. It is created at the top level of each ESXi datastore that receives

@@ -45,7 +45,7 @@ const AWAIT_HEALTH = `for _ in $(seq 330); do
   sleep 1
 done`
 
-export interface BusyFiles {
+interface BusyFiles {
   readonly service: ServiceSettings
   /** The files to back up, without the databases that were dumped or copied. */
   readonly selection: FileSetSelection

@@ -21,7 +21,7 @@ export interface Changes extends Survey {
   readonly warnings: readonly string[]
 }
 
-export interface CompareOptions {
+interface CompareOptions {
   /**
    * True to compare file contents with the backup. If false, files of the same size count as unchanged, so some changes
    * may be missed.

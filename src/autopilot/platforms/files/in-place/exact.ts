@@ -15,7 +15,7 @@ import {copyString} from './tree.js'
 /** Safety margin for a possible difference between the clocks of this machine and the remote host. */
 const CLOCK_MARGIN_MS = 3_600_000
 
-export interface ExactRestore {
+interface ExactRestore {
   readonly site: RestoreSite
   readonly source: BackupSource
   readonly placement: Placement

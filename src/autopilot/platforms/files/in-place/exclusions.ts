@@ -94,7 +94,7 @@ export function markedPaths(roots: readonly Root[], {host, programs}: Host): Res
  * Resolves a path from the config file to its real paths on the host. Returns an empty list if the path is outside the
  * folders being restored.
  */
-export function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
+function pathsBelow(name: ByteString, roots: readonly Root[]): ByteString[] {
   return roots.flatMap((root) => {
     if (isWithin(name, root.name)) return rebase(name, root.name, root.path)
     return isWithin(name, root.path) ? name : []

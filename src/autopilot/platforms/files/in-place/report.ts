@@ -8,7 +8,7 @@ import type {ServiceSettings} from '../../../core/settings/settings.js'
 import {queryScript, quote, type Host} from './host.js'
 
 /** A folder on the service's host into which a restore has moved the files that it replaced. */
-export interface Displaced {
+interface Displaced {
   readonly folder: string
   /** The number of files that the restore moved aside, not counting directories. */
   readonly files: number

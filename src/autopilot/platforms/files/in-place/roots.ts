@@ -27,7 +27,7 @@ kind() {
   else printf 'missing\0'; fi
 }`
 
-export interface Limits {
+interface Limits {
   /** The folders of the service, as a map from the path in the backup to the current path on the host. */
   readonly allowed: ReadonlyMap<ByteString, ByteString>
   /**

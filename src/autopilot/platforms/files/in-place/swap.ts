@@ -55,7 +55,7 @@ export const OPEN_STORE = `open_store() {
   { chown "$(id -u)" . && chmod 00700 . && setfacl -b .; } 2>/dev/null || :
 }`
 
-export interface Moves {
+interface Moves {
   /** The name of the folders into which this restore moves the replaced files. */
   readonly id: string
   readonly displaced: readonly ByteString[]

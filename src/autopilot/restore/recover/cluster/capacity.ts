@@ -9,7 +9,7 @@ import {settingsOf} from './saved.js'
 import type {TargetCluster} from './target.js'
 import type {Note} from './types.js'
 
-export interface CheckNotes {
+interface CheckNotes {
   readonly problems: Note[]
   readonly warnings: Note[]
 }

@@ -17,7 +17,7 @@ export interface Host {
 }
 
 /** A device, folder or file that a guest's configuration refers to, but that is missing on the new node. */
-export interface MissingResource {
+interface MissingResource {
   readonly reason: string
   /**
    * True if the recovery only warns about the missing device or file, instead of removing it from the guest's

@@ -23,7 +23,7 @@ import type {StoragePlan} from './storages.js'
 import type {PathProbe, TargetNode} from './target.js'
 import type {GuestPlan, NameMapping, Note, SavedGuest} from './types.js'
 
-export interface GuestContext {
+interface GuestContext {
   readonly reader: ClusterReader
   readonly nodes: NodeMap
   readonly storages: StoragePlan

@@ -7,7 +7,7 @@ import type {NameMapping, MappedKind} from './types.js'
 export type Names = Readonly<Record<MappedKind, readonly string[]>>
 
 /** The new storage, bridge and node names that the user has chosen with `--map`, by old name. */
-export type UserMap = Readonly<Record<MappedKind, ReadonlyMap<string, string>>>
+type UserMap = Readonly<Record<MappedKind, ReadonlyMap<string, string>>>
 
 export const CHOSEN = 'chosen with --map'
 

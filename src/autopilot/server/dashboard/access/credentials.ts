@@ -22,7 +22,7 @@ const BUILT_IN: ReadonlyMap<string, Scope> = new Map([
 const CREATED = 'access/tokens'
 const ENDED_SESSIONS = 'access/ended-sessions'
 
-export interface TokenRow {
+interface TokenRow {
   readonly name: string
   readonly scope: Scope | 'push'
   readonly createdAt?: string
@@ -30,7 +30,7 @@ export interface TokenRow {
   readonly file?: string
 }
 
-export interface CredentialOptions extends Pick<AppEnvironment, 'uid' | 'unique'> {
+interface CredentialOptions extends Pick<AppEnvironment, 'uid' | 'unique'> {
   /** Names of the services that have a push check. Each gets a secret URL at which a user's script checks in. */
   readonly pushServices: readonly string[]
   now(): number

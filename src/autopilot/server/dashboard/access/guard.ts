@@ -14,7 +14,7 @@ import {hashOf, hasScope, isSame, ROUTE_SCOPES, type Token} from './scopes.js'
 import {keepInSession, Sessions} from './sessions.js'
 
 /** The authenticated client of a dashboard request. */
-export interface Visitor {
+interface Visitor {
   readonly token: Token
   /** The CSRF token that forms must send; undefined if the visitor has read-only access. */
   readonly formKey: string | undefined

@@ -11,7 +11,7 @@ const PAGES = [
   ['/configuration', 'Config'],
 ] as const
 
-export interface PageProps {
+interface PageProps {
   readonly title: string
   /** The entry to highlight in the dashboard's navigation menu. */
   readonly section?: (typeof PAGES)[number][0]

@@ -7,7 +7,7 @@ type StateChange =
   | {readonly event: 'run'; readonly data: RunRow}
   | {readonly event: 'service'; readonly data: ServiceRow}
 
-export type Change = StateChange | {readonly event: 'transfers'; readonly data: readonly TransferStatus[]}
+type Change = StateChange | {readonly event: 'transfers'; readonly data: readonly TransferStatus[]}
 
 const INTERVAL_MS = 1000
 const RECENT_RUNS = 20

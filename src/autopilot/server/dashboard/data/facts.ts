@@ -41,7 +41,7 @@ export interface ServiceRow extends ServiceStatus, Pick<HealthRow, 'cause' | 're
   readonly failure?: LastFailure
 }
 
-export interface LastFailure {
+interface LastFailure {
   readonly kind: string
   readonly at: string
   readonly message: string
@@ -323,6 +323,6 @@ function failureOf({endedAt, kind, result, run, startedAt = 0, state}: ServiceSt
 
 const URGENCY = dictionary<number>({down: 4, failing: 3, unreachable: 2})
 
-export function urgency(row: ServiceRow): number {
+function urgency(row: ServiceRow): number {
   return (needsAttention(row) ? 1 : 0) + (URGENCY[row.health ?? ''] ?? 0)
 }

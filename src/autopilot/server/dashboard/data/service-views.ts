@@ -18,7 +18,7 @@ export const THIS_MACHINE = 'this machine'
 const GUEST_LIST_LAG_MS = 15_000
 
 /** The data that pages show about a service in addition to its status. */
-export interface ServiceContext {
+interface ServiceContext {
   /** The node or host that runs the service. Undefined if the service's guest was not found in the cluster. */
   readonly node: string | undefined
   readonly isNodeOffline: boolean

@@ -11,7 +11,7 @@ import type {AccessNeeds, Need, Purpose} from '../needs.js'
 import type {GateRule} from './program.js'
 
 /** A group of operations that the deployed autopilot is allowed to run on the nodes over SSH. */
-export interface NodeGrant {
+interface NodeGrant {
   /**
    * Describes this SSH permission in the plan that `deploy` prints. The text completes the sentence "the key may …".
    */

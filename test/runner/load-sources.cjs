@@ -93,9 +93,8 @@ function codeOf(file) {
   const kept = keptAt(file, text)
   if (fs.existsSync(kept)) return fs.readFileSync(kept, 'utf8')
   if (!isPrepared) prepare()
-  return (
-    compiled.get(kept) ?? esbuild.transformSync(text, {...OPTIONS, loader: 'tsx', sourcefile: path.basename(file)}).code
-  )
+  const loader = path.extname(file).slice(1)
+  return compiled.get(kept) ?? esbuild.transformSync(text, {...OPTIONS, loader, sourcefile: path.basename(file)}).code
 }
 
 const resolve = Module._resolveFilename

@@ -438,7 +438,15 @@ describe('findings and alerts', () => {
       expect(await lab.scan()).to.include({backup: 'stale'})
     })
 
+    it('a missed backup of a Proxmox guest is a problem at once, without an alert', async () => {
+      await lab.night()
+      lab.source().failure = failure('unreachable', 'the storage is offline')
+      await lab.night()
+      expect([(await lab.scan()).state, await lab.alerts()]).to.deep.equal(['problem', []])
+    })
+
     it('an offline source sends no alert until its backup is too old, then one, and one when it recovers', async () => {
+      lab.configure({services: [{...lab.autopilot.settings.services[0]!, type: 'generic'}]})
       await lab.night()
       lab.source().failure = failure('unreachable', 'the laptop is asleep')
       const statesAndAlerts: string[] = []

@@ -40,11 +40,11 @@ if test -d /run/systemd/system && command -v systemd-run >/dev/null; then
 else
   setsid /bin/sh "$0/job" >/dev/null 2>&1 </dev/null &
 fi
-look=0
-while test $look -lt 100; do
+attempt=0
+while test $attempt -lt 100; do
   test -e "$0/pid" && exit 0
   sleep 0.1 2>/dev/null || sleep 1
-  look=$((look + 1))
+  attempt=$((attempt + 1))
 done
 exit 1`,
 )
@@ -55,7 +55,7 @@ exit 1`,
  */
 const POLL_JOB = namedScript(
   'poll-update-job',
-  `for look in 1 2; do
+  `for attempt in 1 2; do
   test -e "$0/code" && {
     cat "$0/code" "$0/found" 2>/dev/null; echo '=== left'
     cat "$0/left" 2>/dev/null; echo '=== log'
@@ -103,7 +103,7 @@ export class ProgramInstaller implements Installer {
   async available(isPreview = false): Promise<Result<readonly AvailableUpdate[], Failure>> {
     const {update} = this
     if (!isScript(update)) {
-      const lines = [...(isPreview ? [APT_PREVIEW] : []), PACKAGES[update.strategy].functions, 'look']
+      const lines = [...(isPreview ? [APT_PREVIEW] : []), PACKAGES[update.strategy].functions, 'list_updates']
       const script = namedScript('list-updates', lines.join('\n'), update.strategy)
       return (await this.execute(script)).andThen((text) => readPackages(update.strategy, text))
     }
@@ -123,7 +123,7 @@ export class ProgramInstaller implements Installer {
     // Simulate the upgrade to find out what can be installed. Only the package manager knows whether a package depends
     // on one that is still too new (`min_age`).
     const packages = PACKAGES[strategy]
-    const lines = [packages.functions, packages.limit(allowed), 'look']
+    const lines = [packages.functions, packages.limit(allowed), 'list_updates']
     const printed = await this.execute(namedScript('list-updates', lines.join('\n'), strategy))
     return printed
       .andThen((text) => readPackages(strategy, text))
@@ -190,7 +190,7 @@ ${after}mv '${folder}/new' '${folder}/code'`
     if (update.strategy === 'script') return job('', `{\n${shellLine(update.command)}\n}`, '')
     const packages = PACKAGES[update.strategy]
     const functions = only === undefined ? packages.functions : `${packages.functions}\n${packages.limit(only)}`
-    return job(`${functions}\nlook ${into('found')}\n`, 'install', `simulate ${into('left')}\n`)
+    return job(`${functions}\nlist_updates ${into('found')}\n`, 'install', `simulate ${into('left')}\n`)
   }
 
   /** Parses the exit code, update lists and log of a finished update job. */

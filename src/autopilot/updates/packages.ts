@@ -4,7 +4,7 @@ import type {AvailableUpdate, PackageManager} from '../core/settings/update.js'
 /** Scripts for a package manager. They are run by `sh` as root. */
 interface Packages {
   /**
-   * Shell code that defines the functions `look` and `install`. `look` prints the available package updates for
+   * Shell code that defines the functions `list_updates` and `install`. The first prints the available updates for
    * `package-report.ts` to parse. `install` finishes any interrupted installation, and then installs the updates
    * without prompting. It keeps configuration files that the user changed.
    */
@@ -43,7 +43,7 @@ function aptLimit(allowed: readonly AvailableUpdate[]): string {
 trap 'rm -f "$pins"' EXIT
 printf 'Package: %s\\nPin: version %s\\nPin-Priority: %s\\n\\n' ${shellLine([...words, '*:any', '*', '-1'])} >"$pins" || exit
 options="-o Dir::Etc::preferences=$pins"
-look() { simulate; }`
+list_updates() { simulate; }`
 }
 
 function dnfLimit(allowed: readonly AvailableUpdate[]): string {
@@ -51,7 +51,7 @@ function dnfLimit(allowed: readonly AvailableUpdate[]): string {
   const names = versionsOf(allowed).map(({name, version}) => `${name}-${version}`)
   const only = `--setopt=*.includepkgs=${names.join(',') || 'homelab-nothing'}`
   return `limited() { dnf ${shellLine([only])} --setopt=best=False "$@"; }
-look() {
+list_updates() {
   echo '== updates'
   limited --assumeno upgrade 2>&1
   echo "== end $?"
@@ -75,7 +75,7 @@ patient() {
   return $code
 }
 names() { printf '%s\\n' "$said" | sed -n "/^The following $1/,/^[^ ]/s/^ //p"; }
-look() {
+list_updates() {
   echo '== lists'
   patient apt-get -q $options update
   echo "== end $?"
@@ -139,7 +139,7 @@ test -n "$next" && test "$next" != "$(uname -r)"`,
     // This script lists the available updates twice. `== updates` has those that dnf would install. `== all` also has
     // version-locked and excluded packages.
     functions: `export LC_ALL=C
-look() {
+list_updates() {
   echo '== updates'
   dnf --refresh --assumeno upgrade 2>&1
   echo "== end $?"
@@ -148,23 +148,23 @@ look() {
   echo '== security'
   dnf -q -C check-update --security 2>/dev/null || true
 }
-simulate() { look; }
+simulate() { list_updates; }
 install() { dnf -q -y upgrade; }`,
     limit: dnfLimit,
     needsRestart: 'dnf -q needs-restarting -r >/dev/null 2>&1; test $? = 1',
     log: '/var/log/dnf.log',
   },
   apk: {
-    functions: `look() {
+    functions: `list_updates() {
   echo '== updates'
   { apk -q --wait 600 update && apk version -l '<'; } 2>&1
   echo "== end $?"
 }
-simulate() { look; }
+simulate() { list_updates; }
 install() { apk -q --wait 600 upgrade; }`,
     // apk always installs the newest versions in its package index. Do not refresh the index now, or apk could install
     // versions that are younger than `min_age`.
-    limit: () => `look() {
+    limit: () => `list_updates() {
   echo '== updates'
   apk version -l '<' 2>&1
   echo "== end $?"

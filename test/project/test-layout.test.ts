@@ -18,7 +18,10 @@ describe('the layout of the tests', () => {
       .readdirSync(path.join(root, 'test/unit'), {recursive: true, encoding: 'utf8'})
       .filter((file) => file.endsWith('.ts'))
       .map((file) => file.slice(0, file.indexOf('.')))
-    expect(names.filter((name) => !hasSource(name))).to.have.members(WITHOUT_SOURCE)
+    expect(
+      names.filter((name) => !hasSource(name)),
+      'move each test to the path of its source',
+    ).to.have.members(WITHOUT_SOURCE)
   })
 
   for (const folder of ['test', 'test/integration']) {

@@ -5,7 +5,7 @@ import {
   readConfig,
   sameConfigValue,
   wireValue,
-} from '../../../src/domain/guest-config/config.js'
+} from '../../../../src/domain/guest-config/config.js'
 
 describe('guest configuration', () => {
   it('config values get their real types, whatever type the release sends', () => {

@@ -171,7 +171,11 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   const isNightFailed = observer === 'the next night' && verdict === REPOSITORY_DAMAGED
   // A new, intact replica ends the problem, and leaves a notice.
   const isSuperseded = observer === 'the next night' && !isNightFailed && verdict.state === 'problem'
-  const expected: Verdict = isSuperseded ? {...verdict, state: 'ok'} : verdict
+  // A Proxmox storage goes offline with the guest's node, so the night misses the guest's backup as well.
+  const isMissed = observer === 'the next night' && destination === 'Proxmox storage' && verdict.state === 'unknown'
+  let expected = verdict
+  if (isSuperseded) expected = {...verdict, state: 'ok'}
+  if (isMissed) expected = {...verdict, state: 'problem'}
   const deviations: string[] = []
   if (observer === 'status') await home.status()
   if (observer === 'the next night') complaints.push(...(await site.night()))
@@ -198,7 +202,7 @@ async function deviationsAt(site: Site, {destination, fault, observer}: VerdictT
   const failureAlerts = isNightFailed && copy === undefined ? 1 : 0
   if (alerts.length !== (fault.alerts ?? expected.findings.length) + failureAlerts)
     deviations.push(`alerts: ${JSON.stringify(alerts)}`)
-  if (expected.state === 'unknown') return deviations
+  if (verdict.state === 'unknown') return deviations
 
   const hasNewReplica = verified.some(({id}) => id !== newest.id && id !== older.id)
   if (observer === 'the next night' && !isNightFailed && !hasNewReplica)

@@ -236,7 +236,8 @@ describe('dashboard', () => {
 
   it('can be read without scripts', async () => {
     const page = await visit({javaScriptEnabled: false})
-    expect(await page.textContent('h1')).to.equal('1 of 6 services needs attention')
+    // ci is down, and photos has lost most of its files.
+    expect(await page.textContent('h1')).to.equal('2 of 6 services need attention')
     await page.click('th >> text=git')
     await page.waitForLoadState()
     expect(await page.textContent('main')).to.contain('Response time')

@@ -197,14 +197,14 @@ describe('autopilot remove, rename and uninstall', () => {
     await run('rename photos pictures')
     fs.renameSync(at('drawer'), at('usb'))
     expect((await run(`runs ${lastRun}`)).stdout).to.contain('pictures')
-    expect((await run('status --json')).stdout).to.contain(notice)
+    expect((await run('status --json', EXIT_CODES['check-failed'])).stdout).to.contain(notice)
 
     for (const isRebuilt of [false, true]) {
       if (isRebuilt) fs.rmSync(at('state'), {recursive: true})
       await run('backup run pictures')
       const listed = await backups()
       expect([...new Set(listed.map(({service}) => service))]).to.deep.equal(['pictures'])
-      await run('status')
+      expect((await run('status --json', EXIT_CODES['check-failed'])).stdout).to.contain(notice)
       expect(
         listed.filter(({place}) => place === undefined),
         'the newest and the held backup',

@@ -156,7 +156,8 @@ describe('doctor', () => {
 
 describe('doctor and HA fencing', () => {
   let cluster: TestCluster
-  before(async () => (cluster = await startCluster({pveVersion: '9.3'})))
+  // At instant speed, the HA manager runs on a real timer, which `advance` does not move.
+  before(async () => (cluster = await startCluster({pveVersion: '9.3', speed: 'stepped'})))
   after(() => cluster.stop())
 
   async function codesAfter(request: string): Promise<string[]> {

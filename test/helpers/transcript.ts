@@ -321,6 +321,7 @@ export function steady(text: string): string {
   // The temporary folder and UUIDs come first, because a part of them may look like a date.
   return text
     .replaceAll(path.join(os.tmpdir(), 'homelab-'), '/tmp/homelab-')
+    .replaceAll(` in ${os.tmpdir()} `, ' in /tmp ')
     .replaceAll(/[\da-f]{8}(-[\da-f]{4}){3}-[\da-f]{12}/g, 'UUID')
     .replaceAll(/rtime=\d+,uid=[a-z2-7]{20}/g, 'rtime=TIME,uid=UID')
     .replaceAll(/[▁▂▃▄▅▆▇█]+/g, '▁▂▃')

@@ -169,6 +169,8 @@ for (const viewport of [PHONE, DESKTOP]) {
         ['Encrypt the copies'],
         ['Destination name'],
       ])
+      // The daemon copies the existing backups at once. Until it is done, no other run can copy to that disk.
+      expect(await daemon.sees(/copy \S+: \d+ ok/)).to.match(/: 2 ok$/)
       await user.runs('homelab autopilot logs')
       const added = await user.runs('homelab autopilot add alert', [
         ['How do you want to get alerts', DOWN],

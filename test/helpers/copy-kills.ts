@@ -62,12 +62,13 @@ export async function copyKills(
     const {exitCode, result} = await lab.run('backup', 'run')
     if (exitCode !== 0) throw new Error(JSON.stringify(result))
   }
-  /** True if the newest backup is reported to be at the destination. */
-  const isSaid = async (): Promise<boolean> => {
+  /** Returns whether `status` reports the newest backup to be at the destination, and what it says about the copy. */
+  const copyStatus = async (): Promise<{isDone: boolean; reported: string}> => {
     const {result} = await lab.run('status', 'photos')
     if (result.copies === undefined) throw new Error(JSON.stringify(result))
-    const [{state, time = ''}] = result.copies
-    return state === 'ok' && time.slice(0, 19) === result.backupTime.slice(0, 19)
+    const [{createdAt, state}] = result.copies
+    const isDone = state === 'ok' && createdAt.slice(0, 19) === result.backupTime.slice(0, 19)
+    return {isDone, reported: JSON.stringify({backupTime: result.backupTime, copy: result.copies[0]})}
   }
   /**
    * Returns how the newest copy differs from the source. Usually queries restic directly, which is faster than a
@@ -109,9 +110,9 @@ export async function copyKills(
     }
 
     const wrong = (what: string): number => broken.push(`${route}, round ${round}: ${what}`)
-    const isDone = await isSaid()
+    const {isDone, reported} = await copyStatus()
     if (isDone && (await difference(round)) !== '') wrong('an incomplete copy is called ok')
-    if (!isDone && hit.exitCode === 0) wrong('a copy is missing that was made')
+    if (!isDone && hit.exitCode === 0) wrong(`a copy is missing that was made: ${reported}`)
     const next = await completing(lab, place)
     // restic may have carried on by itself.
     const more = hit.exitCode === 0 ? lab.s3.received - before - size : next.bytes

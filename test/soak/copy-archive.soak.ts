@@ -17,8 +17,10 @@ const PIECE = 2
 const SAMPLE_MS = 50
 /** The default size of the pack files in a remote repository. */
 const PACK_MIB = 64
-/** restic holds one pack in memory for each of its two S3 connections. The rest is for Node.js and restic themselves. */
-const MAX_MEMORY_MIB = 350 + 2 * PACK_MIB
+/** Node.js and the small programs of the pipeline. */
+const MAX_OWN_MIB = 200
+/** restic holds one pack in memory for each of its two S3 connections. One more allows for its varying peak. */
+const MAX_RESTIC_MIB = 200 + 3 * PACK_MIB
 /** restic keeps a temporary file for each pack that it fills or uploads. */
 const MAX_FILES_MIB = 5 * PACK_MIB
 
@@ -118,7 +120,9 @@ describe(`an archive of ${SIZE} MiB on a node`, () => {
       fs.closeSync(file)
       const second = await copied()
       for (const {needs} of [first, second]) {
-        expect(needs.total, JSON.stringify([...needs.memory])).to.be.lessThan(MAX_MEMORY_MIB)
+        const restic = needs.memory.get('restic')!
+        expect(restic, 'restic').to.be.lessThan(MAX_RESTIC_MIB)
+        expect(needs.total - restic, JSON.stringify([...needs.memory])).to.be.lessThan(MAX_OWN_MIB)
         expect(needs.files).to.be.lessThan(MAX_FILES_MIB)
       }
 

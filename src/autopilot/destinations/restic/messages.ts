@@ -3,10 +3,10 @@ import {jsonOf} from '../../../domain/unknown-value.js'
 
 /**
  * Matches restic's error for a reachable storage without a repository. A wrong login or a broken connection prints
- * something else.
+ * something else. The error repeats the address, so 404 counts only where it stands alone as an HTTP status.
  */
 export const NO_REPOSITORY =
-  /repository does not exist|unable to open config.*(?:404|does(?: not|n't) exist|no such file|not ?found)/is
+  /repository does not exist|unable to open config.*(?:[ (=]404(?![\w.])|does(?: not|n't) exist|no such file|not ?found)/is
 
 /** The network errors of Go, OpenSSH and rclone. */
 export const NO_CONNECTION =

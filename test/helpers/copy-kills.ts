@@ -30,8 +30,8 @@ export interface CopyTrial {
 export interface CopyTrialResult {
   /** The violations found. */
   readonly broken: readonly string[]
-  /** The data sent after each interruption, as a share of a full copy. */
-  readonly sent: readonly number[]
+  /** The data that each interruption caused to be sent twice, as a share of a full copy. */
+  readonly resent: readonly number[]
 }
 
 interface Interruption {
@@ -56,7 +56,7 @@ export async function copyKills(
   lab.prepareCloud()
   const size = mebibytes * MIB
   const broken: string[] = []
-  const sent: number[] = []
+  const resent: number[] = []
   const backUp = async (): Promise<void> => {
     fs.writeFileSync(lab.at('photos/cat.jpg'), randomBytes(size))
     const {exitCode, result} = await lab.run('backup', 'run')
@@ -114,9 +114,10 @@ export async function copyKills(
     if (isDone && (await difference(round)) !== '') wrong('an incomplete copy is called ok')
     if (!isDone && hit.exitCode === 0) wrong(`a copy is missing that was made: ${reported}`)
     const next = await completing(lab, place)
+    const remainingBytes = Math.max(0, 1 - moment) * size
     // restic may have carried on by itself.
-    const more = hit.exitCode === 0 ? lab.s3.received - before - size : next.bytes
-    sent.push(Math.max(0, more) / size)
+    const more = hit.exitCode === 0 ? lab.s3.received - before - size : next.bytes - remainingBytes
+    resent.push(Math.max(0, more) / size)
     if (next.problem !== undefined) wrong(`the next run failed: ${next.problem}`)
     const found = await difference(round)
     if (found !== '') wrong(`the copy is not the backup: ${found}`)
@@ -132,7 +133,7 @@ export async function copyKills(
   const locks = [...lab.s3.objects.keys()].filter((key) => key.startsWith('locks/'))
   return {
     broken: [...broken, ...[...left, ...locks].map((name) => `${route}: ${name} was left`)],
-    sent,
+    resent,
   }
 }
 

@@ -12,7 +12,8 @@ const ROUNDS = soakRounds(25)
 const CUTS = Math.ceil(ROUNDS / 5)
 const AT_ONCE = 5
 const KILLS = Math.ceil((ROUNDS - CUTS) / ROUTES.length)
-const MAX_SENT = 0.5
+/** The packs in transit are lost. Starting each copy over would resend 0.4 to 0.7 of it on average. */
+const MAX_RESENT = 0.25
 
 async function interrupt(route: CopyRoute, trial: {kills: number; cuts: number}, offset: number) {
   const certificate = await selfSigned('localhost')
@@ -33,8 +34,8 @@ async function interrupt(route: CopyRoute, trial: {kills: number; cuts: number},
 
 function expectWhole(results: readonly Awaited<ReturnType<typeof interrupt>>[]): void {
   expect(results.flatMap(({broken}) => broken)).to.deep.equal([])
-  const sent = results.flatMap((result) => result.sent)
-  expect(sent.reduce((sum, share) => sum + share, 0) / sent.length).to.be.lessThan(MAX_SENT)
+  const resent = results.flatMap((result) => result.resent)
+  expect(resent.reduce((sum, share) => sum + share, 0) / resent.length).to.be.lessThan(MAX_RESENT)
 }
 
 describe(`copies that are interrupted ${ROUNDS} times (SOAK_SEED=${SEED})`, () => {

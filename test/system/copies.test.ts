@@ -470,9 +470,9 @@ describe('copies', () => {
   it('a killed copy resumes where it stopped', async () => {
     const random = {...dice(1), next: () => 0.6}
     const trial = {route: 'files to a folder', cuts: 0, kills: 1, mebibytes: 8, random} as const
-    const {broken, sent} = await copyKills(lab, trial)
+    const {broken, resent} = await copyKills(lab, trial)
     expect(broken).to.deep.equal([])
-    expect(sent[0]).to.be.lessThan(0.5)
+    expect(resent[0]).to.be.lessThan(0.1)
   })
 
   it('a copy completes despite a dropped connection', async () => {

@@ -58,7 +58,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
 
   /**
    * After a backup run, copies the new backups to all destinations that have no schedule of their own. Adds the copies
-   * to the run's results.
+   * to the run's results. The daemon may have begun to copy a service already; in that case, this waits for it.
    */
   async follow({results, run}: RunResult<ServiceResult>, options: RunOptions): Promise<BackupsWithCopies> {
     const {autopilot} = this
@@ -66,7 +66,7 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     const due = this.due().filter(
       ({destination, service}) => destination.schedule === undefined && names.has(service.name),
     )
-    const copied = due.length === 0 ? [] : (await this.start(due, options)).results
+    const copied = due.length === 0 ? [] : (await this.start(due, {...options, waitsForLock: true})).results
     await refreshTargets(
       autopilot,
       allCopyTargets(autopilot).filter(({destination}) => destination.isSynced),

@@ -14,12 +14,16 @@ import {nextStep, splitAdvice} from '../alert.js'
 import {causeOfStep, reportedOutage} from './outages.js'
 import type {ProgressOf, ResultOf, StepFailure} from './step-data.js'
 
+const LOCK_POLL_MS = 1000
+
 export interface RunOptions {
   readonly parallel: number
   /** True if the daemon started the run on schedule. The daemon retries missed steps later. */
   readonly isScheduled?: boolean
   /** ID of the run that started this one. The parent run holds the service's lock throughout. */
   readonly parent?: string
+  /** If true, a step waits for another run of its target to finish, instead of failing with `locked`. */
+  readonly waitsForLock?: boolean
   readonly signal: AbortSignal
   readonly onDone?: (service: string) => void
   /** Called with a description of the current phase, for the progress display. */
@@ -237,9 +241,18 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   }
 
   private async step(run: string, target: Target, options: Options): Promise<Result<ResultOf<Kind>, Failure>> {
-    const {state} = this.autopilot
+    const {state, timing} = this.autopilot
     const {name} = target
-    const started = state.startStep(run, name, options.parent)
+    let started = state.startStep(run, name, options.parent)
+    if (started.isErr() && options.waitsForLock === true) {
+      options.onPhase?.(`${name}: waiting for run ${String(started.error.details?.['run'])}`)
+      while (started.isErr()) {
+        await timing.sleep(LOCK_POLL_MS, options.signal)
+        if (options.signal.aborted) return err(this.interrupted(name, started.error))
+        started = state.startStep(run, name, options.parent)
+      }
+    }
+
     if (started.isErr()) {
       const {details, kind, message} = started.error
       const isMissed = this.retriesMissedSteps && options.isScheduled === true

@@ -74,7 +74,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       const fitting = await reportSpace(this, forecasts)
       if (this.format === 'table' && fitting.length > 0) this.onClose(() => this.note(fitting.join('\n')))
       onPhase('copying')
-      const copied = await new CopyRuns(autopilot).follow(made, options)
+      const copied = await new CopyRuns(autopilot).follow(made, {...options, onPhase})
       if (clusterExport !== undefined && !this.signal.aborted) {
         onPhase('storing the recovery bundle')
         const exported = await storeExport(autopilot, clusterExport)

@@ -1,4 +1,5 @@
 import {expect} from 'chai'
+import sinon from 'sinon'
 import {copiesText} from '../../../../src/autopilot/cli/output/findings.js'
 import {chooseBackup} from '../../../../src/autopilot/backup/lookup.js'
 import {verifyTarget} from '../../../../src/autopilot/backup/verify.js'
@@ -23,6 +24,41 @@ describe('the copy job', () => {
     const {results} = await lab.copies.start([lab.target('db@usb')], RUN_OPTIONS)
     expect(results[0]).to.have.nested.property('value.isNew', false)
     expect(await lab.scan()).to.include({state: 'ok'})
+  })
+
+  describe('after a manual backup, while the daemon copies the same service', () => {
+    /** Makes a backup, and calls `meanwhile` whenever its copy has to wait for the daemon's run. */
+    async function backUp(meanwhile: (daemonRun: string) => Promise<unknown> | void, signal = RUN_OPTIONS.signal) {
+      const made = await lab.backups.start(lab.settings.services, RUN_OPTIONS)
+      const daemonRun = lab.copies.plan(lab.copies.due())
+      lab.state.startStep(daemonRun, 'db@usb')._unsafeUnwrap()
+      sinon.stub(lab.clock, 'sleep').callsFake(async () => void (await meanwhile(daemonRun)))
+      const onPhase = sinon.spy()
+      return {...(await lab.copies.follow(made, {parallel: 1, signal, onPhase})), daemonRun, onPhase}
+    }
+
+    it('waits for that copy, says so, and counts it', async () => {
+      const {daemonRun, failedCopies, onPhase, results, run} = await backUp((other) => {
+        lab.state.unlock(other, 'db@usb')
+        return lab.copies.resume(other, RUN_OPTIONS)
+      })
+      expect(failedCopies).to.deep.equal([])
+      expect(results[0]).to.have.deep.nested.property('value.copies', ['usb'])
+      expect(lab.usb.runs('db')).to.deep.equal([run])
+      expect(onPhase.args).to.deep.include([`db@usb: waiting for run ${daemonRun}`])
+    })
+
+    it('makes the copy itself if the daemon has not made it', async () => {
+      const {failedCopies, run} = await backUp((other) => lab.state.endStep(other, 'db@usb', 'failed', {}))
+      expect([failedCopies, lab.usb.runs('db')]).to.deep.equal([[], [run]])
+    })
+
+    it('stops waiting at Ctrl-C, and leaves the lock with the daemon', async () => {
+      const interruption = new AbortController()
+      const {daemonRun, failedCopies} = await backUp(() => interruption.abort(), interruption.signal)
+      expect(failedCopies[0]).to.have.nested.property('error.kind', 'interrupted')
+      expect(lab.state.busy().get('db@usb')).to.equal(daemonRun)
+    })
   })
 
   it('a destination with prune: false keeps every copy', async () => {

@@ -25,7 +25,8 @@ describeAsRoot('a libvirt VM with a sparse 20 GiB disk', () => {
       cwd: host.folder,
       env: {...host.env, HOME: host.at('home'), TMPDIR: host.at('tmp')},
     })
-    const peakMib = Math.round(Number(fs.readFileSync(host.at('peak'), 'utf8')) / 1024)
+    const status = fs.readFileSync(host.at('peak'), 'utf8')
+    const peakMib = Math.round(Number(/VmHWM:\s+(\d+)/.exec(status)?.[1]) / 1024)
     process.stderr.write(`${argv.join(' ')}: peak RSS ${peakMib} MiB\n`)
     expect(peakMib).to.be.below(300)
   }
@@ -41,7 +42,8 @@ describeAsRoot('a libvirt VM with a sparse 20 GiB disk', () => {
     host.virsh('start', name)
 
     for (const folder of ['home/.config/homelab', 'tmp']) fs.mkdirSync(host.at(folder), {recursive: true})
-    const record = `require('fs').writeFileSync('${host.at('peak')}', String(process.resourceUsage().maxRSS))`
+    // Linux keeps `maxRSS` across fork and exec, so it would report the memory of the test runner if that is larger.
+    const record = `require('fs').writeFileSync('${host.at('peak')}', require('fs').readFileSync('/proc/self/status'))`
     fs.writeFileSync(host.at('peak.cjs'), `process.on('exit', () => ${record})`)
     const backup = {root: host.at('backups'), backend: 'files', export_cluster: false}
     fs.writeFileSync(

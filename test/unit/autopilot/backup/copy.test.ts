@@ -45,6 +45,7 @@ describe('the copy job', () => {
       expect(failedCopies).to.deep.equal([])
       expect(results[0]).to.have.deep.nested.property('value.copies', ['usb'])
       expect(lab.usb.runs('db')).to.deep.equal([run])
+      expect(lab.state.step(daemonRun, 'db@usb')).to.have.nested.property('result.isNew', true)
       expect(onPhase.args).to.deep.include([`db@usb: waiting for run ${daemonRun}`])
     })
 
@@ -59,6 +60,13 @@ describe('the copy job', () => {
       expect(failedCopies[0]).to.have.nested.property('error.kind', 'interrupted')
       expect(lab.state.busy().get('db@usb')).to.equal(daemonRun)
     })
+  })
+
+  it('a new copy is recorded even if its disk is unplugged right afterwards', async () => {
+    lab.usb.onStore = () => (lab.usb.isOffline = true)
+    const {run} = await lab.night()
+    expect(lab.usb.runs('db')).to.deep.equal([run])
+    expect(due()).to.deep.equal([])
   })
 
   it('a destination with prune: false keeps every copy', async () => {

@@ -30,6 +30,7 @@ const TANK: FixtureStorage = {
   options: {pool: 'tank'},
 }
 const MAX_HOURS = 48
+const HA_ROUND_SECONDS = 5
 /** The pause between two examinations. Nothing else in the autopilot waits about as long for its next round. */
 const RECHECK_SECONDS = 300
 const PAUSE_MS = [0.8 * RECHECK_SECONDS * 1000, RECHECK_SECONDS * 1000] as const
@@ -97,6 +98,11 @@ describe('doctor findings while the autopilot runs', () => {
       .splice(0)
       .flatMap(({notifications}) => notifications.map(({event, service}) => `${event} ${service}`))
   }
+  /** Waits for at least one round of HA. At instant speed, advancing the clock does not run any. */
+  const haRound = () =>
+    new Promise<void>((resolve) => {
+      cluster.simulator.world.clock.after(HA_ROUND_SECONDS, resolve, {wait: 'patience'})
+    })
   const run = async (...argv: readonly string[]): Promise<void> => {
     const {exitCode, stderr} = await cluster.run(argv, {env: ROOT})
     expect(exitCode, stderr).to.equal(0)
@@ -263,8 +269,12 @@ describe('doctor findings while the autopilot runs', () => {
     it(`a doctor finding sends one alert: ${title}`, async () => {
       await cause()
       // HA and the schedules of Proxmox VE need some time.
-      const heard: string[] = []
-      for (let hour = 0; hour < MAX_HOURS && !heard.includes(title); hour++) heard.push(...(await news()))
+      const heard = await news()
+      for (let hour = 1; hour < MAX_HOURS && !heard.includes(title); hour++) {
+        await haRound()
+        heard.push(...(await news()))
+      }
+
       expect(heard, heard.join('\n')).to.include(title)
       expect(await news()).not.to.include(title)
     })

@@ -12,7 +12,7 @@ import {render} from './output/render.js'
 import {reportFailure, reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
 import {terminalWidth, wrapProse} from './output/wrap.js'
-import {nonGreedy, settleFlags, withoutRequired, withoutStdin} from './parser-input.js'
+import {inTypedOrder, nonGreedy, settleFlags, withoutRequired, withoutStdin} from './parser-input.js'
 import {environmentOf, timingOf} from './process/environment.js'
 import {isOutputMerged, runtimeOf, wantsColor, type Runtime} from './process/runtime.js'
 import {Interruption} from './terminal/interruption.js'
@@ -472,7 +472,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     input: Interfaces.Input<F, B, A>,
     argv: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
-    const parse = (from: typeof input, words: string[]) => super.parse<F, B, A>(from, words)
+    const parse = (from: typeof input, words: string[]) => super.parse<F, B, A>(from, words).then(inTypedOrder)
     const {env, stderr, stdin} = this.runtime
     const isSilenced = argv.includes('--no-input') || (env['HOMELAB_NO_INPUT'] ?? '') !== ''
     if (!stdin.isTTY || !stderr.isTTY || isSilenced) return parse(input, argv)

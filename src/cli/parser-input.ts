@@ -26,3 +26,9 @@ export function withoutRequired<T extends {readonly args?: object; readonly flag
     Object.fromEntries(Object.entries(all ?? {}).map(([name, definition]) => [name, {...definition, required: false}]))
   return {...input, args: optional(input.args), flags: optional(input.flags)}
 }
+
+/** Restores the order of `argv`. oclif sorts it by the first occurrence of each word, so `cp a b a` becomes `cp a a b`. */
+export function inTypedOrder<T extends Pick<Interfaces.ParserOutput, 'argv' | 'raw'>>(parsed: T): T {
+  const argv = parsed.raw.filter(({type}) => type === 'arg').map(({input}) => input)
+  return {...parsed, argv}
+}

@@ -1,4 +1,12 @@
 import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core'
+import net from 'node:net'
+
+/**
+ * How long a connection may take before the host's next address is tried. Node abandons the first attempt then, so its
+ * default of 250 ms makes a distant host unreachable from a network without IPv6. A dead address costs this much time,
+ * so the value stays well below the 3 s that a connection to Proxmox VE may take.
+ */
+const ADDRESS_ATTEMPT_MS = 1000
 
 /**
  * Runs a command line, and sets the exit code of the process.
@@ -6,6 +14,8 @@ import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core
  * @param argv the arguments after the program's name
  */
 export async function main(load: Interfaces.LoadOptions, argv: string[]): Promise<void> {
+  if (net.getDefaultAutoSelectFamilyAttemptTimeout() < ADDRESS_ATTEMPT_MS)
+    net.setDefaultAutoSelectFamilyAttemptTimeout(ADDRESS_ATTEMPT_MS)
   if (argv[0] === '__watchdog') return (await import('./entry/watchdog.js')).watchdogMain()
   // NODE_ENV=development would make oclif look for TypeScript sources.
   settings.enableAutoTranspile = false

@@ -48,7 +48,7 @@ export const creationFlags = {
     helpGroup: 'SOURCE',
   }),
   'no-ssh-key': Flags.boolean({
-    description: 'Do not add your default SSH public key to a guest that has no other key or password.',
+    description: 'Do not add your default SSH public key to a guest that has no other key.',
     exclusive: ['ssh-key', 'ssh-key-agent', 'ssh-key-url'],
   }),
   ...overcommitFlag,

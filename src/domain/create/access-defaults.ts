@@ -31,9 +31,9 @@ export function customFiles(config: Config): ReadonlyMap<string, string> {
   return parsePropertyString(String(config['cicustom'] ?? ''))
 }
 
-/** True if cloud-init sets up a login. A custom user file cannot be read, so it is assumed to have one. */
-function hasLogin(config: Config): boolean {
-  return config['sshkeys'] !== undefined || config['cipassword'] !== undefined || customFiles(config).has('user')
+/** True if cloud-init installs an SSH key. A custom user file cannot be read, so it is assumed to have one. */
+function hasKey(config: Config): boolean {
+  return config['sshkeys'] !== undefined || customFiles(config).has('user')
 }
 
 /** The default key for a VM with this user data, which may replace the key, or set up a login itself. */
@@ -43,9 +43,12 @@ export function keyWithUserData(key: DefaultKey, userData: UserData | undefined)
   return key === 'missing' && setsLogin ? 'declined' : key
 }
 
-/** The defaults of a guest without a login. Its options are those of a container. */
-export function loginDefaults(key: DefaultKey): AccessDefaults {
-  if (key === 'declined') return NO_DEFAULTS
+/**
+ * The defaults of a guest without an SSH key. Its options are those of a container. A password does not replace the
+ * key, because the publishers' images accept passwords only on the console.
+ */
+export function loginDefaults(key: DefaultKey, hasPassword = false): AccessDefaults {
+  if (key === 'declined' || (key === 'missing' && hasPassword)) return NO_DEFAULTS
   if (key === 'missing') {
     const warning = 'no login is set, and ~/.ssh has no default public key: use --ssh-key FILE or --password-stdin'
     return {...NO_DEFAULTS, warnings: [warning]}
@@ -63,7 +66,7 @@ export function loginDefaults(key: DefaultKey): AccessDefaults {
 export function cloudInitDefaults(key: DefaultKey, inherited: Config, requested: GuestOptions): AccessDefaults {
   const config = {...inherited, ...requested}
   const network = networkDefaults(config)
-  const login = hasLogin(config) ? NO_DEFAULTS : vmLoginDefaults(key)
+  const login = hasKey(config) ? NO_DEFAULTS : vmLoginDefaults(key, config['cipassword'] !== undefined)
   return {
     options: {...network.options, ...login.options},
     flags: [...network.flags, ...login.flags],
@@ -83,11 +86,11 @@ export function defaultsCommand(vm: number | string, {flags}: AccessDefaults): s
   return `homelab proxmox vm cloudinit set ${vm} ${flags.join(' ')}`
 }
 
-function vmLoginDefaults(key: DefaultKey): AccessDefaults {
-  if (typeof key === 'string') return loginDefaults(key)
+function vmLoginDefaults(key: DefaultKey, hasPassword: boolean): AccessDefaults {
+  if (typeof key === 'string') return loginDefaults(key, hasPassword)
   return encodeSshKeys(key.keys).match(
     (sshkeys) => ({...loginDefaults(key), options: {sshkeys}}),
-    ({message}) => ({...NO_DEFAULTS, warnings: [`no login is set, because ${key.file} cannot be used: ${message}`]}),
+    ({message}) => ({...NO_DEFAULTS, warnings: [`no SSH key is set, because ${key.file} cannot be used: ${message}`]}),
   )
 }
 

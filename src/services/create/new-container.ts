@@ -51,8 +51,8 @@ function placeContainer(
 ): ResultAsync<PlacedGuest, Failure> {
   const {defaultKey, password, setup, source} = request
   // An OCI image runs a single application, usually without an SSH server.
-  const needsLogin = password === undefined && (setup.sshKeys ?? []).length === 0 && source.kind !== 'oci'
-  const access = needsLogin && defaultKey !== undefined ? loginDefaults(defaultKey) : NO_DEFAULTS
+  const needsKey = (setup.sshKeys ?? []).length === 0 && source.kind !== 'oci'
+  const access = needsKey && defaultKey !== undefined ? loginDefaults(defaultKey, password !== undefined) : NO_DEFAULTS
   const {name} = guest
   return safeTry(async function* () {
     const {defaults, ...place} = yield* placeNewGuest(

@@ -12,7 +12,7 @@ If no template has the name, but "template catalogue" has an image with that nam
 
 A clone keeps the template's settings unless you override them. When you clone a template, --disk adds disks to those of the template. The first --net changes net0, the second changes or adds net1, and so on.
 
-A cloud-init VM without network settings uses DHCP. Without a key or password, it gets your default SSH public key.
+A cloud-init VM without network settings uses DHCP. Without another key, it gets your default SSH public key.
 
 A VM that is not cloned gets defaults for modern Linux:
 - machine type q35 with 2 x86-64-v2-AES cores and 2 GiB of memory

@@ -8,7 +8,7 @@ const TEMPLATE = {ide2: 'ceph:vm-9000-cloudinit,media=cdrom', net0: 'virtio'}
 describe('the access defaults of a clone', () => {
   for (const [settings, expected] of [
     [{ciuser: 'ops'}, ['ipconfig0', 'sshkeys']],
-    [{cipassword: '***'}, ['ipconfig0']],
+    [{cipassword: '***'}, ['ipconfig0', 'sshkeys']],
     [{sshkeys: 'other'}, ['ipconfig0']],
     [{ipconfig0: 'ip6=auto'}, ['sshkeys']],
     [{cicustom: 'user=local:snippets/a'}, ['ipconfig0']],
@@ -20,6 +20,11 @@ describe('the access defaults of a clone', () => {
       expect(Object.keys(cloneDefaults(KEY, TEMPLATE, settings).options)).to.deep.equal(expected)
     })
   }
+
+  it('a missing default key causes a warning, unless the clone has a password', () => {
+    expect(cloneDefaults('missing', TEMPLATE, {}).warnings[0]).to.match(/^no login is set/)
+    expect(cloneDefaults('missing', TEMPLATE, {cipassword: '***'}).warnings).to.deep.equal([])
+  })
 
   it('options that an inherited cicustom replaces cause a warning', () => {
     const warningsWith = (kind: string) =>

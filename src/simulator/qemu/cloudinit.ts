@@ -92,12 +92,10 @@ function userData({config, vmid}: GuestRecord): string {
   const name = String(config['name'] ?? `VM${vmid}`)
   const domain = config['searchdomain'] === undefined ? undefined : String(config['searchdomain'])
   const [hostname = name] = name.split('.', 1)
-  const fqdn = name.includes('.') ? name : domain === undefined ? undefined : `${hostname}.${domain}`
-  const lines = ['#cloud-config', `hostname: ${hostname}`, 'manage_etc_hosts: true']
-  if (fqdn !== undefined) lines.push(`fqdn: ${fqdn}`)
+  const fqdn = name.includes('.') || domain === undefined ? name : `${hostname}.${domain}`
+  const lines = ['#cloud-config', `hostname: ${hostname}`, 'manage_etc_hosts: true', `fqdn: ${fqdn}`]
   if (config['ciuser'] !== undefined) lines.push(`user: ${config['ciuser']}`)
-  lines.push('disable_root: False')
-  if (config['ciuser'] !== undefined) lines.pop()
+  if (config['ciuser'] === 'root') lines.push('disable_root: False')
   if (config['cipassword'] !== undefined) lines.push(`password: ${config['cipassword']}`)
   if (config['sshkeys'] !== undefined) {
     const keys = decodeURIComponent(String(config['sshkeys']))

@@ -1,6 +1,7 @@
 import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
-import {defaultUserIn, parseUserData, type UserData} from '../../domain/guest-config/user-data.js'
+import {withLoginUser} from '../../domain/guest-config/user-data-accounts.js'
+import {parseUserData, type UserData} from '../../domain/guest-config/user-data.js'
 import {readStdin, readTextFile} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
@@ -40,20 +41,16 @@ export function withUserData(
   const isUnchanged = file.format === 'other' || source.kind === 'iso' || source.kind === 'empty'
   if (isUnchanged && (cloudInit.user ?? cloudInit.sshKeys ?? password) !== undefined) {
     return fail('usage', '--user-data is passed on unchanged, so a user, SSH key or password would have no effect', {
-      hint: 'Set the login in the file. Only cloud-config files and scripts for a template or an image are merged',
+      hint: 'Set the login in the file. Only cloud-init files for a template or an image are merged',
       details: {field: 'user-data'},
     })
   }
 
-  const userData: UserData = isUnchanged ? {...file, format: 'other'} : file
-  const user = defaultUserIn(userData)
-  if (user !== undefined && user !== (cloudInit.user ?? user))
-    return fail('usage', '--user differs from the key "user" of --user-data', {hint: 'Omit one of them'})
   const installsAgent = !isUnchanged && hasAgent({agent: '1', ...hardware.options})
-  return ok({
+  return withLoginUser(isUnchanged ? {...file, format: 'other'} : file, cloudInit.user).map((userData) => ({
     ...request,
-    cloudInit: {...cloudInit, ...defined({user})},
+    cloudInit: {...cloudInit, ...defined({user: userData.loginUser})},
     start: true,
     firstBoot: {agentTimeoutMs, installsAgent, isTemplate: false, userData},
-  })
+  }))
 }

@@ -20,6 +20,7 @@ import type {Runtime} from '../process/runtime.js'
 import {localBuilder} from './builder.js'
 import {readSshKeys} from '../process/ssh-keys.js'
 import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
+import {withLoginUser} from '../../domain/guest-config/user-data-accounts.js'
 
 /** Flags that decide whether the downloaded file is kept. */
 export const imageFileFlags = {
@@ -149,8 +150,9 @@ export function readTemplateBuild(
     if (flags['user-data'] === '-' && files.includes('-'))
       return fail('usage', 'stdin can only be used once', {hint: 'Use a file: --user-data FILE'})
     const sshKeys = yield* readSshKeys({files, agent: false, urls: []}, runtime, signal)
-    const login = yield* cloudInitValues(defined({user: flags.user, sshKeys}))
-    const userData = yield* readUserData(flags, runtime)
+    const file = yield* readUserData(flags, runtime)
+    const userData = file && (yield* withLoginUser(file, flags.user))
+    const login = yield* cloudInitValues(defined({user: userData?.loginUser ?? flags.user, sshKeys}))
     if (userData !== undefined && boot === undefined)
       return fail('usage', '--user-data needs the boot that --no-agent skips', {hint: 'Omit one of the two flags'})
     if (userData?.format === 'other') {

@@ -2,18 +2,34 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {REDACTED} from '../text/redact.js'
 import {Secret} from '../text/secret.js'
+import {
+  CLOUD_CONFIG_HEADER,
+  JINJA_HEADER,
+  MIME_HEADER,
+  partsOf,
+  readSettings,
+  type Settings,
+} from './user-data-settings.js'
 
 /** The file of `--user-data`. */
 export interface UserData {
-  /** Its MIME subtype for cloud-init, or `other` for a format that is passed on unchanged. */
-  readonly format: 'cloud-config' | 'jinja2' | 'other' | 'x-shellscript'
+  /**
+   * Its MIME subtype for cloud-init, which detects the type of `plain` by the first line. `mime` is a whole message, and
+   * `other` is a format that is passed on unchanged.
+   */
+  readonly format: 'cloud-config' | 'jinja2' | 'mime' | 'other' | 'plain' | 'x-shellscript'
   readonly content: Secret
+  /** The content, with MIME parts decoded. */
+  readonly text: Secret
+  /** Its cloud-config keys. A function keeps their secrets out of logs and JSON. */
+  readonly settings: () => Settings
+  /** The account that gets the VM's SSH keys and becomes its `ciuser`; undefined to keep that of the template. */
+  readonly loginUser?: string | undefined
 }
 
 /** A misplaced header or a common key, which reveal a file that was meant as a cloud-config. */
 const CLOUD_CONFIG_KEY =
   /^(?:#\s*cloud.config\s*$|(?:apt|bootcmd|package\w+|password|runcmd|ssh_\w+|timezone|users?|write_files):)/m
-const MIME_HEADER = /^(?:content-type|mime-version):/i
 
 /**
  * Detects the format by the first line, as cloud-init does. Fails with `usage` for a file that cloud-init would skip
@@ -21,24 +37,36 @@ const MIME_HEADER = /^(?:content-type|mime-version):/i
  * @param source the path of the file, or `stdin`
  */
 export async function parseUserData(text: string, source: string): Promise<Result<UserData, Failure>> {
+  const detected = await detectFormat(text, source)
+  return detected.asyncMap(async (format) => {
+    const content = format === 'other' ? text : text.trimStart()
+    const parts = partsOf(content)
+    const settings = await readSettings(parts)
+    const decoded = parts.map((part) => part.text).join('\n')
+    return {format, content: new Secret(content), text: new Secret(decoded), settings: () => settings}
+  })
+}
+
+async function detectFormat(text: string, source: string): Promise<Result<UserData['format'], Failure>> {
   const invalid = (problem: string, hint: string) =>
     fail('usage', `--user-data: ${source} ${problem}`, {hint, details: {field: 'user-data'}})
   const trimmed = text.trimStart()
-  const content = new Secret(trimmed)
   if (trimmed === '') return invalid('is empty', 'Use a cloud-config file or a script')
-  if (trimmed.startsWith('#!')) return ok({format: 'x-shellscript', content})
-  if (/^## template: *jinja/i.test(trimmed)) return ok({format: 'jinja2', content})
-  if (/^#cloud-config(?!-)/i.test(trimmed)) {
+  if (trimmed.startsWith('#!')) return ok('x-shellscript')
+  if (JINJA_HEADER.test(trimmed)) return ok('jinja2')
+  if (MIME_HEADER.test(trimmed)) return ok('mime')
+  if (/^#(?:include|cloud-boothook|cloud-config-archive)/i.test(trimmed)) return ok('plain')
+  if (CLOUD_CONFIG_HEADER.test(trimmed)) {
     const problem = await yamlProblem(text)
-    if (problem === undefined) return ok({format: 'cloud-config', content})
+    if (problem === undefined) return ok('cloud-config')
     return invalid(problem, 'Check the indentation and the quotes. The file must consist of keys, such as packages:')
   }
 
-  if (CLOUD_CONFIG_KEY.test(text) && !MIME_HEADER.test(trimmed))
+  if (CLOUD_CONFIG_KEY.test(text))
     return invalid('has no header, so cloud-init would ignore it', 'Make #cloud-config its first line')
   if (source.endsWith('.sh'))
     return invalid('has no header, so cloud-init would ignore it', 'Make #!/bin/sh its first line')
-  return ok({format: 'other', content: new Secret(text)})
+  return ok('other')
 }
 
 async function yamlProblem(text: string): Promise<string | undefined> {
@@ -68,14 +96,9 @@ const WORD = /[^\s"'(),:;=[\\\]{}]{4,}/g
  * rejects. Comments and top-level keys stay readable: the keys are also the names of cloud-init's modules.
  */
 export function redactUserData(text: string, userData: UserData | undefined): string {
-  const values = userData?.content.reveal().replaceAll(/^(?:#.*|\w+:)/gm, '')
+  const values = userData?.text.reveal().replaceAll(/^(?:#.*|\w+:)/gm, '')
   const words = [...new Set(values?.match(WORD))]
   // A shell can join a value with other text, as in `-p$PASSWORD`. Short words would match almost anything.
   const isFromFile = (shown: string) => words.some((word) => (word.length < 6 ? shown === word : shown.includes(word)))
   return text.replaceAll(WORD, (shown) => (isFromFile(shown) ? REDACTED : shown))
-}
-
-/** The name in a cloud-config file's `user` key, which replaces the cloud-init user of Proxmox VE. */
-export function defaultUserIn({content, format}: UserData): string | undefined {
-  return format === 'cloud-config' ? /^user: +["']?([\w.-]+)/m.exec(content.reveal())?.[1] : undefined
 }

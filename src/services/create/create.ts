@@ -4,6 +4,7 @@ import {nameWarnings} from '../../domain/create/names.js'
 import {adoptsVolume} from '../../domain/create/unfinished.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
+import {userDataWarnings} from '../../domain/guest-config/user-data-warnings.js'
 import {topicOf, type GuestOnNode} from '../../domain/guest.js'
 import {freeVmid} from '../../domain/guest/vmid.js'
 import {withPlanned} from '../../domain/placement/planned-guest.js'
@@ -129,6 +130,7 @@ export function chooseNodes(
   return safeTry(async function* () {
     const guests: PlacedGuest[] = []
     const withEarlier = earlier.reduce(withGuest, resources)
+    const fileWarnings = request.firstBoot === undefined ? [] : userDataWarnings(request.firstBoot)
     let expected = withEarlier
     for (const [index, name] of names.entries()) {
       const vmid = request.vmid === undefined ? undefined : request.vmid + index
@@ -137,7 +139,7 @@ export function chooseNodes(
         .chooseNode(defined({name, vmid}), expected)
         .mapErr((failed) => ({...failed, message: partly + failed.message}))
       const namesakes = request.becomesTemplate === true ? [] : nameWarnings(name, withEarlier.guests)
-      guests.push({...guest, warnings: [...namesakes, ...guest.warnings]})
+      guests.push({...guest, warnings: [...namesakes, ...guest.warnings, ...fileWarnings]})
       expected = withGuest(expected, guest)
     }
 

@@ -32,6 +32,21 @@ describe('vm create --user-data', () => {
     expect(server.files()).to.deep.equal([])
   })
 
+  it("makes the file's user the cloud-init user, also in the clones of a template", async () => {
+    const file = '#cloud-config\nusers: [ann]\nfqdn: shop.example\n'
+    expect((await server.run(CREATE, file)).json().warnings.join()).to.contain('fqdn will not last')
+    await server.run('template build debian-12 --name base --user-data -', file)
+    await server.run('vm create copy base')
+    expect([server.config('web')['ciuser'], server.config('copy')['ciuser']]).to.deep.equal(['ann', 'ann'])
+  })
+
+  it('merges a MIME message, and deletes its seed', async () => {
+    const file = `Content-Type: multipart/mixed; boundary=b\n\n--b\nContent-Type: text/cloud-config\n\n${SETUP}\n--b--\n`
+    expect((await server.run(`${CREATE} --user ops`, file)).exitCode).to.equal(0)
+    expect(await token('web')).to.equal(SECRET)
+    expect(server.files()).to.deep.equal([])
+  })
+
   it('gives each VM of --count its own seed', async () => {
     expect((await server.run(`${CREATE} --count 2`, SETUP)).exitCode).to.equal(0)
     expect([await token('web-1'), await token('web-2')]).to.deep.equal([SECRET, SECRET])

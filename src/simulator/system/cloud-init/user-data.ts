@@ -40,7 +40,10 @@ function partsOf(data: string): Part[] {
   const boundary = /^content-type: *multipart\/mixed;\s*boundary="?([^"\r\n]+)/im.exec(headers)?.[1]
   if (boundary === undefined) return [{name: 'part-001', text: data}]
   const messages = body.split(`--${boundary}`).slice(1, -1)
-  return messages.map((message, index) => partOf(message, index + 1))
+  return messages.flatMap((message, index) => {
+    const isNested = /^content-type: *multipart/im.test(splitMessage(message).headers)
+    return isNested ? partsOf(message) : partOf(message, index + 1)
+  })
 }
 
 function partOf(message: string, position: number): Part {

@@ -20,7 +20,8 @@ describe('user data', () => {
     ['#!/bin/bash\necho: [', 'x-shellscript'],
     ['## template: jinja\n#cloud-config\n{% if true %}', 'jinja2'],
     ['version: v1alpha1\nmachine: {}\n', 'other'],
-    ['Content-Type: multipart/mixed\n\n#cloud-config\nruncmd: []\n', 'other'],
+    ['Content-Type: multipart/mixed\n\n#cloud-config\nruncmd: []\n', 'mime'],
+    ['#include\nhttps://example.com/a\n', 'plain'],
   ] as const) {
     it(`reads ${JSON.stringify(text)} as ${format}`, async () => {
       expect((await parse(text)).format).to.equal(format)

@@ -27,6 +27,17 @@ runcmd:
   - echo '${GREETING}' >> /var/runs
 `
 
+const OWN_USER = `#cloud-config
+hostname: storefront
+users:
+  - {name: carol, sudo: ALL=(ALL) ALL, lock_passwd: false, plain_text_passwd: correct-horse}
+write_files:
+  - {path: /etc/ssh/sshd_config.d/only.conf, content: AllowUsers carol}
+bootcmd:
+  - echo boot >> /var/boots
+power_state: {mode: reboot}
+`
+
 const output = (program: string, ...args: string[]) =>
   execFileSync(program, args, {encoding: 'utf8', stdio: 'pipe'}).trim()
 
@@ -152,6 +163,43 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
       expect(ssh('sudo cat /dev/sr0')).to.contain('hostname: web').and.not.contain('multipart')
       expect(ssh('cat /var/runs /etc/greeting')).to.equal(`${GREETING}\n${GREETING}`)
       expect(identity()).to.deep.equal(webIdentity)
+    })
+  })
+
+  describe('vm create with a file that has its own user, AllowUsers, a host name and a reboot', () => {
+    const asCarol = (command: string) => ssh(command, 'carol')
+
+    function expectSettingsOfFile(boots: number) {
+      expect(asCarol('cat /var/boots').split('\n')).to.have.length(boots)
+      expect(asCarol('uname -n')).to.equal('storefront')
+      expect(asCarol('ls /home')).to.equal('carol')
+      expect(asCarol('sudo -kn true 2>&1 || true')).to.contain('password is required')
+      expect(asCarol('echo correct-horse | sudo -kS whoami')).to.equal('root')
+    }
+
+    before(async () => {
+      guests.expectsReboot = true
+      await run(['vm', 'create', 'shop', 'debian-12', `--ssh-key=${keyFile}.pub`, '--user-data=-'], {stdin: OWN_USER})
+    })
+
+    it("returns after the reboot, with only the file's user and its sudo rule", () => {
+      expectSettingsOfFile(2)
+    })
+
+    it("chooses the file's user for vm ssh", async () => {
+      const {stdout} = await cluster.run(['proxmox', 'vm', 'ssh', 'shop', '--dry-run'])
+      expect(stdout).to.contain('carol')
+    })
+
+    it('keeps the settings with the ordinary cloud-init drive and a new instance ID', async () => {
+      await run(['vm', 'shutdown', 'shop'])
+      await guests.untilOff()
+      await run(['vm', 'config', 'set', 'shop', 'searchdomain=lab.example'])
+      await run(['vm', 'start', 'shop'])
+      await guests.runScript('until [ -e /run/cloud-init/result.json ]; do sleep 1; done')
+
+      expect(asCarol('ls /var/lib/cloud/instances').split('\n')).to.have.length(2)
+      expectSettingsOfFile(3)
     })
   })
 

@@ -13,10 +13,13 @@ import type {SentRequest, TestCluster} from '../../helpers/cluster.js'
 import {CLOUD_IMAGE, Machine} from './machine.js'
 
 const NO_AGENT = {status: 500, reason: 'QEMU guest agent is not running', body: '{"data":null}'}
+const KILLED = {signal: 15, stdout: Buffer.alloc(0), stderr: Buffer.alloc(0)}
 
 /** Boots a simulator's VMs in QEMU, one at a time, and runs their programs with the real guest agent. */
 export class RealGuests {
   private machine: Machine | undefined
+  /** QEMU exits when its guest reboots. If this is true, the next VM that starts is then booted once more. */
+  expectsReboot = false
   /** The disk that a new VM gets a copy of: that of the last cloned VM, or else the cloud image. */
   private sourceDisk = `${CLOUD_IMAGE}/disk.raw`
   /** The simulator does not keep the bytes of an upload. */
@@ -32,7 +35,7 @@ export class RealGuests {
     fs.writeFileSync(this.consoleLog, '')
     cluster.intercept = (request) => this.follow(request)
     cluster.simulator.world.guestSystem = {
-      start: async (_vmid, command, input) => ({ended: this.machine!.run(command, input)}),
+      start: async (_vmid, command, input) => ({ended: this.runProgram(command, input)}),
       readFile: async () => 'Operation not supported',
       writeFile: async () => 'Operation not supported',
     }
@@ -63,9 +66,17 @@ export class RealGuests {
     await this.powerOff()
   }
 
+  /** Like `Machine.run`, but a program that a reboot interrupts ends with a signal. */
+  private async runProgram(command: readonly string[], input: Buffer | undefined) {
+    const machine = this.machine!
+    return Promise.race([machine.exited.then(() => KILLED), machine.run(command, input)])
+  }
+
   private async powerOff(): Promise<void> {
-    this.machine?.powerOff()
-    await this.untilOff()
+    const {machine} = this
+    this.machine = undefined
+    machine?.powerOff()
+    await machine?.exited
   }
 
   private follow(request: SentRequest): Interruption | undefined {
@@ -85,7 +96,14 @@ export class RealGuests {
     const cdrom = path.join(this.folder, 'cdrom.iso')
     await fs.promises.writeFile(cdrom, this.cdromOf(guest))
     const mac = parseNet(String(guest.config['net0'])).mac!
-    this.machine = new Machine({disk, cdrom, mac, consoleLog: this.consoleLog, sshPort: this.sshPort})
+    const hardware = {disk, cdrom, mac, consoleLog: this.consoleLog, sshPort: this.sshPort}
+    const machine = new Machine(hardware)
+    this.machine = machine
+    if (!this.expectsReboot) return
+    this.expectsReboot = false
+    void machine.exited.then(() => {
+      if (this.machine === machine) this.machine = new Machine(hardware)
+    })
   }
 
   /** The content of the uploaded image that is attached to a VM, or else that of its cloud-init drive. */

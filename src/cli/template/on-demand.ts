@@ -12,7 +12,7 @@ import {offerContent} from '../storage/offer-content.js'
 import {localBuilder} from './builder.js'
 import {builtText, templatePreviewText} from './built-text.js'
 import {knownImages} from './known-images.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import {removalNotice, type CloudImage} from '../../domain/template/image-catalogue.js'
 import {closest} from '../../domain/text/suggest.js'
 
 interface FailedCreation {
@@ -38,7 +38,12 @@ export async function buildMissingTemplate(
   if (batch === undefined || built.has(name)) return command.fail(notFound)
   const catalogue = await command.unwrap(knownImages(environment))
   const image = catalogue.find((known) => known.name === name)
-  if (image === undefined) return command.fail(withSimilarImages(notFound, name, catalogue))
+  if (image === undefined) {
+    const removal = removalNotice(name)
+    const message = removal === undefined ? notFound.message : `${notFound.message}; ${removal}`
+    return command.fail(withSimilarImages({...notFound, message}, name, catalogue))
+  }
+
   built.add(name)
   const pve = await command.pve()
   const missing = {image, batch, builder: localBuilder(), agentTimeoutMs: flags.timeout}

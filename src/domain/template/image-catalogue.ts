@@ -26,6 +26,8 @@ export interface CloudImage {
   readonly firmware?: 'bios' | 'uefi'
   /** True if the image includes the guest agent, so that a build need not boot it. */
   readonly hasAgent?: boolean
+  /** The last month with free security updates, including Debian's LTS, as `YYYY-MM`. Absent if unknown. */
+  readonly endOfLife?: string
 }
 
 interface Source {
@@ -37,30 +39,39 @@ interface Source {
   readonly user: string
   readonly hasAgent?: boolean
   readonly cpu?: string
+  readonly endOfLife?: string
 }
 
-const ENTERPRISE_10 = {cpu: 'x86-64-v3'} as const
+const ENTERPRISE_10 = {cpu: 'x86-64-v3', endOfLife: '2035-05'} as const
 
 /**
  * Official images for x86-64. Debian's are the "generic" ones, because the kernel of its "genericcloud" images lacks drivers for
  * SATA and for most passed-through devices.
  */
 const SOURCES = dictionary<Source>({
-  'ubuntu-22.04': ubuntu('22.04', 'jammy'),
-  'ubuntu-24.04': ubuntu('24.04', 'noble'),
-  'ubuntu-26.04': ubuntu('26.04', 'resolute'),
-  'debian-12': debian('12', 'bookworm'),
-  'debian-13': debian('13', 'trixie'),
-  'fedora-43': fedora('43', '1.6'),
-  'fedora-44': fedora('44', '1.7'),
-  'rocky-9': rocky('9'),
+  'ubuntu-22.04': {...ubuntu('22.04', 'jammy'), endOfLife: '2027-04'},
+  'ubuntu-24.04': {...ubuntu('24.04', 'noble'), endOfLife: '2029-05'},
+  'ubuntu-26.04': {...ubuntu('26.04', 'resolute'), endOfLife: '2031-04'},
+  'debian-12': {...debian('12', 'bookworm'), endOfLife: '2028-06'},
+  'debian-13': {...debian('13', 'trixie'), endOfLife: '2030-06'},
+  'fedora-44': {...fedora('44', '1.7'), endOfLife: '2027-06'},
+  'fedora-45': fedora('45', '1.4'),
+  'rocky-9': {...rocky('9'), endOfLife: '2032-05'},
   'rocky-10': {...rocky('10'), ...ENTERPRISE_10},
-  'alma-9': alma('9'),
+  'alma-9': {...alma('9'), endOfLife: '2032-05'},
   'alma-10': {...alma('10'), ...ENTERPRISE_10},
-  'alpine-3.22': alpine('3.22', '3.22.2'),
-  'alpine-3.23': alpine('3.23', '3.23.4'),
-  'opensuse-15.6': leap('15.6', 'openSUSE-Leap-15.6'),
-  'opensuse-16.0': leap('16.0', 'Leap-16.0'),
+  'opensuse-16.0': {...leap('16.0'), endOfLife: '2027-10'},
+  'opensuse-16.1': leap('16.1'),
+})
+
+const ALPINE_REASON = 'its image file reportedly lacks a security fix'
+
+/** Former built-in images, with the reason for their removal. The notes of existing templates and VMs still name them. */
+export const REMOVED_IMAGES = dictionary<{readonly reason: string; readonly user: string}>({
+  'alpine-3.22': {user: 'alpine', reason: ALPINE_REASON},
+  'alpine-3.23': {user: 'alpine', reason: ALPINE_REASON},
+  'fedora-43': {user: 'fedora', reason: 'it reached its end of life in 2026-12'},
+  'opensuse-15.6': {user: 'opensuse', reason: 'it reached its end of life in 2026-04'},
 })
 
 function ubuntu(version: string, codename: string): Source {
@@ -117,38 +128,28 @@ function alma(version: string): Source {
   }
 }
 
-function alpine(branch: string, version: string): Source {
-  const file = `nocloud_alpine-${version}-x86_64-bios-cloudinit-r0.qcow2`
-  return {
-    title: `Alpine Linux ${branch}`,
-    folder: `https://dl-cdn.alpinelinux.org/alpine/v${branch}/releases/cloud`,
-    file,
-    sums: `${file}.sha512`,
-    user: 'alpine',
-  }
-}
-
-function leap(version: string, prefix: string): Source {
-  const file = `${prefix}-Minimal-VM.x86_64-Cloud.qcow2`
+function leap(version: string): Source {
+  const file = `Leap-${version}-Minimal-VM.x86_64-Cloud.qcow2`
   return {
     title: `openSUSE Leap ${version}`,
     folder: `https://download.opensuse.org/distribution/leap/${version}/appliances`,
     file,
     sums: `${file}.sha256`,
     user: 'opensuse',
+    hasAgent: true,
   }
 }
 
 /** The built-in images. */
 export function officialImages(): CloudImage[] {
-  return Object.entries(SOURCES).map(([name, {cpu, file, folder, hasAgent, sums, title, user}]) => ({
+  return Object.entries(SOURCES).map(([name, {cpu, endOfLife, file, folder, hasAgent, sums, title, user}]) => ({
     name,
     title,
     url: `${folder}/${file}`,
     checksum: {kind: 'list', url: `${folder}/${sums}`},
     osType: 'l26',
     user,
-    ...defined({cpu, hasAgent}),
+    ...defined({cpu, endOfLife, hasAgent}),
   }))
 }
 
@@ -159,14 +160,30 @@ export function imageCatalogue(own: Readonly<Record<string, CloudImage>>): Cloud
   return [...all.values()].sort((a, b) => a.name.localeCompare(b.name, 'en', {numeric: true}))
 }
 
-/** The image with this name, or a `not-found` failure that suggests a similar name. */
+/** The image with this name, or a `not-found` failure that explains a removal or suggests a similar name. */
 export function imageNamed(catalogue: readonly CloudImage[], name: string): Result<CloudImage, Failure> {
   const found = catalogue.find((image) => image.name === name)
   if (found !== undefined) return ok(found)
   const names = catalogue.map((image) => image.name)
   const near = closest(name, names)
-  return fail('not-found', `image "${name}" not found`, {
+  return fail('not-found', removalNotice(name) ?? `image "${name}" not found`, {
     hint: `${near === undefined ? '' : `Did you mean "${near}"? `}See: homelab proxmox template catalogue; you can add others under images in the configuration`,
     details: {reason: 'image-unknown', image: name, images: names},
   })
+}
+
+/** Explains why an image is no longer built in; undefined for any other name. */
+export function removalNotice(name: string): string | undefined {
+  const removed = REMOVED_IMAGES[name]
+  return removed && `image "${name}" was removed from the catalogue, because ${removed.reason}`
+}
+
+/** One warning if the image's last supported month (UTC) is over at `nowMs`, and otherwise none. */
+export function endOfLifeWarnings({endOfLife, title}: CloudImage, nowMs: number): string[] {
+  const currentMonth = new Date(nowMs).toISOString().slice(0, 'YYYY-MM'.length)
+  if (endOfLife === undefined || currentMonth <= endOfLife) return []
+  return [
+    `${title} reached its end of life in ${endOfLife}, and no longer gets regular security updates. ` +
+      'For other releases, see: homelab proxmox template catalogue',
+  ]
 }

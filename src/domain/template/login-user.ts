@@ -1,5 +1,5 @@
 import type {GuestType} from '../guest.js'
-import {imageCatalogue, type CloudImage} from './image-catalogue.js'
+import {imageCatalogue, REMOVED_IMAGES, type CloudImage} from './image-catalogue.js'
 import {readProvenance} from './provenance.js'
 
 /**
@@ -16,5 +16,6 @@ export function loginUser(
   if (typeof ciuser === 'string') return ciuser
   const provenance = typeof description === 'string' ? readProvenance(description) : undefined
   if (provenance === undefined) return undefined
-  return imageCatalogue(images).find(({name}) => name === provenance.image)?.user
+  const image = imageCatalogue(images).find(({name}) => name === provenance.image) ?? REMOVED_IMAGES[provenance.image]
+  return image?.user
 }

@@ -13,7 +13,7 @@ import type {CreationLayers} from '../../domain/create/defaults.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import {endOfLifeWarnings, type CloudImage} from '../../domain/template/image-catalogue.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 import {GuestFinishService, type Finish, type FinishStep, type FreshGuest} from '../create/finish.js'
 import {Service} from '../service.js'
@@ -145,7 +145,8 @@ export class TemplateMaker extends Service {
         ]),
       )
       .andThen(([plan]) => {
-        const {guest: vm} = plan as GuestCreatePlan
+        const {guest} = plan as GuestCreatePlan
+        const vm = {...guest, warnings: [...endOfLifeWarnings(image, this.clock.now()), ...guest.warnings]}
         const storage = storageOf(String(vm.parameters[bootDisk(vm.parameters) ?? ''])) ?? ''
         const network = boot === undefined ? ok({}) : bootNetworkOptions(boot.network, vm.parameters, previous)
         return network.map((bootOptions) => ({order, vm, storage, bootOptions}))

@@ -4,7 +4,7 @@ import {bootDisk, readDisk, storageOf} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
 import {checkRebuildable} from '../../domain/template/carry-over.js'
-import {imageNamed, type CloudImage} from '../../domain/template/image-catalogue.js'
+import {endOfLifeWarnings, imageNamed, type CloudImage} from '../../domain/template/image-catalogue.js'
 import {readProvenance, type Provenance} from '../../domain/template/provenance.js'
 import {parsePropertyString} from '../../domain/text/property-string.js'
 import {fanOut} from '../operation/fan-out.js'
@@ -128,10 +128,11 @@ export class TemplateRefreshService extends Service {
     return read
       .asyncAndThen((built) => new ResultAsync(this.checkOutdated(built, request, signal)))
       .andThen((judged): ResultAsync<RefreshPlan, Failure> => {
-        const facts = factsOf(judged)
+        const endOfLife = endOfLifeWarnings(judged.image, this.clock.now())
+        const facts = factsOf(judged, [...checksumWarnings(judged.image), ...endOfLife])
         if (judged.reason === undefined) {
           const apply = () => okAsync<RefreshedTemplate, Failure>({...facts, template: true, changed: false})
-          return okAsync(makePlan({preview: {...facts, steps: []}, changes: false, apply}))
+          return okAsync(makePlan({preview: {...facts, steps: []}, changes: false, warnings: endOfLife, apply}))
         }
 
         return this.maker.prepare(this.orderOf(judged, request)).map((placed) => {
@@ -313,8 +314,7 @@ function hardwareLike(config: Config): Partial<VmHardware> {
   }
 }
 
-function factsOf({guest, image, checksum, provenance, reason}: Judged): TemplateFacts {
-  const warnings = checksumWarnings(image)
+function factsOf({guest, image, checksum, provenance, reason}: Judged, warnings: readonly string[]): TemplateFacts {
   const {builtAt} = provenance
   return {
     vmid: guest.vmid,

@@ -18,7 +18,6 @@ type ImageFacts = {
 /** The sizes are typical ones, and were not measured. */
 const DISTRIBUTIONS = dictionary<ImageFacts>({
   alma: {fileBytes: 500 * MIB, diskBytes: 10 * GIB, agent: 'restricted'},
-  alpine: {fileBytes: 180 * MIB, diskBytes: 2 * GIB},
   debian: {fileBytes: 420 * MIB, diskBytes: 3 * GIB},
   fedora: {fileBytes: 550 * MIB, diskBytes: 5 * GIB, agent: 'unrestricted'},
   opensuse: {fileBytes: 300 * MIB, diskBytes: 2 * GIB, agent: 'unrestricted'},

@@ -92,7 +92,8 @@ describe('building a template with the guest agent', () => {
     const starts = recordStarts()
     await server.run('template build debian-13 --no-agent')
     await server.run('template build rocky-9')
-    expect(names()).to.have.members(['debian-13', 'rocky-9'])
+    await server.run('template build opensuse-16.1')
+    expect(names()).to.have.members(['debian-13', 'rocky-9', 'opensuse-16.1'])
     expect(starts).to.deep.equal([])
   })
 

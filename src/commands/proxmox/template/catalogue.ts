@@ -21,6 +21,7 @@ An image definition accepts these keys: url, checksumUrl or checksum (sha256:…
     {key: 'name', whole: true},
     {key: 'title'},
     {key: 'user'},
+    {key: 'endOfLife', header: 'END OF LIFE'},
     {key: 'osType', header: 'OS', default: false},
     {key: 'cpu', header: 'CPU', default: false},
     {key: 'firmware', default: false},

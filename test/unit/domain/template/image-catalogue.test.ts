@@ -2,11 +2,13 @@ import {expect} from 'chai'
 
 import {importName} from '../../../../src/domain/file/image.js'
 import {
+  endOfLifeWarnings,
   imageCatalogue,
   imageNamed,
   officialImages,
   type CloudImage,
 } from '../../../../src/domain/template/image-catalogue.js'
+import {loginUser} from '../../../../src/domain/template/login-user.js'
 import {checkGuestName} from '../../../../src/domain/guest/name.js'
 import {OS_TYPES} from '../../../../src/domain/create/vm-hardware.js'
 
@@ -22,7 +24,7 @@ describe('the catalogue of images', () => {
   it('the image catalog gets each distribution from its own server, over TLS, with a checksum', () => {
     const images = officialImages()
     const families = new Set(images.map(({name}) => name.replace(/-.*/, '')))
-    expect([...families].sort()).to.deep.equal(['alma', 'alpine', 'debian', 'fedora', 'opensuse', 'rocky', 'ubuntu'])
+    expect([...families].sort()).to.deep.equal(['alma', 'debian', 'fedora', 'opensuse', 'rocky', 'ubuntu'])
     for (const {checksum, name, osType, url, user} of images) {
       expect(checkGuestName(name).isOk(), name).to.equal(true)
       expect(url, name).to.match(/^https:\/\/[a-z.-]+\.(?:com|org)\//)
@@ -46,6 +48,23 @@ describe('the catalogue of images', () => {
     const {details, hint, kind} = imageNamed(officialImages(), 'ubuntu-24.40')._unsafeUnwrapErr()
     expect(kind).to.equal('not-found')
     expect(hint).to.contain('Did you mean "ubuntu-24.04"?')
-    expect(details?.['images']).to.include('alpine-3.23')
+    expect(details?.['images']).to.include('fedora-45')
+  })
+
+  it('an image gets a warning only after its last supported month', () => {
+    const image = {...own, endOfLife: '2027-04'}
+    expect(endOfLifeWarnings(image, Date.parse('2027-04-30T23:59:59Z'))).to.deep.equal([])
+    expect(endOfLifeWarnings(image, Date.parse('2027-05-01T00:00:00Z'))[0]).to.contain('end of life in 2027-04')
+    expect(endOfLifeWarnings(own, Date.parse('2099-01-01'))).to.deep.equal([])
+  })
+
+  it('a configured image can take the name of a removed one', () => {
+    const alpine = {...own, name: 'alpine-3.23'}
+    expect(imageNamed(imageCatalogue({alpine}), alpine.name)._unsafeUnwrap()).to.equal(alpine)
+  })
+
+  it('a VM from a removed image keeps its login user', () => {
+    const description = 'homelab-template: image=fedora-43 vmid=9000 built=2026-01-01 checksum=sha256:0 url=https://a'
+    expect(loginUser('qemu', {description})).to.equal('fedora')
   })
 })

@@ -111,7 +111,7 @@ describe('cloud images and cloud-init in the simulator', () => {
   })
 
   it('only a NIC with ipconfig gets an address', async () => {
-    await create('fedora-43', {net1: 'virtio,bridge=vmbr0', ipconfig1: 'ip=dhcp'})
+    await create('fedora-44', {net1: 'virtio,bridge=vmbr0', ipconfig1: 'ip=dhcp'})
     await boot()
     expect((await dump('network')).match(/eth\d/g)).to.deep.equal(['eth1'])
     const [, eth0, eth1] = (await api.call('GET', `${VM}/agent/network-get-interfaces`)).result
@@ -231,13 +231,13 @@ describe('cloud images and cloud-init in the simulator', () => {
 
   it('with cloud-init-hang, there is never a result', async () => {
     api.world.store.of('faults').put('f1', {id: 'f1', spec: {kind: 'cloud-init-hang', vmid: 100}})
-    await create('fedora-43')
+    await create('fedora-44')
     await boot(600)
     expect((await result()).exitcode).to.equal(75)
   })
 
   it('a VM without a drive or a seed has no cloud-init', async () => {
-    await create('fedora-43', {ide2: 'none,media=cdrom'})
+    await create('fedora-44', {ide2: 'none,media=cdrom'})
     await boot()
     expect((await result()).exitcode).to.equal(69)
   })

@@ -1,0 +1,49 @@
+import {expect} from 'chai'
+
+import {NewServer} from '../../helpers/new-server.js'
+
+describe('templates from the catalogue', () => {
+  let server: NewServer
+
+  beforeEach(async () => {
+    server = await NewServer.start()
+  })
+
+  afterEach(() => server.cluster.stop())
+
+  function setDate(date: string): void {
+    server.skippedMs = Date.parse(date) - Date.now()
+  }
+
+  it('every build and refresh warns once after the end of life', async () => {
+    setDate('2027-06-15')
+    expect((await server.run('template build fedora-44 --dry-run')).json()).not.to.have.property('warnings')
+    setDate('2027-07-15')
+    for (const line of [
+      'vm create web fedora-44 --dry-run',
+      'vm create web fedora-44',
+      'template build fedora-44 --name other',
+      'template refresh other',
+      'template refresh other --older-than 1ms',
+    ]) {
+      const {exitCode, stderr, stdout} = await server.run(line)
+      expect(exitCode, stderr).to.equal(0)
+      expect(stderr.match(/end of life/g), line).to.have.length(1)
+      if (line.startsWith('template')) expect(stdout.match(/end of life/g), line).to.have.length(1)
+    }
+  })
+
+  it('a template from a removed image can be cloned, and only its own refresh fails', async () => {
+    expect((await server.run('vm create web fedora-43')).json().error.message).to.contain('was removed')
+    await server.run('template build fedora-44 --name fedora-43 --vmid 9000')
+    await server.run('template build rocky-9 --vmid 9001')
+    const config = server.config('fedora-43')
+    const description = String(config['description']).replace('image=fedora-44', 'image=fedora-43')
+    server.cluster.simulator.world.store.of('guests').update(9000, {config: {...config, description}})
+
+    const [removed, other] = (await server.run('template refresh')).json().results
+    expect(removed.error.message).to.contain('was removed from the catalogue')
+    expect(other.ok).to.equal(true)
+    expect((await server.run('vm create web fedora-43')).exitCode).to.equal(0)
+  })
+})

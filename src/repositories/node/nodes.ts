@@ -55,6 +55,11 @@ export class NodeRepository extends Repository {
     )
   }
 
+  /** The flags of the node's CPU, as in `/proc/cpuinfo`; empty if the node reports none. */
+  cpuFlags(node: string): ResultAsync<string[], Failure> {
+    return this.read(node).map(({cpuinfo}) => asText(asRecord(cpuinfo).flags)?.match(/\S+/g) ?? [])
+  }
+
   /** Size and free space of the node's root file system, where uploads are stored temporarily. */
   rootSpace(node: string): ResultAsync<{readonly totalBytes?: number; readonly freeBytes?: number}, Failure> {
     return this.read(node).map(({rootfs}) => {

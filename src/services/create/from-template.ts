@@ -25,6 +25,7 @@ import {formatSize} from '../../domain/text/size.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import {cloneParameters, GuestRepository} from '../../repositories/guest/guests.js'
 import {SnapshotRepository} from '../../repositories/guest/snapshots.js'
+import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
 import type {Pve} from '../../repositories/pve.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Visibility} from '../access/visibility.js'
@@ -170,6 +171,7 @@ async function needsOn(
   const needs = guestNeeds(type, isHere ? options : {...config, ...options})
   return {
     ...needs,
+    cpu: requiredCpuLevel({...config, ...options}),
     starts: request.start,
     obstacle: isHere
       ? undefined

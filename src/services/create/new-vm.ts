@@ -25,6 +25,7 @@ import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import {storageOrDefault, type DiskStorage} from '../../domain/storage/choose.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 import {uuidFrom} from '../../domain/text/uuid.js'
+import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
 import type {Pve} from '../../repositories/pve.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import {VolumeFileService} from '../file/files.js'
@@ -130,6 +131,9 @@ function placeVm(
   const {access, cloudInit, knowsCpu, refused, request} = vms
   const {name} = guest
   const {devices, snippets = []} = guestNeeds('qemu', {...cloudInit, ...request.hardware.options})
+  const options = {...(knowsCpu && {cpu: DEFAULT_CPU.type}), ...request.hardware.options}
+  // Without this check, an unsupported CPU type would fail only after the image was downloaded.
+  const cpu = vms.source.kind === 'image' ? requiredCpuLevel(options) : undefined
   const usualMemory = flavourOf(request.hardware).memoryBytes
   return safeTry(async function* () {
     const {defaults, ...place} = yield* placeNewGuest(
@@ -139,7 +143,12 @@ function placeVm(
         name,
         memoryBytes: request.becomesTemplate === true && !request.start ? 0 : memoryFor(request, 'qemu', usualMemory),
         storagesOn: (node) => needsOn(vms, node, resources),
-        devices: (creation) => ({bridges: newVmBridges({creation, hardware: request.hardware}), devices, snippets}),
+        devices: (creation) => ({
+          bridges: newVmBridges({creation, hardware: request.hardware}),
+          cpu,
+          devices,
+          snippets,
+        }),
         refused,
       },
       resources,

@@ -42,7 +42,7 @@ interface NewGuestNeeds {
   readonly memoryBytes: number
   /** The storages that the guest would use on a node, or why it cannot be created there. */
   readonly storagesOn: (node: string) => string | readonly StorageNeed[]
-  readonly devices: (creation: CreationDefaults) => Pick<ReachNeeds, 'bridges' | 'devices' | 'snippets'>
+  readonly devices: (creation: CreationDefaults) => Pick<ReachNeeds, 'bridges' | 'cpu' | 'devices' | 'snippets'>
   /** Excluded nodes, with the reason. */
   readonly refused?: ReadonlyMap<string, string>
 }

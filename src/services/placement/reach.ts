@@ -2,6 +2,7 @@ import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {DEFAULT_BRIDGE} from '../../domain/device/net-spec.js'
 import {storageOf} from '../../domain/device/disks.js'
+import type {CpuLevel} from '../../domain/placement/cpu-level.js'
 import {mappingId, type DeviceNeed, type GuestNeeds} from '../../domain/placement/facts.js'
 import type {VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
 import {isUnlisted} from '../../domain/storage/content.js'
@@ -16,9 +17,10 @@ import {Service} from '../service.js'
 export interface ReachNeeds extends Pick<GuestNeeds, 'bridges' | 'devices' | 'snippets'> {
   /** Why the guest cannot run on this node, regardless of the requirements below. */
   readonly obstacle?: string | undefined
+  readonly cpu?: CpuLevel | undefined
   /** Space for its new volumes, and for those of guests that will be created before it. */
   readonly storages?: readonly VolumeSpaceNeed[]
-  /** True if the guest will be started. Proxmox VE checks bridges, devices and snippets only then. */
+  /** True if the guest will be started. Proxmox VE checks the CPU, bridges, devices and snippets only then. */
   readonly starts?: boolean
   /** Allow overcommitting thin storage. */
   readonly overcommit?: boolean
@@ -34,9 +36,10 @@ interface SpaceVerdict {
 
 export type WithWarnings<P> = P & {readonly warnings: readonly string[]}
 
-/** Checks bridges, mapped devices and free space for new guests, starting with the best node. */
+/** Checks the CPU level, bridges, mapped devices and free space for new guests, starting with the best node. */
 export class ReachCheck extends Service {
   readonly #bridges = new Map<string, ResultAsync<string[], Failure>>()
+  readonly #cpuFlags = new Map<string, Promise<string[]>>()
   readonly #mappings = new Map<DeviceNeed['kind'], ResultAsync<ResourceMapping[], Failure>>()
 
   private readonly nodes = this.pve.repository(NodeRepository)
@@ -46,8 +49,8 @@ export class ReachCheck extends Service {
 
   /**
    * Returns the best node that meets all requirements. If there is none, it returns the best node on which Proxmox VE
-   * would create the guest, with warnings: one whose thin storage is overcommitted, or one that lacks a bridge, device
-   * or snippet for a guest that stays stopped.
+   * would create the guest, with warnings: one whose thin storage is overcommitted, or one that lacks a CPU flag, bridge,
+   * device or snippet for a guest that stays stopped.
    * @param place chooses among the remaining nodes
    * @param refused receives the reason for each other node
    */
@@ -117,7 +120,7 @@ export class ReachCheck extends Service {
    */
   async unmetRequirement(
     node: string,
-    {bridges, devices, obstacle, snippets = []}: ReachNeeds,
+    {bridges, cpu, devices, obstacle, snippets = []}: ReachNeeds,
   ): Promise<string | undefined> {
     if (obstacle !== undefined) return obstacle
     if (bridges.length > 0) {
@@ -138,7 +141,18 @@ export class ReachCheck extends Service {
       if (lack !== undefined) return lack
     }
 
-    return undefined
+    return this.lackOfCpuLevel(node, cpu)
+  }
+
+  /** Names the CPU flags that a node lacks. Undefined if it has them all, or if they cannot be read (Sys.Audit). */
+  async lackOfCpuLevel(node: string, level: CpuLevel | undefined): Promise<string | undefined> {
+    if (level === undefined) return undefined
+    const known = this.#cpuFlags.get(node) ?? this.nodes.cpuFlags(node).unwrapOr<string[]>([])
+    this.#cpuFlags.set(node, known)
+    const nodeFlags = await known
+    const missing = level.flags.filter((flag) => !nodeFlags.includes(flag))
+    if (nodeFlags.length === 0 || missing.length === 0) return undefined
+    return `the node's CPU does not support ${level.type} (no ${missing.join(', ')})`
   }
 
   /** Checks that a node has a snippet. Only logins that may manage the storage can list its snippets. */

@@ -9,6 +9,8 @@ import {guestCommand} from '../../domain/guest/native-command.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {withProvenance} from '../../domain/template/provenance.js'
 import type {GuestOptions} from '../../domain/guest-config/options.js'
+import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
+import {ReachCheck} from '../placement/reach.js'
 import {previewOf} from '../create/report.js'
 import {makePlan, type Plan} from '../operation/plan.js'
 import {checksumWarnings, PublishedChecksums} from './checksum.js'
@@ -192,6 +194,15 @@ export class TemplateBuildService extends Service {
       const placed = await this.maker.prepare({...order, ...place})
       if (placed.isErr()) return err(placed.error)
       const {storage, vm} = placed.value
+      // Placement only warns if the build needs no boot, but the clones could not start either.
+      const lack = await this.pve.service(ReachCheck).lackOfCpuLevel(vm.node, requiredCpuLevel({cpu: image.cpu}))
+      if (lack !== undefined) {
+        return fail('refused', `${image.title} cannot run on ${vm.node}: ${lack}`, {
+          hint: 'Choose another node with --node, or an older release from: homelab proxmox template catalogue',
+          details: {node: vm.node, cpu: image.cpu},
+        })
+      }
+
       templates.push({...placed.value, serves: spot?.serves ?? servedBy(vm.node, storage, resources)})
     }
 

@@ -92,7 +92,7 @@ export function planMissingTemplate(
     const trial: VmCreateRequest = {
       ...batch.request,
       source: {kind: 'image', image: yield* parseImage(image.url, checksum)},
-      hardware: {...hardware, options: {agent: '1', ...hardware.options}},
+      hardware: {...hardware, options: {agent: '1', ...hardware.options, ...defined({cpu: image.cpu})}},
       minDiskBytes: TEMPLATE_DISK_BYTES,
     }
     const [{guest}] = (yield* planGuests(pve.fresh(), VMS, [{...batch, request: trial}])) as [GuestCreatePlan]

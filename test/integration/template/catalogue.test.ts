@@ -46,4 +46,34 @@ describe('templates from the catalogue', () => {
     expect(other.ok).to.equal(true)
     expect((await server.run('vm create web fedora-43')).exitCode).to.equal(0)
   })
+
+  function setCpuFlags(node: string, flags: string): void {
+    const answer = {status: 200, reason: 'OK', body: JSON.stringify({data: {cpuinfo: {flags}}})}
+    server.cluster.intercept = ({path}) => (path === `/nodes/${node}/status` ? {answer} : undefined)
+  }
+
+  it("nothing is downloaded if the node's CPU is too old", async () => {
+    setCpuFlags('pve1', 'pni popcnt sse4_1 sse4_2 ssse3')
+    for (const line of ['template build rocky-10', 'vm create web alma-10', 'template build debian-13']) {
+      expect((await server.run(line)).json().error.message, line).to.contain('does not support x86-64-v')
+    }
+
+    expect(server.writes()).to.deep.equal([])
+  })
+
+  it('a template and its clone avoid a node whose CPU is too old', async () => {
+    await server.cluster.stop()
+    server = await NewServer.start({fixture: 'demo'})
+    const {node: bestNode} = (await server.run('vm create web rocky-10 --dry-run')).json()
+    setCpuFlags(bestNode, 'pni popcnt sse4_1 sse4_2 ssse3 aes avx')
+    const {exitCode, json, stderr} = await server.run('vm create web rocky-10')
+    expect(exitCode, stderr).to.equal(0)
+    expect(json().node).not.to.equal(bestNode)
+  })
+
+  it("a build continues if the login may not read the node's CPU flags", async () => {
+    const answer = {status: 403, reason: 'Permission check failed (/nodes/pve1, Sys.Audit)', body: ''}
+    server.cluster.intercept = ({path}) => (path === '/nodes/pve1/status' ? {answer} : undefined)
+    expect((await server.run('template build rocky-10')).exitCode).to.equal(0)
+  })
 })

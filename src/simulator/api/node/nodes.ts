@@ -87,7 +87,9 @@ function nodeStatus({world, worker}: Call, node: NodeRecord): Json {
       ...(isAtLeast(world.release, '9.2') && {vendor: 'AuthenticAMD', family: '25'}),
       user_hz: 100,
       flags:
-        'fpu vme de pse tsc msr pae mce cx8 apic sep mtrr pge mca cmov pat mmx fxsr sse sse2 ht syscall nx lm aes avx avx2',
+        'fpu vme de pse tsc msr pae mce cx8 apic sep mtrr pge mca cmov pat mmx fxsr sse sse2 ht syscall nx lm ' +
+        'pni ssse3 fma cx16 sse4_1 sse4_2 movbe popcnt aes xsave avx f16c lahf_lm abm bmi1 avx2 bmi2 ' +
+        'avx512f avx512dq avx512cd avx512bw avx512vl',
     },
     cpu: hasMeasured ? cpu : 0,
     wait: 0,

@@ -58,6 +58,7 @@ function setUp(version = '9.2.1') {
   stubs.guests.config.callsFake(() => okAsync({scsi0: 'lvm:vm-101-disk-0,size=3G', boot: 'order=scsi0'}))
   stubs.devices.resize.callsFake(() => okAsync(undefined))
   stubs.nodes.bridges.callsFake(() => okAsync(['vmbr0']))
+  stubs.nodes.cpuFlags.returns(okAsync([]))
   const downloaded = [{volume: 'local:import/debian.qcow2', content: 'import'}]
   stubs.storages.volumes.callsFake(() => okAsync(stubs.downloads.start.called ? downloaded : []))
   stubs.storages.list.callsFake(() => okAsync([]))

@@ -62,6 +62,7 @@ export async function buildMissingTemplate(
   }
 
   const isBuiltElsewhere = async () => {
+    command.progress.showElapsed()
     command.progress.start(`find ${name}`)
     const exists = await command.unwrap(waitForOtherBuild(pve, missing, command.waitOptions(flags)))
     command.progress.stop()
@@ -72,6 +73,7 @@ export async function buildMissingTemplate(
     const build = yield* await plan()
     command.note(`template "${name}" not found, building it from its cloud image`)
     for (const warning of build.warnings) await command.warning(warning)
+    command.progress.showElapsed()
     command.progress.start(`build ${name}`)
     return build.apply(command.waitOptions(flags))
   })

@@ -1,3 +1,4 @@
+import {formatDuration} from '../../domain/time/duration.js'
 import {printable, printableLines, truncate} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 import {wantsColor, type Runtime} from '../process/runtime.js'
@@ -5,6 +6,8 @@ import {wantsColor, type Runtime} from '../process/runtime.js'
 /** Shows the current step on stderr. */
 export interface Progress {
   start(text: string): void
+  /** Adds the time since this call to every step, until `stop`. */
+  showElapsed(): void
   /**
    * Updates the text of the current step.
    * @param fraction progress from 0 to 1, if known; shown only on a terminal
@@ -31,6 +34,8 @@ interface ProgressOptions {
  * HOMELAB_STEP_DELAY_MS, so that their output does not depend on the machine's speed.
  */
 const QUICK_COMMAND_MS = 5000
+/** Without a terminal, a long step is repeated this often with the elapsed time. */
+const REPEAT_STEP_MS = 60_000
 
 /** Creates a progress display: animated on a terminal, as lines elsewhere, and none with `--quiet`. */
 export function createProgress(runtime: Runtime, options: ProgressOptions): Progress {
@@ -44,8 +49,13 @@ function writeNote({stderr}: Runtime, text: string): void {
   stderr.write(`${wrapProse(printableLines(text), terminalWidth(stderr))}\n`)
 }
 
+function withElapsed(text: string, startedMs: number | undefined, nowMs: number): string {
+  return startedMs === undefined ? text : `${text} (${formatDuration((nowMs - startedMs) / 1000)} elapsed)`
+}
+
 class SilentProgress implements Progress {
   start(): void {}
+  showElapsed(): void {}
   update(): void {}
   details(): void {}
   note(): void {}
@@ -59,6 +69,8 @@ class ScriptProgress implements Progress {
   readonly #held: string[] = []
   readonly #dueMs: number
   #timer: NodeJS.Timeout | undefined
+  #startedMs: number | undefined
+  #lastStep = {text: '', atMs: 0}
 
   constructor(
     private readonly runtime: Runtime,
@@ -71,12 +83,16 @@ class ScriptProgress implements Progress {
     this.update(text)
   }
 
+  showElapsed(): void {
+    this.#startedMs = this.runtime.now()
+  }
+
   update(text: string): void {
     if (this.#seen.has(text) || this.options.hasOwnLog) return
     this.#seen.add(text)
-    this.#held.push(text)
+    this.#hold(text)
     // A long step may be the last one, so its line cannot wait for the next update.
-    this.#timer ??= setInterval(() => this.#printIfDue(), 1000).unref()
+    this.#timer ??= setInterval(() => this.#tick(), 1000).unref()
     this.#printIfDue()
   }
 
@@ -89,8 +105,21 @@ class ScriptProgress implements Progress {
   stop(): void {
     clearInterval(this.#timer)
     this.#timer = undefined
+    this.#startedMs = undefined
     this.#seen.clear()
     this.#held.length = 0
+  }
+
+  #hold(text: string): void {
+    const atMs = this.runtime.now()
+    this.#lastStep = {text, atMs}
+    this.#held.push(withElapsed(text, this.#startedMs, atMs))
+  }
+
+  #tick(): void {
+    const {atMs, text} = this.#lastStep
+    if (this.#startedMs !== undefined && this.runtime.now() - atMs >= REPEAT_STEP_MS) this.#hold(text)
+    this.#printIfDue()
   }
 
   #printIfDue(): void {
@@ -107,6 +136,8 @@ class TerminalProgress implements Progress {
   #loading = false
   #text: string | undefined
   #details: readonly string[] = []
+  #timer: NodeJS.Timeout | undefined
+  #startedMs: number | undefined
 
   constructor(private readonly runtime: Runtime) {}
 
@@ -115,6 +146,11 @@ class TerminalProgress implements Progress {
     this.#text = text
     if (this.#spinner) this.#spinner.start(this.#frame())
     else this.#load()
+  }
+
+  showElapsed(): void {
+    this.#startedMs = this.runtime.now()
+    this.#timer ??= setInterval(() => this.#redraw(), 1000).unref()
   }
 
   update(step: string, fraction?: number, detail?: string): void {
@@ -127,7 +163,7 @@ class TerminalProgress implements Progress {
 
   details(lines: readonly string[]): void {
     this.#details = lines
-    if (this.#spinner?.isSpinning) this.#spinner.text = this.#frame()
+    this.#redraw()
   }
 
   note(text: string): void {
@@ -138,13 +174,21 @@ class TerminalProgress implements Progress {
   }
 
   stop(): void {
+    clearInterval(this.#timer)
+    this.#timer = undefined
+    this.#startedMs = undefined
     this.#text = undefined
     this.#spinner?.stop()
   }
 
+  #redraw(): void {
+    if (this.#spinner?.isSpinning) this.#spinner.text = this.#frame()
+  }
+
   #frame(): string {
     const width = (this.runtime.stderr.columns ?? 80) - 1
-    return [this.#text, ...this.#details.map((line) => truncate(printable(line), width))].join('\n')
+    const step = withElapsed(this.#text ?? '', this.#startedMs, this.runtime.now())
+    return [step, ...this.#details.map((line) => truncate(printable(line), width))].join('\n')
   }
 
   #load(): void {

@@ -76,4 +76,16 @@ describe('templates from the catalogue', () => {
     server.cluster.intercept = ({path}) => (path === '/nodes/pve1/status' ? {answer} : undefined)
     expect((await server.run('template build rocky-10')).exitCode).to.equal(0)
   })
+
+  it('every build prints its steps with the elapsed time, also without a terminal', async () => {
+    const env = {HOMELAB_STEP_DELAY_MS: '0', HOMELAB_POLL_INTERVAL: '10ms'}
+    for (const line of [
+      'vm create web rocky-9',
+      'template build alma-9',
+      'template refresh rocky-9 --older-than 1ms',
+    ]) {
+      const {stderr} = await server.cluster.run(['proxmox', ...line.split(' ')], {env})
+      expect(stderr, line).to.match(/^download .* elapsed\)$/m)
+    }
+  })
 })

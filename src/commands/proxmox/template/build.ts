@@ -75,6 +75,7 @@ Building a template requires Proxmox VE 8.4 or later, but no SSH access. With --
     }
 
     const all: Plan<GuestChange | TemplatePreview, BuiltTemplate | GuestChange>[] = [...existing.map(keep), ...plans]
+    this.progress.showElapsed()
     return runChanges(
       this,
       plannedTogether(all, ({node}) => node, flags.nodes !== undefined),

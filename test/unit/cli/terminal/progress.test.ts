@@ -72,6 +72,24 @@ describe('progress of long work without a terminal', () => {
     return {progress, written}
   }
 
+  it('timed steps show the elapsed time, and repeat every minute until the progress stops', () => {
+    const {progress, written} = setUp()
+    progress.showElapsed()
+    progress.start('download')
+    clock.tick(20_000)
+    progress.update('boot')
+    clock.tick(70_000)
+    progress.stop()
+    progress.start('clone')
+    clock.tick(70_000)
+    expect(written).to.deep.equal([
+      'download (0s elapsed)\n',
+      'boot (20s elapsed)\n',
+      'boot (1m 20s elapsed)\n',
+      'clone\n',
+    ])
+  })
+
   it('the steps so far are printed after five seconds, and later steps at once', () => {
     const {progress, written} = setUp()
     progress.start('test')

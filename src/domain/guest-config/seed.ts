@@ -7,6 +7,8 @@ import type {UserData} from './user-data.js'
 export interface SeedRequest {
   readonly userData?: UserData | undefined
   readonly installsAgent: boolean
+  /** A shell script that repairs the image, and runs before the agent is installed. */
+  readonly imageFix?: string | undefined
   /** True if the VM becomes a template. */
   readonly isTemplate: boolean
 }
@@ -40,7 +42,7 @@ export function seedImage(request: SeedRequest, generated: GeneratedData): Buffe
 }
 
 function mergedUserData(
-  {installsAgent, isTemplate, userData}: SeedRequest,
+  {imageFix, installsAgent, isTemplate, userData}: SeedRequest,
   generated: string,
   overrides?: string,
 ): string {
@@ -50,6 +52,7 @@ function mergedUserData(
   if (overrides !== undefined) parts.push(mimePart('overrides', 'cloud-config', overrides, REPLACE_KEYS))
   // Scripts run in the order of their names, so the agent answers even if the user's script hangs.
   if (installsAgent) parts.push(mimePart('00-install-agent', 'x-shellscript', INSTALL_AGENT))
+  if (imageFix !== undefined) parts.push(mimePart('00-fix-image', 'x-shellscript', imageFix))
   // Each clone upgrades its own packages.
   if (isTemplate) parts.push(mimePart('template', 'cloud-config', '#cloud-config\npackage_upgrade: false\n'))
   // A template gets no account, unless the user's file may rely on the default one.

@@ -6,6 +6,7 @@ import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import type {BootNetwork} from '../../domain/template/boot-network.js'
 import type {CloudImage} from '../../domain/template/image-catalogue.js'
+import {imageFixOf} from '../../domain/template/image-fix.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {FirstBoot} from '../create/cloud-init-wait.js'
 import {PowerService} from '../guest/power.js'
@@ -30,7 +31,7 @@ export function firstBootOf(image: CloudImage, boot: TemplateBoot | undefined): 
   const {agentTimeoutMs, userData} = boot
   const needsAgent = image.osType === 'l26' && image.hasAgent !== true
   return needsAgent || userData !== undefined
-    ? {agentTimeoutMs, userData, installsAgent: true, isTemplate: true}
+    ? {agentTimeoutMs, userData, imageFix: imageFixOf(image), installsAgent: true, isTemplate: true}
     : undefined
 }
 

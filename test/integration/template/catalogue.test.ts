@@ -1,5 +1,7 @@
 import {expect} from 'chai'
 
+import {seedIn} from '../../../src/simulator/storage/seed-image.js'
+import {parseUserData} from '../../../src/simulator/system/cloud-init/user-data.js'
 import {NewServer} from '../../helpers/new-server.js'
 
 describe('templates from the catalogue', () => {
@@ -87,5 +89,19 @@ describe('templates from the catalogue', () => {
       const {stderr} = await server.cluster.run(['proxmox', ...line.split(' ')], {env})
       expect(stderr, line).to.match(/^download .* elapsed\)$/m)
     }
+  })
+
+  it('only Ubuntu 26.04 gets the network fix, before the agent is installed', async () => {
+    const firstScripts: (string | undefined)[] = []
+    server.cluster.intercept = ({path}) => {
+      if (!path.endsWith('/status/start')) return undefined
+      const volumes = [...server.cluster.simulator.world.store.of('volumes').values()]
+      const [userData = ''] = volumes.flatMap((volume) => seedIn(volume)?.['user-data'] ?? [])
+      firstScripts.push(parseUserData(userData).scripts[0]?.text)
+      return undefined
+    }
+    expect((await server.run('vm create web ubuntu-26.04')).exitCode).to.equal(0)
+    await server.run('template build ubuntu-24.04')
+    expect(firstScripts.map((script) => script?.includes('rd.systemd.mask'))).to.deep.equal([true, false])
   })
 })

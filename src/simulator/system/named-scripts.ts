@@ -4,6 +4,7 @@ import {hasProgram} from '../qemu/agent/guest-programs.js'
 import {failedUnits, restartingUnits} from './boot.js'
 import {hasCloudInit, resultFile} from './cloud-init/status.js'
 import {changeSystem, systemOf} from './disk.js'
+import {removeHostKeys} from './host-keys.js'
 import {type CommandResult, failed, scriptOf, success} from './shell.js'
 import {listUpdates, pollUpdateJob, removeUpdateJob, startUpdateJob} from './updates.js'
 
@@ -75,6 +76,7 @@ function cloudInitResult({guest, world}: ScriptCall): CommandResult {
 
 function resetIdentity({guest, world}: ScriptCall): CommandResult {
   changeSystem(world, guest.vmid, {instanceId: undefined})
+  removeHostKeys(world, guest.vmid)
   return success()
 }
 

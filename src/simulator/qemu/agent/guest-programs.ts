@@ -1,4 +1,11 @@
-import {cloudInitStatus, hasCloudInit, RESULT_PATH, resultFile} from '../../system/cloud-init/status.js'
+import {
+  cloudInitStatus,
+  hasCloudInit,
+  RESULT_PATH,
+  resultFile,
+  STATUS_PATH,
+  statusFile,
+} from '../../system/cloud-init/status.js'
 import {systemOf} from '../../system/disk.js'
 
 import type {Json} from '../../kernel/pve-error.js'
@@ -72,5 +79,6 @@ const missing = (program: string): ProgramEnd => ({
 
 /** A file that was written in the guest, with one character per byte; undefined if there is none. */
 export function fileContent(world: World, guest: GuestRecord, path: string): string | undefined {
+  if (path === STATUS_PATH) return statusFile(world, guest)
   return path === RESULT_PATH ? resultFile(world, guest) : systemOf(world, guest.vmid).files?.[path]
 }

@@ -8,6 +8,7 @@ import {type Seed, seedIn} from '../../storage/seed-image.js'
 import {splitVolid} from '../../storage/volume-name.js'
 import {findVolume} from '../../storage/volumes.js'
 import {changeSystem, systemOf} from '../disk.js'
+import {regenerateHostKeys} from '../host-keys.js'
 import {DATA_SOURCE} from './status.js'
 import {parseUserData, type UserData} from './user-data.js'
 
@@ -37,6 +38,7 @@ export function runCloudInit(world: World, guest: GuestRecord): void {
   const instanceId = /^instance-id: *(\S+)/m.exec(metaData)?.[1] ?? 'nocloud'
   const downNics = seed ? nicsMissingIn(seed, guest) : nicsWithoutSettings(config)
   let outcome: Outcome = {seconds: SECONDS.shortRun, errors: [], output: []}
+  if (instanceId !== systemOf(world, vmid).instanceId) regenerateHostKeys(world, guest, instanceId)
   if (hasFault(world, vmid, 'cloud-init-hang')) {
     outcome = {seconds: 'never', errors: [], output: [stageLine('init', SECONDS.init)]}
   } else if (instanceId !== systemOf(world, vmid).instanceId) {

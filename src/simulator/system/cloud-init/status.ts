@@ -6,6 +6,7 @@ import type {World} from '../../kernel/world.js'
 
 export const DATA_SOURCE = 'DataSourceNoCloud [seed=/dev/sr0]'
 export const RESULT_PATH = '/run/cloud-init/result.json'
+export const STATUS_PATH = '/run/cloud-init/status.json'
 
 /** True if the VM has a cloud-init drive, or was started with a seed. */
 export function hasCloudInit({config, run}: GuestRecord): boolean {
@@ -23,6 +24,13 @@ export function resultFile(world: World, guest: GuestRecord): string | undefined
   if (!hasCloudInit(guest) || isRunning(world, guest)) return undefined
   const errors = guest.run?.cloudInit?.errors ?? []
   return `${JSON.stringify({v1: {datasource: DATA_SOURCE, errors}}, undefined, 1)}\n`
+}
+
+/** The content of `STATUS_PATH`, without the times of the stages; undefined without cloud-init. */
+export function statusFile(world: World, guest: GuestRecord): string | undefined {
+  if (!hasCloudInit(guest)) return undefined
+  const stage = isRunning(world, guest) ? 'modules-final' : null
+  return `${JSON.stringify({v1: {datasource: DATA_SOURCE, stage}}, undefined, 1)}\n`
 }
 
 /** The answer to `cloud-init status --long`. */

@@ -10,7 +10,8 @@ storage=${BACKUP_STORAGE:-} # chosen automatically if empty
 trap 'homelab proxmox vm delete "$name" --if-exists --force --yes' EXIT
 
 homelab proxmox vm create "$name" "$template" --tag ci --if-not-exists --start
-homelab proxmox vm wait "$name" --for ip4
+# The first boot upgrades all packages. An earlier snapshot would contain half of that upgrade.
+homelab proxmox vm wait "$name" --for ip4 --for cloud-init --timeout 30m
 homelab proxmox snapshot create "$name" clean --if-not-exists
 
 # Replace this with your tests. `exec` passes standard input to the guest, and waits for its end.

@@ -1,18 +1,27 @@
 import {Args, Flags} from '@oclif/core'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import type {AddressSource} from '../../domain/guest/address.js'
+import {hostKeyOptions, type KnownHost} from '../../domain/guest-config/host-keys.js'
 import {isUserName} from '../../domain/guest/hosts.js'
 import {shellLine} from '../../domain/text/shell-words.js'
-import {setsUser, sshArguments} from '../../domain/shell/ssh-command.js'
+import {hasRemoteCommand, setsOption, sshArguments} from '../../domain/shell/ssh-command.js'
 import {addressFilterFlags, requestFrom} from './addresses.js'
+import {KnownHosts} from './known-hosts.js'
 import {BaseCommand} from '../base-command.js'
 import {Ssh} from '../shell/ssh.js'
 import {dryRunFlag, durationFlag} from '../flags.js'
 import {execDocument} from '../shell/exec-command.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {AddressService} from '../../services/guest/addresses.js'
+import {FirstBootWaitService} from '../../services/guest/first-boot-wait.js'
+import {HostKeyService} from '../../services/guest/host-keys.js'
 import {HostService} from '../../services/guest/hosts.js'
-import {SshWaitService} from '../../services/guest/ssh-wait.js'
+import {noSshServerHint, SshWaitService, type SshWaitRequest} from '../../services/guest/ssh-wait.js'
+import type {WaitOptions} from '../../services/operation/wait-options.js'
+
+/** The exit code of ssh for its own errors. */
+const SSH_FAILED = 255
 
 /** Connects to a guest with the user's own OpenSSH. */
 export abstract class GuestSshCommand extends BaseCommand {
@@ -33,11 +42,13 @@ export abstract class GuestSshCommand extends BaseCommand {
     wait: Flags.boolean({
       allowNo: true,
       default: true,
-      description: 'Wait for SSH if the guest was started in the last five minutes.',
+      description:
+        'Wait for SSH if the guest was started in the last five minutes. A remote command also waits for the first boot of a VM.',
       helpGroup: 'Waiting',
     }),
     timeout: durationFlag({
-      description: 'Maximum time to wait for a guest that is booting. Default: until five minutes after its start.',
+      description:
+        'Maximum time to wait for a guest that is booting. Default: 30m for a first boot; for SSH, until five minutes after the start, or 40s for the port of a container.',
       helpGroup: 'Waiting',
     }),
   }
@@ -51,24 +62,31 @@ export abstract class GuestSshCommand extends BaseCommand {
     const addresses = await this.use(AddressService)
     const guest = await this.unwrap(guests.find(this.guestType, name))
     // ssh takes the first user that it is given, so a default would override one after `--`.
-    const user = flags.user ?? (setsUser(words) ? '' : await this.defaultUser(guest))
+    const user = flags.user ?? (setsOption(words, 'User') ? '' : await this.defaultUser(guest))
     const targetAt = (host: string) => ({host, ...(user !== '' && {user})})
-    const options = {batch: this.globals['no-input'], more: words}
+    const userOptions = {batch: this.globals['no-input'], more: words}
     const ssh = new Ssh(this.runtime, await this.pve())
+    const boot = await this.use(SshWaitService)
+    const hasCommand = hasRemoteCommand(words)
+    const request: SshWaitRequest = {
+      filter: {...requestFrom(flags), isAgentOptional: true},
+      prefersAgent: hasCommand,
+      untilDeadline: flags.timeout !== undefined,
+      endpointOf: (host) => ssh.endpointOf(targetAt(host), userOptions),
+    }
     if (flags.wait && !flags['dry-run']) {
-      const boot = await this.use(SshWaitService)
-      const request = {
-        filter: requestFrom(flags),
-        untilDeadline: flags.timeout !== undefined,
-        endpointOf: (host: string) => ssh.endpointOf(targetAt(host), options),
-      }
-      await this.unwrap(boot.wait(guest, request, this.waitOptions(flags)))
+      const waitOptions = this.waitOptions(flags)
+      await this.unwrap(boot.wait(guest, request, waitOptions))
+      await this.awaitFirstBoot(guest, hasCommand, waitOptions)
       this.progress.stop()
     }
 
-    const {address, insteadOf} = await this.unwrap(addresses.first(guest, requestFrom(flags)))
+    const {address, insteadOf} = await this.unwrap(addresses.first(guest, request.filter))
     if (insteadOf !== undefined) this.note(`using the address in the configuration: ${insteadOf.message}`)
     const target = targetAt(address.address)
+    const known = await this.knownHost(guest, address.source, words)
+    const config = known === undefined ? {} : hostKeyOptions(known, await ssh.effectiveSettings(target, userOptions))
+    const options = {...userOptions, config}
     if (flags['dry-run']) {
       const command = ['ssh', ...sshArguments(target, options)]
       return this.present(
@@ -87,8 +105,36 @@ export abstract class GuestSshCommand extends BaseCommand {
         signal: this.signal,
       }),
     )
+    if (guest.type === 'lxc' && end.exitCode === SSH_FAILED && (await boot.isPortClosed(target.host, request)))
+      await this.warning(`${guestLabel(guest)} does not accept SSH connections. ${noSshServerHint(guest)}`)
     this.endWith(end.exitCode)
     return this.present({...execDocument(guest, end), address}, {text: ''})
+  }
+
+  /** Holds back a remote command while cloud-init runs. A shell only gets a note. */
+  private async awaitFirstBoot(guest: Guest, hasCommand: boolean, options: WaitOptions): Promise<void> {
+    const firstBoot = await this.use(FirstBootWaitService)
+    if (!(await firstBoot.isRunning(guest, options))) return
+    this.progress.stop()
+    this.note(`cloud-init is still running in ${guestLabel(guest)}; a first boot may lock the package manager`)
+    if (!hasCommand) return
+    this.note('waiting for it to finish; --no-wait skips the wait, and "vm create --no-upgrade" the package upgrade')
+    await this.unwrap(firstBoot.wait(guest, options))
+  }
+
+  /** Refreshes the guest's stored host keys. Returns undefined to leave the check to the user's own files. */
+  private async knownHost(
+    guest: Guest,
+    source: AddressSource,
+    words: readonly string[],
+  ): Promise<KnownHost | undefined> {
+    // Our alias and our file only work together.
+    if (setsOption(words, 'HostKeyAlias') || setsOption(words, 'UserKnownHostsFile')) return undefined
+    const keys = await this.unwrap((await this.use(HostKeyService)).read(guest, source))
+    if (this.signal.aborted) this.fail('interrupted', 'interrupted')
+    const known = new KnownHosts(this.environment, (await this.settings()).endpoints).update(keys)
+    if (known.isErr()) await this.warning(known.error.message)
+    return known.unwrapOr(undefined)
   }
 
   /** The user that `ssh-config` has for the guest; empty to let ssh choose. */

@@ -1,5 +1,7 @@
 import type {AppEnvironment} from '../../config/locations.js'
 import type {Parameters} from '../../domain/entry/kind.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
+import {markedInstance} from '../../domain/guest-config/host-keys.js'
 import type {HistoryRecord, RecordedChange} from '../../domain/history/record.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {resumeSession} from '../../proxmox/connection.js'
@@ -8,12 +10,15 @@ import type {WriteRequest} from '../../proxmox/engine.js'
 import type {Reply} from '../../proxmox/reply.js'
 import {Pve} from '../../repositories/pve.js'
 import {Recorder, type WriteOutcome} from '../../services/history/recorder.js'
+import {KnownHosts} from '../guest/known-hosts.js'
 import {HistoryStore} from './store.js'
 
 /** How long the end of a command waits for the results, in ms. A change can have made the server unreachable. */
 const RESULT_TIMEOUT_MS = 15_000
 /** The shorter timeout that applies after an interruption, when the user wants the shell prompt back. */
 const INTERRUPTED_TIMEOUT_MS = 2000
+/** The paths to which a POST creates a guest. */
+const CREATES_GUEST = /\/nodes\/[^/]+\/(?:qemu|lxc)(?:\/\d+\/clone)?$/
 
 /**
  * Writes the changes of one command to the history. If that fails, only the record is lost, and the change is still
@@ -22,6 +27,7 @@ const INTERRUPTED_TIMEOUT_MS = 2000
 export class Recording {
   readonly #recorder: Recorder
   readonly #store: HistoryStore
+  readonly #knownHosts: KnownHosts
   #id: number | undefined
   #saved: readonly RecordedChange[] = []
   #problem: string | undefined
@@ -32,12 +38,14 @@ export class Recording {
     environment: AppEnvironment,
   ) {
     this.#store = new HistoryStore(environment)
+    this.#knownHosts = new KnownHosts(environment, about.endpoints)
     this.#recorder = new Recorder(pve, (changes) => this.save(changes))
   }
 
   /** Sends a write request, and lets the recorder read the state before and after it. */
   async around({method, params, path}: WriteRequest, send: () => Promise<Reply>): Promise<Reply> {
     const report = await this.#recorder.before({method, path, parameters: parametersOf(params)})
+    if (CREATES_GUEST.test(path)) this.markCreated(params)
     let outcome: WriteOutcome = 'unknown'
     try {
       const reply = await send()
@@ -64,6 +72,13 @@ export class Recording {
     const id = this.#id
     if (id !== undefined && this.#saved.length === 0) this.attempt(() => this.#store.remove(id))
     return this.#saved.length === 0 ? undefined : this.#problem
+  }
+
+  /** Runs before the request, whose reply may be lost. If the request fails, no guest matches the record. */
+  private markCreated({description, newid, vmid}: Params = {}): void {
+    const instance = markedInstance(Number(newid ?? vmid), description)
+    if (instance !== undefined)
+      ignoreFailure(this.#knownHosts.markCreated(instance), 'ssh then asks about the host key')
   }
 
   private save(changes: readonly RecordedChange[]): void {

@@ -44,9 +44,15 @@ export class Ssh {
   /** Where `run` would connect, given the user's SSH configuration; undefined with a proxy, or if ssh fails. */
   async endpointOf(target: SshTarget, options: SshOptions): Promise<SshEndpoint | undefined> {
     if (this.pve.simulatesHosts) return {host: target.host, port: 22}
+    return directEndpoint(await this.effectiveSettings(target, options))
+  }
+
+  /** The settings that `run` would use, as `ssh -G` prints them; empty for a simulator, or if ssh fails. */
+  async effectiveSettings(target: SshTarget, options?: SshOptions): Promise<string> {
+    if (this.pve.simulatesHosts) return ''
     return this.start(['-G', ...sshArguments(target, options)], {stdin: 'none', stdout: 'keep', stderr: 'keep'})
-      .map(({stdout}) => directEndpoint(new TextDecoder().decode(stdout)))
-      .unwrapOr(undefined)
+      .map(({stdout}) => new TextDecoder().decode(stdout))
+      .unwrapOr('')
   }
 
   private start(args: readonly string[], {signal, stderr, stdin, stdout}: SshRun): ResultAsync<ProcessEnd, Failure> {

@@ -1,10 +1,17 @@
 import {hostFlags, HostsCommand} from '../../cli/guest/hosts-command.js'
+import {KnownHosts} from '../../cli/guest/known-hosts.js'
+import {Ssh} from '../../cli/shell/ssh.js'
 import {sshConfig} from '../../domain/guest/host-files.js'
+import {hostKeyOptions} from '../../domain/guest-config/host-keys.js'
+import type {Host} from '../../domain/guest/hosts.js'
+import {HostKeyService} from '../../services/guest/host-keys.js'
+import {NodeLimit} from '../../services/operation/node-limit.js'
 
 export default class SshConfig extends HostsCommand {
   static override summary = 'Print an OpenSSH configuration for the VMs and containers.'
   static override description = [
     'Each guest gets a Host block, so that "ssh web.pve" connects to the guest web. The suffix prevents a guest named github.com from receiving your connections to the real host.',
+    'The blocks use the same host keys as "vm ssh". If the key of a guest is unknown, ssh asks for confirmation as usual.',
     'Templates are left out. A guest without a usable address is left out with a warning. If a node or guest cannot be read, the exit code is 9.',
   ].join('\n\n')
   static override examples = [
@@ -16,6 +23,28 @@ export default class SshConfig extends HostsCommand {
   async run(): Promise<object> {
     const {flags} = await this.parse(SshConfig)
     const list = await this.findHosts(flags)
-    return this.present(list, {text: sshConfig(list.hosts), rows: list.hosts, verbatim: true})
+    const keyOptions = await this.keyOptions(list.hosts, flags.timeout)
+    return this.present(list, {text: sshConfig(list.hosts, keyOptions), rows: list.hosts, verbatim: true})
+  }
+
+  /** Refreshes the stored host keys, and returns the options that use them, by VMID. */
+  private async keyOptions(hosts: readonly Host[], timeoutMs?: number): Promise<Map<number, Record<string, string>>> {
+    const service = await this.use(HostKeyService)
+    const knownHosts = new KnownHosts(this.environment, (await this.settings()).endpoints)
+    const ssh = new Ssh(this.runtime, await this.pve())
+    const options = new Map<number, Record<string, string>>()
+    const refresh = async ({addressSource, name, node, type, vmid}: Host): Promise<void> => {
+      if (node === undefined) return
+      const keys = await service.read({node, type, vmid}, addressSource, timeoutMs)
+      if (this.signal.aborted) this.fail('interrupted', 'interrupted')
+      const known = keys.andThen((read) => knownHosts.update(read))
+      if (known.isErr()) await this.warning(`${name}: ${known.error.message}`)
+      else if (known.value?.hasKey === true)
+        options.set(vmid, hostKeyOptions(known.value, await ssh.effectiveSettings({host: name})))
+    }
+
+    const limit = new NodeLimit()
+    await Promise.all(hosts.map((host) => limit.run(host.node ?? '', () => refresh(host))))
+    return options
   }
 }

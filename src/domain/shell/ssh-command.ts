@@ -24,6 +24,8 @@ export interface SshOptions {
   readonly batch?: boolean
   /** Print only errors, and not e.g. that the connection was closed. */
   readonly isQuiet?: boolean
+  /** Options of ssh_config(5) by name. Those in `more` win. */
+  readonly config?: Readonly<Record<string, string>>
   /** Arguments of the user for ssh itself, which follow the host: options and a command. The host must not look like an option then. */
   readonly more?: readonly string[]
 }
@@ -34,15 +36,19 @@ const CONNECT_TIMEOUT = 10
 /** Arguments of `ssh`, without the command to run. Checking host keys is never switched off. */
 export function sshArguments(
   {host, user, port, identityFile}: SshTarget,
-  {tty, batch = false, isQuiet = false, more}: SshOptions = {},
+  {tty, batch = false, isQuiet = false, config, more}: SshOptions = {},
 ): string[] {
+  const defaults = {
+    ...(batch && {BatchMode: 'yes'}),
+    ...(isQuiet && {LogLevel: 'ERROR'}),
+    ConnectTimeout: CONNECT_TIMEOUT,
+    ...config,
+  }
   // ssh uses the first value of an option, so ours would override the user's.
-  const hasTimeout = more?.some((word) => /^(?:-o)?\s*ConnectTimeout\b/i.test(word)) ?? false
+  const options = Object.entries(defaults).filter(([name]) => !setsOption(more ?? [], name))
   return [
     ...(tty === undefined ? [] : [tty ? '-t' : '-T']),
-    ...(batch ? ['-o', 'BatchMode=yes'] : []),
-    ...(isQuiet ? ['-o', 'LogLevel=ERROR'] : []),
-    ...(hasTimeout ? [] : ['-o', `ConnectTimeout=${CONNECT_TIMEOUT}`]),
+    ...options.flatMap(([name, value]) => ['-o', `${name}=${value}`]),
     ...(user === undefined ? [] : ['-l', user]),
     ...(port === undefined ? [] : ['-p', String(port)]),
     ...(identityFile === undefined ? [] : ['-i', identityFile]),
@@ -56,16 +62,28 @@ export function sshArguments(
 /** An option of ssh that takes a value, possibly after options without one, as in `-vp22`. From ssh(1). */
 const OPTION_WITH_VALUE = /^-[46AaCfGgKkMNnqsTtVvXxYy]*([BbcDEeFIiJLlmOoPpQRSWw])(.*)$/s
 
-/** True if arguments for ssh set the user. Options end at the remote command, so `ls -l` does not count. */
-export function setsUser(words: readonly string[]): boolean {
+/** Splits arguments for ssh into the lower-case names of the options that `-o` and `-l` set, and the remote command. */
+function parseWords(words: readonly string[]): {names: string[]; command: string[]} {
+  const names: string[] = []
   const remaining = [...words]
   while (/^-[^-]/.test(remaining[0] ?? '')) {
     const [, option, attached] = OPTION_WITH_VALUE.exec(remaining.shift() ?? '') ?? []
     const value = attached === '' ? remaining.shift() : attached
-    if (option === 'l' || (option === 'o' && /^\s*User\b/i.test(value ?? ''))) return true
+    if (option === 'l') names.push('user')
+    if (option === 'o') names.push(/\w+/.exec(value ?? '')?.[0].toLowerCase() ?? '')
   }
 
-  return false
+  return {names, command: remaining[0] === '--' ? remaining.slice(1) : remaining}
+}
+
+/** True if arguments for ssh set an option of ssh_config(5). Options end at the remote command, so `ls -l` sets no `User`. */
+export function setsOption(words: readonly string[], name: string): boolean {
+  return parseWords(words).names.includes(name.toLowerCase())
+}
+
+/** True if arguments for ssh contain a remote command, and not only options. */
+export function hasRemoteCommand(words: readonly string[]): boolean {
+  return parseWords(words).command.length > 0 || setsOption(words, 'RemoteCommand')
 }
 
 /** The host and TCP port that ssh connects to. */

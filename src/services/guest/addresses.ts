@@ -30,6 +30,11 @@ export interface GuestAddresses {
   readonly insteadOf?: Failure
 }
 
+export interface AddressRequest extends AddressFilter {
+  /** True to use the static addresses also if the login may not ask the guest agent. */
+  readonly isAgentOptional?: boolean
+}
+
 /** Determines the IP addresses of guests. */
 export class AddressService extends Service {
   private readonly interfaces = this.pve.repository(AddressRepository)
@@ -41,7 +46,7 @@ export class AddressService extends Service {
    * @returns the agent's failure (`agent-not-configured`, `agent-not-answering`, `not-running`) if there is no matching static
    * address either
    */
-  find(guest: GuestRef, request: AddressFilter = {}): ResultAsync<GuestAddresses, Failure> {
+  find(guest: GuestRef, request: AddressRequest = {}): ResultAsync<GuestAddresses, Failure> {
     return this.guests.config(guest).andThen((config) => {
       const cards = cardsOf(guest.type, config)
       if (request.net !== undefined && !cards.some(({net}) => net === request.net)) {
@@ -63,7 +68,7 @@ export class AddressService extends Service {
    */
   first(
     guest: GuestRef,
-    request: AddressFilter = {},
+    request: AddressRequest = {},
   ): ResultAsync<{readonly address: GuestAddress; readonly insteadOf?: Failure}, Failure> {
     return this.find(guest, request).andThen(({addresses: [address], insteadOf}) =>
       address === undefined ? err(noAddress(guest, request)) : ok({address, ...defined({insteadOf})}),
@@ -116,10 +121,11 @@ export function isUnreported(why: Failure): boolean {
 
 function fromConfiguration(
   cards: readonly ConfiguredCard[],
-  request: AddressFilter,
+  request: AddressRequest,
   why: Failure,
 ): Result<GuestAddresses, Failure> {
-  if (!isUnreported(why)) return err(why)
+  const isToleratedDenial = request.isAgentOptional === true && why.kind === 'permission'
+  if (!isUnreported(why) && !isToleratedDenial) return err(why)
   const addresses = chooseAddresses(configuredInterfaces(cards), cards, 'config', request)
   return addresses.length === 0 ? err(why) : ok({addresses, source: 'config', insteadOf: why})
 }

@@ -1,8 +1,9 @@
 import {expect} from 'chai'
-import {directEndpoint, setsUser} from '../../../src/domain/shell/ssh-command.js'
+import {directEndpoint, hasRemoteCommand, setsOption} from '../../../src/domain/shell/ssh-command.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
 import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
 import {RELEASES} from '../../helpers/releases.js'
+import {clientOf} from '../../helpers/simulator-client.js'
 
 const TIMEOUT = ['-o', 'ConnectTimeout=10']
 
@@ -106,9 +107,16 @@ describe('the login of vm ssh', () => {
 
   it('only options before the remote command set the user', () => {
     for (const line of ['-lann', '-vl ann', '-p 22 -o User=ann', '-t -ouser=ann id'])
-      expect(setsUser(line.split(' ')), line).to.equal(true)
+      expect(setsOption(line.split(' '), 'User'), line).to.equal(true)
     for (const line of ['ls -l', '-t ls -l', '-ilab', '-o UserKnownHostsFile=x', '-- -l'])
-      expect(setsUser(line.split(' ')), line).to.equal(false)
+      expect(setsOption(line.split(' '), 'User'), line).to.equal(false)
+  })
+
+  it('the value of an ssh option is not a remote command', () => {
+    for (const line of ['ls', '-t ls', '-p22 ls', '-- -x', '-o RemoteCommand=ls'])
+      expect(hasRemoteCommand(line.split(' ')), line).to.equal(true)
+    for (const line of ['-t', '-NL 80:localhost:80', '-o User=ann', '-v --'])
+      expect(hasRemoteCommand(line.split(' ')), line).to.equal(false)
   })
 
   it('a hostile cloud-init user never reaches ssh', async () => {
@@ -144,6 +152,63 @@ describe('the login of vm ssh', () => {
       exitCode: 0,
       stdout: 'web\n',
     })
-    expect(cluster.requests.filter(({path}) => path.endsWith('/agent/exec'))).to.have.length(1)
+    expect(cluster.requests.filter(({path}) => path.endsWith('/agent/exec'))).to.have.length(2)
+  })
+})
+
+describe('vm ssh during the first boot', () => {
+  const vmid = 150
+  let cluster: TestCluster
+  const run = (line: string) => cluster.run(['proxmox', ...line.split(' ')])
+  const refuse = (command: string) => cluster.simulator.faults.add({kind: 'agent-refusal', vmid, command})
+
+  beforeEach(async () => {
+    cluster = await startCluster()
+    await cluster.simulator.faults.add({kind: 'cloud-init-hang'})
+    await run(`vm create web ubuntu-22.04 --vmid ${vmid} --ip 192.0.2.50/24 --start --wait-for agent`)
+  })
+  afterEach(() => cluster.stop())
+
+  it('a remote command waits for cloud-init, also across a restart of the agent', async () => {
+    const guests = cluster.simulator.world.store.of('guests')
+    const {cloudInit: _, ...finished} = guests.get(vmid)!.run!
+    let commands = 0
+    cluster.intercept = ({path}) => {
+      // The first two commands check for /run/nologin and for cloud-init.
+      if (path.endsWith('/agent/exec') && ++commands > 2)
+        guests.update(vmid, {run: commands === 3 ? {...finished, isBootStuck: true} : finished})
+      return undefined
+    }
+    const {stderr, stdout} = await run('vm ssh web -- hostname')
+    expect(stdout).to.equal('web\n')
+    expect(stderr).to.include('--no-wait').and.include('--no-upgrade')
+    expect(commands).to.equal(4)
+  })
+
+  it('a remote command times out only if the agent can show that cloud-init runs', async () => {
+    const line = 'vm ssh web --timeout 1ms -- hostname'
+    expect(await run(line)).to.include({exitCode: 124, stdout: ''})
+    await refuse('exec')
+    expect(await run(line)).to.include({exitCode: 124, stdout: ''})
+    await refuse('file-open')
+    expect(await run(line)).to.include({exitCode: 0, stdout: 'web\n'})
+  })
+
+  it('a shell, --no-wait and vm exec do not wait for cloud-init', async () => {
+    expect((await run('vm ssh web')).stderr)
+      .to.include('still running')
+      .and.include('cannot open an SSH session')
+    expect((await run('vm ssh web --no-wait -- hostname')).stdout).to.equal('web\n')
+    expect((await run('vm exec web -- hostname')).stdout).to.equal('web\n')
+  })
+
+  it('vm ssh uses the static address if the login may not ask the agent', async () => {
+    const {ask} = clientOf(cluster.simulator)
+    await ask('POST', '/access/roles', {roleid: 'Viewer', privs: 'VM.Audit'})
+    const {data} = await ask('POST', '/access/users/root@pam/token/viewer')
+    await ask('PUT', '/access/acl', {path: '/', roles: 'Viewer', tokens: 'root@pam!viewer'})
+    const env = {HOMELAB_TOKEN_ID: 'root@pam!viewer', HOMELAB_TOKEN_SECRET: data.value}
+    const {stderr, stdout} = await cluster.run(['vm', 'ssh', 'web', '--dry-run'], {env})
+    expect(stdout, stderr).to.include('192.0.2.50').and.not.include('HostKeyAlias')
   })
 })

@@ -4,6 +4,8 @@ export default class VmSsh extends GuestSshCommand {
   static override summary = 'Connect to a VM over SSH.'
   static override description = `The command looks up the VM's IP address and runs your ssh client, with your usual SSH configuration and keys. Put ssh options or a remote command after --.
 
+The host key is read through the guest agent. If that fails, the first key of a VM that this machine created is accepted. Your known_hosts files are not changed for these VMs.
+
 The exit code is the remote command's exit code, or 255 if ssh fails.`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',

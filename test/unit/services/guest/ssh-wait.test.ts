@@ -23,6 +23,8 @@ const READY = {
   stopsAt: NEVER,
   interruptAt: NEVER,
   timeout: NEVER,
+  isContainer: false,
+  prefersAgent: false,
   isStatic: false,
   usesProxy: false,
   allowsCommands: true,
@@ -60,9 +62,9 @@ async function waitFor(changes: Partial<typeof READY>) {
     })
   const notes: string[] = []
   const endpointOf = async (host: string) => (boot.usesProxy ? undefined : {host, port: 22})
-  const request = {filter: {}, untilDeadline: boot.timeout !== NEVER, endpointOf}
+  const request = {filter: {}, prefersAgent: boot.prefersAgent, untilDeadline: boot.timeout !== NEVER, endpointOf}
   const options = {deadline: boot.timeout * 1000, signal: interrupt.signal, onNote: (text: string) => notes.push(text)}
-  const result = await pve.service(SshWaitService).wait(VM, request, options)
+  const result = await pve.service(SshWaitService).wait(boot.isContainer ? {...VM, type: 'lxc'} : VM, request, options)
   return {outcome: result.isOk() ? 'connect' : result.error.kind, seconds: seconds(), notes}
 }
 
@@ -74,6 +76,10 @@ describe('waiting for SSH', () => {
     ['waits while pam_nologin refuses logins', {loginsAt: 20}, 20],
     ['needs no privilege to run commands', {allowsCommands: false}, 0],
     ['needs no agent with a static address', {isStatic: true, agentAt: NEVER, portAt: 20}, 20],
+    ['lets the agent start before a command', {isStatic: true, prefersAgent: true, agentAt: 20}, 20],
+    ['runs a command without an agent after a minute', {isStatic: true, prefersAgent: true, agentAt: NEVER}, 60],
+    ['gives up on a closed port after 40 seconds', {isContainer: true, portAt: NEVER}, 40],
+    ['waits longer for the port with --timeout', {isContainer: true, portAt: 100, timeout: 600}, 100],
     ['ignores the port behind a proxy', {usesProxy: true, portAt: NEVER, loginsAt: 20}, 20],
     ['gives a static VM behind a proxy one minute', {usesProxy: true, isStatic: true, agentAt: NEVER}, 60],
     ['does not wait for a guest that booted long ago', {uptime: 3600, agentAt: NEVER, timeout: 600}, 0],
@@ -84,7 +90,7 @@ describe('waiting for SSH', () => {
     ['does not connect after Ctrl-C', {portAt: 20, interruptAt: 20}, 20, 'interrupted'],
   ]
   for (const [title, boot, seconds, outcome = 'connect'] of cases) {
-    it(`vm ssh ${title}`, async () => {
+    it(`${boot.isContainer ? 'lxc' : 'vm'} ssh ${title}`, async () => {
       const waited = await waitFor(boot)
       expect(waited).to.deep.include({outcome, notes: []})
       expect(waited.seconds).to.be.within(seconds, seconds + 2)

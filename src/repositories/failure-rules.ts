@@ -226,7 +226,7 @@ const RULES: readonly Rule[] = [
     kind: 'not-supported',
     reason: 'agent-command-disabled',
     hint: ({command}) =>
-      `The agent in the VM does not support ${command}: it is too old, or its configuration (BLOCK_RPCS or ALLOW_RPCS of qemu-ga) forbids it`,
+      `The agent in the VM does not support ${command}: it is too old, or its configuration (BLOCK_RPCS or ALLOW_RPCS of qemu-ga) forbids it. For commands and files, use SSH instead. See: homelab proxmox vm ssh --help`,
   },
   {
     pattern: /Failed to execute child process .*\(No such file or directory\)/,
@@ -238,7 +238,7 @@ const RULES: readonly Rule[] = [
     pattern: /Failed to execute child process .*\(Permission denied\)/,
     kind: 'permission',
     reason: 'program-not-executable',
-    hint: 'The file in the guest is not executable',
+    hint: 'The file in the guest is not executable, or SELinux confines the agent. SSH is not confined. See: homelab proxmox vm ssh --help',
   },
   {
     pattern: /failed to open file '(?<path>.*)' \(mode: '\w+'\): No such file or directory/,

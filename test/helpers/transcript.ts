@@ -335,7 +335,7 @@ export function steady(text: string): string {
     .replaceAll(/\d{4}_\d\d_\d\d-\d\d_\d\d_\d\d/g, 'TIME')
     .replaceAll(/\b20\d{6}(-\d{6})?\b/g, 'TIME')
     .replaceAll(/\w{64}(?=","filename":"homelab-seed-)/g, 'CHECKSUM')
-    .replaceAll(/(?<=# homelab: (?:cloud-init-result|reset-identity))\\n.*(?="\]\})/g, ' …')
+    .replaceAll(/(?<=# homelab: cloud-init-result)\\n.*(?="\]\})/g, ' …')
     .replaceAll(/ctime=\d+/g, 'ctime=TIME')
     .replaceAll(/(?<=<!-- homelab: \d+ created TIME) unfinished[^>]*(?= -->)/g, '')
     .replaceAll(/,"description":"<!-- homelab: \d+ created TIME -->"|(?:\\n)*<!-- homelab: \d+ created TIME -->/g, '')

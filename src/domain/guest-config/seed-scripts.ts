@@ -36,16 +36,23 @@ fi
 `,
 )}`
 
+/** Written by `statusScript`. SELinux probably lets a confined agent read this folder. */
+export const STATUS_FILE = '/run/cloud-init/homelab-status'
+
 /** Exit codes of `CLOUD_INIT_RESULT`: EX_TEMPFAIL and EX_UNAVAILABLE of sysexits.h. */
 export const RESULT_EXIT = {running: 75, noCloudInit: 69} as const
 
 /**
  * Prints the result of cloud-init, which appears only after its last step. `cloud-init status` reports the first error
- * while later steps still run. SELinux may deny the agent access to the folder.
+ * while later steps still run. SELinux may deny the agent access to the folder. In a boot with a seed image, it prints
+ * `STATUS_FILE` instead, which also covers a pending reboot.
  */
 export const CLOUD_INIT_RESULT = namedScript(
   'cloud-init-result',
   `case $(LC_ALL=C ls /run/cloud-init/ 2>&1) in
+  *homelab-status*)
+    status=$(cat ${STATUS_FILE}) || exit 1
+    case $status in *'boot: running') exit ${RESULT_EXIT.running} ;; *) printf '%s\\n' "$status" ;; esac ;;
   *result.json*) cat /run/cloud-init/result.json ;;
   *'No such file'* | *disabled*) exit ${RESULT_EXIT.noCloudInit} ;;
   *'Permission denied'*) exit 1 ;;
@@ -54,9 +61,7 @@ esac`,
 )
 
 /** Removes what identifies this machine or its network, and cloud-init's copies of the seed. Clones generate their own. */
-export const RESET_IDENTITY = namedScript(
-  'reset-identity',
-  `set -e
+export const RESET_IDENTITY = `set -e
 cloud-init clean --logs
 rm -f /etc/ssh/ssh_host_* /var/lib/dbus/machine-id /var/lib/systemd/credential.secret
 rm -f /etc/netplan/50-cloud-init.yaml /etc/network/interfaces.d/50-cloud-init* /etc/systemd/network/10-cloud-init-*
@@ -69,10 +74,9 @@ rm -rf /var/lib/systemd/random-seed /var/log/journal/*
 if [ -e /etc/machine-id ]; then : > /etc/machine-id; fi
 sync
 # Clones could read the deleted user data from free blocks. Not every storage can discard them.
-fstrim -a 2> /dev/null || fstrim / 2> /dev/null || true`,
-)
+fstrim -a 2> /dev/null || fstrim / 2> /dev/null || true`
 
-/** The errors in the output of `CLOUD_INIT_RESULT`: none after a success, and undefined if the output is not a result. */
+/** The errors in cloud-init's `result.json`: none after a success, and undefined if the output is not a result. */
 export function cloudInitErrors(output: string): string[] | undefined {
   type ResultFile = {v1?: {datasource?: unknown; errors?: unknown}} | null
   const parsed = Result.fromThrowable((): ResultFile => JSON.parse(output))().unwrapOr(null)

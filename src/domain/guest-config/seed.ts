@@ -1,5 +1,6 @@
 import {isoImage} from '../text/iso9660.js'
 import {INSTALL_AGENT} from './seed-scripts.js'
+import {STATUS_PART, statusScript} from './seed-status.js'
 import {mergeUserData} from './user-data-merge.js'
 import type {UserData} from './user-data.js'
 
@@ -53,6 +54,7 @@ function mergedUserData(
   // Scripts run in the order of their names, so the agent answers even if the user's script hangs.
   if (installsAgent) parts.push(mimePart('00-install-agent', 'x-shellscript', INSTALL_AGENT))
   if (imageFix !== undefined) parts.push(mimePart('00-fix-image', 'x-shellscript', imageFix))
+  parts.push(mimePart(STATUS_PART, 'cloud-boothook', statusScript(isTemplate)))
   // Each clone upgrades its own packages.
   if (isTemplate) parts.push(mimePart('template', 'cloud-config', '#cloud-config\npackage_upgrade: false\n'))
   // A template gets no account, unless the user's file may rely on the default one.
@@ -62,7 +64,7 @@ function mergedUserData(
   return [header, ...parts, `--${BOUNDARY}--\n`].join('\n')
 }
 
-function mimePart(name: string, format: UserData['format'], content: string, mergeType = MERGE_TYPE): string {
+function mimePart(name: string, format: string, content: string, mergeType = MERGE_TYPE): string {
   // A nested message keeps its own headers and merge rules.
   if (format === 'mime') return `--${BOUNDARY}\n${content}`
   const base64 = Buffer.from(content).toString('base64')

@@ -15,7 +15,7 @@ export type ScriptName =
   | 'needs-reboot'
   | 'poll-update-job'
   | 'remove-update-job'
-  | 'reset-identity'
+  | 'report-status'
   | 'start-update-job'
   | 'update-job'
 

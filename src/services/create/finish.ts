@@ -323,7 +323,8 @@ export class GuestFinishService extends Service {
   /** Returns the status of the guest. */
   private async startAndWait(setup: Setup): Promise<Result<string, Failure>> {
     const {finish, guest, options} = setup
-    const {firstBoot, isRunning = false, waitFor = []} = finish
+    const {firstBoot, isRunning = false} = finish
+    let {waitFor = []} = finish
     if (!finish.start) return ok(isRunning ? 'running' : 'stopped')
     if (firstBoot !== undefined && !isRunning) {
       setup.at = 'seed'
@@ -349,6 +350,9 @@ export class GuestFinishService extends Service {
       const booted = await completeFirstBoot(this.pve, guest, firstBoot, options)
       if (booted.isErr()) return err(booted.error)
       setup.warnings.push(...booted.value)
+      // A restricted agent could not confirm the end of cloud-init again.
+      const hasSeenEnd = booted.value.length === 0
+      if (hasSeenEnd) waitFor = waitFor.filter(({kind}) => kind !== 'cloud-init')
       completeStep(setup)
     }
 

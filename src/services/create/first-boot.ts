@@ -15,6 +15,7 @@ import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {Pve} from '../../repositories/pve.js'
 import {FileUploadService} from '../file/upload.js'
 import {seedDeleteCommand, SeedImages} from '../guest/seed-images.js'
+import {GuestProbe} from '../guest/wait-checks.js'
 import {Inventory} from '../lookup/inventory.js'
 import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -89,11 +90,11 @@ export function completeFirstBoot(
     if (seed === undefined)
       return fail('conflict', 'the VM was started without its user data', {details: CANNOT_RESUME})
 
-    const end = boot.installsAgent ? yield* await waitForCloudInit(pve, vm, boot, options) : 'unknown'
+    const end = boot.userData?.format === 'other' ? 'unknown' : yield* await waitForCloudInit(pve, vm, boot, options)
     const drive = `${storageOf(String(config[bootDisk(config) ?? ''])) ?? 'STORAGE'}:cloudinit`
     if (end === 'unknown' && boot.isTemplate) {
-      return fail('not-supported', "the image's guest agent forbids commands, so the VM cannot be cleaned", {
-        hint: 'Build it without a boot: omit --user-data, and set hasAgent for the image in your config file',
+      return fail('not-supported', 'neither the guest agent nor the serial console shows whether the VM was cleaned', {
+        hint: 'Close other consoles of the VM during the build. The login needs VM.Console, and an API token needs Proxmox VE 9',
       })
     }
 
@@ -111,10 +112,17 @@ export function completeFirstBoot(
     yield* seeds.delete(vm.node, [seed.volume], options)
     if (end.length === 0) return ok([])
     return fail('check-failed', `cloud-init failed: ${end.join('; ')}`, {
-      hint: `See its log: homelab proxmox vm exec ${vm.vmid} -- tail -n 50 ${LOG_FILE}`,
+      hint: `See its log: ${await logCommand(pve, vm, options)}`,
       details: {...CANNOT_RESUME, cloudInitErrors: end, logFile: LOG_FILE},
     })
   })
+}
+
+/** A command that shows cloud-init's log. SELinux can deny this file to an agent that runs other commands. */
+async function logCommand(pve: Pve, vm: GuestOnNode, options: WaitOptions): Promise<string> {
+  const read = await pve.service(GuestProbe).run(vm, ['head', '-c', '1', LOG_FILE], options)
+  const asRoot = read.isOk() && read.value.exitCode === 0 ? `exec ${vm.vmid} --` : `ssh ${vm.vmid} -- sudo`
+  return `homelab proxmox vm ${asRoot} tail -n 50 ${LOG_FILE}`
 }
 
 function stateOf({vmid}: GuestOnNode, {description}: Config): Unfinished['firstBoot'] {

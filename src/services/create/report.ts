@@ -50,8 +50,9 @@ export function laterSteps({after, request, setup}: PlacedGuest): string[] {
 function startSteps({firstBoot, start}: PlacedGuest['request']): string[] {
   if (firstBoot === undefined) return start ? ['start'] : []
   const steps = ['upload a cloud-init seed image', 'start']
-  if (!firstBoot.installsAgent) return steps
-  return [...steps, 'install the guest agent if it is missing', 'wait for cloud-init, and delete the seed image']
+  if (firstBoot.userData?.format === 'other') return steps
+  if (firstBoot.installsAgent) steps.push('install the guest agent if it is missing')
+  return [...steps, 'wait for cloud-init, and delete the seed image']
 }
 
 export function previewOf(guest: NumberedGuest): GuestPreview {

@@ -98,7 +98,10 @@ export class GuestChecks extends Service {
             const run = (): ResultAsync<ProgramResult, Failure> =>
               this.finder.run(guest, CLOUD_INIT_STATUS, waitOptions)
             const answer = await this.limit.run(guest.node, run)
-            return answer.match(({stdout}) => cloudInitVerdict(stdout), cloudInitUnseen)
+            return answer.match(
+              ({stdout}) => cloudInitVerdict(stdout),
+              (why) => cloudInitUnseen(guest, why),
+            )
           }
 
           case 'ip4':
@@ -167,10 +170,20 @@ export function isAgentSilent({details}: Failure): boolean {
   return details?.['reason'] === 'agent-not-answering' || details?.['reason'] === 'agent-fell-silent'
 }
 
-/** Ends the wait if `cloud-init` is not installed in the guest. */
-function cloudInitUnseen(why: Failure): Failure | Verdict {
+/** True if the guest agent may not start a program, because of its own configuration or of SELinux. */
+export function isAgentRestricted({details}: Failure): boolean {
+  return details?.['reason'] === 'agent-command-disabled' || details?.['reason'] === 'program-not-executable'
+}
+
+/** Ends the wait if `cloud-init` is not installed in the guest, or if the agent may not run it. */
+function cloudInitUnseen(guest: GuestRef, why: Failure): Failure | Verdict {
+  const hint = `To wait over SSH: homelab proxmox vm ssh ${guest.vmid} -- sudo cloud-init status --wait`
+  if (isAgentRestricted(why)) return {...why, hint}
   return why.details?.['reason'] === 'no-such-program'
-    ? {state: 'impossible', seen: 'cloud-init is not installed in the guest'}
+    ? {
+        state: 'impossible',
+        seen: `cloud-init is not installed in the guest, or SELinux hides it from the agent. ${hint}`,
+      }
     : unseen(why)
 }
 

@@ -16,6 +16,10 @@ const SHOWN_LINES = 20
  */
 export class ConsoleTail {
   text = ''
+  /** When the last output arrived, or else when the console was opened, in epoch ms. */
+  lastOutputAt: number
+  /** True if the console could not be opened, or if its connection has ended. */
+  hasEnded = false
   /** Sends input. Does nothing until the console is connected. */
   press = async (_keys: Uint8Array): Promise<void> => {}
   private readonly end = new AbortController()
@@ -23,6 +27,7 @@ export class ConsoleTail {
 
   /** @param lastLine the text ends with this, if it appears */
   constructor(pve: Pve, vm: Guest, lastLine?: string) {
+    this.lastOutputAt = pve.clock.now()
     const consoles = pve.service(ConsoleService)
     const nothing = (): void => {}
     const streams: ConsoleStreams = {
@@ -37,11 +42,19 @@ export class ConsoleTail {
         let text = this.text + Buffer.from(bytes).toString('latin1')
         if (lastLine !== undefined && text.includes(lastLine)) text = text.slice(0, text.indexOf(lastLine)) + lastLine
         this.text = text.slice(-CONSOLE_LENGTH)
+        this.lastOutputAt = pve.clock.now()
         return undefined
       },
     }
     const request = {escape: undefined, lingerMs: 0, signal: this.end.signal}
-    this.session = consoles.openGuest(vm).andThen((waiting) => consoles.attach(waiting, streams, request))
+    const markEnded = (): void => {
+      this.hasEnded = true
+    }
+    this.session = consoles
+      .openGuest(vm)
+      .andThen((waiting) => consoles.attach(waiting, streams, request))
+      .andTee(markEnded)
+      .orTee(markEnded)
   }
 
   async close(): Promise<void> {

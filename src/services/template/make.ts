@@ -30,7 +30,7 @@ import {carriedOver} from '../../domain/template/carry-over.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NameClaim} from '../create/name-claim.js'
 import {previewOf} from '../create/report.js'
-import {firstBootOf, resetIdentity, type TemplateBoot} from './boot.js'
+import {firstBootOf, shutDownTemplate, type TemplateBoot} from './boot.js'
 import {removeAbandonedBuilds, type Builder} from './unfinished-builds.js'
 
 type Config = Readonly<Record<string, unknown>>
@@ -301,7 +301,7 @@ function bootStages(pve: Pve, {bootOptions, vm}: PlacedTemplate): Partial<Finish
   if (firstBoot === undefined) return []
   return [
     {configure: () => ok(bootOptions), firstBoot, start: true},
-    {last: {step: 'clean', run: async (guest, options) => resetIdentity(pve, guest, options)}},
+    {last: {step: 'clean', run: async (guest, options) => shutDownTemplate(pve, guest, options)}},
   ]
 }
 

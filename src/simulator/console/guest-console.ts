@@ -1,7 +1,10 @@
+import {STATUS_PREFIX, STATUS_REPEAT_SECONDS} from '../../domain/guest-config/seed-status.js'
 import {loadGuest} from '../guest/guests.js'
 import {parseProperties} from '../qemu/config/property-string.js'
 import {BROKEN} from '../system/named-scripts.js'
 import {bootState, networkSecondsLeft} from '../system/boot.js'
+import {attachedSeed} from '../system/cloud-init/run.js'
+import {seedStatus} from '../system/cloud-init/status.js'
 import {guestMachine} from '../system/machines.js'
 import {guestLimits} from '../views/guest-figures.js'
 import {getty, untilHangup} from './login-shell.js'
@@ -123,6 +126,7 @@ function startTerminal(world: World, guest: GuestRecord): Tty {
   }
 
   showCloudInit(world, guest, tty)
+  repeatSeedStatus(world, guest, tty)
   const state = bootState(world, guest)
   if (guest.config['cmode'] === 'shell') void untilHangup(rootShell(tty, guestMachine(world, guest)))
   else if (!isContainer && WITHOUT_SERIAL_LOGIN.test(String(guest.config['ostype']))) return tty
@@ -139,6 +143,19 @@ function showCloudInit(world: World, {run}: GuestRecord, tty: Tty): void {
     if (secondsLeft === 0 && world.clock.mode.kind !== 'instant') continue
     world.clock.after(secondsLeft, () => tty.write(`[${seconds.toFixed(6).padStart(12)}] cloud-init[612]: ${text}\n`))
   }
+}
+
+/** Prints the status of a seed until the seed is ejected, or the VM stops. */
+function repeatSeedStatus(world: World, {run, vmid}: GuestRecord, tty: Tty): void {
+  if (run?.cloudInit?.statusSeconds === undefined) return
+  const print = (): void => {
+    const guest = world.store.of('guests').get(vmid)
+    if (guest?.run?.startedAt !== run.startedAt || !attachedSeed(world, guest)) return
+    tty.write(`${STATUS_PREFIX}${seedStatus(world, guest)}\n`)
+    repeatSeedStatus(world, guest, tty)
+  }
+
+  world.clock.after(STATUS_REPEAT_SECONDS, print, {wait: 'patience'})
 }
 
 /** Ends when the guest stops or moves, or when its node is no longer available. */

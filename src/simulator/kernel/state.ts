@@ -183,6 +183,8 @@ export interface CloudInitRun {
   /** When the agent starts, if this boot installs it. */
   readonly agentSeconds?: number | 'never'
   readonly errors: readonly string[]
+  /** Set if the seed reports a status: when that status becomes final. */
+  readonly statusSeconds?: number | 'never'
   /** Lines on the serial console. */
   readonly output: readonly {readonly seconds: number; readonly text: string}[]
   /** NICs that its network data does not list, such as `net1`. */
@@ -226,8 +228,11 @@ export interface GuestBehaviour {
   readonly system?: SystemState
 }
 
-/** A `restricted` agent refuses to run programs and to open files, like that of the Red Hat family. */
-export type InstalledAgent = 'restricted' | 'unrestricted'
+/**
+ * A `restricted` agent refuses to run programs and to open files, like that of the Red Hat family. SELinux denies a
+ * `confined` one `cloud-init` and the logs.
+ */
+export type InstalledAgent = 'confined' | 'restricted' | 'unrestricted'
 
 /** Changes that simulated commands have made on the disk of a guest. */
 export interface SystemState {
@@ -237,6 +242,8 @@ export interface SystemState {
   readonly agent?: InstalledAgent
   /** The instance for which cloud-init has last applied user data. */
   readonly instanceId?: string | undefined
+  /** The errors of the first boot, which the seed's status script keeps across reboots. */
+  readonly seedErrors?: readonly string[]
   readonly isUpdated?: boolean
   /** The updates that are installed, while others are still pending. */
   readonly installed?: readonly string[]

@@ -19,8 +19,8 @@ type ImageFacts = {
 const DISTRIBUTIONS = dictionary<ImageFacts>({
   alma: {fileBytes: 500 * MIB, diskBytes: 10 * GIB, agent: 'restricted'},
   debian: {fileBytes: 420 * MIB, diskBytes: 3 * GIB},
-  fedora: {fileBytes: 550 * MIB, diskBytes: 5 * GIB, agent: 'unrestricted'},
-  opensuse: {fileBytes: 300 * MIB, diskBytes: 2 * GIB, agent: 'unrestricted'},
+  fedora: {fileBytes: 550 * MIB, diskBytes: 5 * GIB, agent: 'confined'},
+  opensuse: {fileBytes: 300 * MIB, diskBytes: 2 * GIB, agent: 'confined'},
   rocky: {fileBytes: 600 * MIB, diskBytes: 10 * GIB, agent: 'restricted'},
   ubuntu: {fileBytes: 600 * MIB, diskBytes: 3.5 * GIB},
 })

@@ -7,7 +7,7 @@ import type {World} from '../kernel/world.js'
 /** The start of an Ed25519 public key: its type, and the length of the 32 bytes that follow (RFC 8709). */
 const KEY_HEADER = Buffer.from('\0\0\0\u000Bssh-ed25519\0\0\0\u0020')
 
-export function removeHostKeys(world: World, vmid: number): void {
+function removeHostKeys(world: World, vmid: number): void {
   const files = Object.entries(systemOf(world, vmid).files ?? {})
   const kept = files.filter(([path]) => !path.startsWith('/etc/ssh/ssh_host_'))
   changeSystem(world, vmid, {files: Object.fromEntries(kept)})

@@ -2,9 +2,8 @@ import {RESULT_EXIT} from '../../domain/guest-config/seed-scripts.js'
 import {parseScriptHeader, type ScriptName} from '../../domain/shell/script-name.js'
 import {hasProgram} from '../qemu/agent/guest-programs.js'
 import {failedUnits, restartingUnits} from './boot.js'
-import {hasCloudInit, resultFile} from './cloud-init/status.js'
-import {changeSystem, systemOf} from './disk.js'
-import {removeHostKeys} from './host-keys.js'
+import {hasCloudInit, resultFile, seedStatusFile} from './cloud-init/status.js'
+import {systemOf} from './disk.js'
 import {type CommandResult, failed, scriptOf, success} from './shell.js'
 import {listUpdates, pollUpdateJob, removeUpdateJob, startUpdateJob} from './updates.js'
 
@@ -30,8 +29,8 @@ type Handler = (call: ScriptCall) => CommandResult | undefined
 /** A check passes by printing nothing. */
 const passCheck: Handler = () => success()
 
-/** How a Debian guest answers each script. `update-job` is an argument of `start-update-job`, and `install-agent` part of a seed. */
-const HANDLERS: Readonly<Record<Exclude<ScriptName, 'install-agent' | 'update-job'>, Handler>> = {
+/** How a Debian guest answers each script. `update-job` is an argument of `start-update-job`, and the other two are parts of a seed. */
+const HANDLERS: Readonly<Record<Exclude<ScriptName, 'install-agent' | 'report-status' | 'update-job'>, Handler>> = {
   'check-http': passCheck,
   'check-port': passCheck,
   'check-systemd': passCheck,
@@ -44,7 +43,6 @@ const HANDLERS: Readonly<Record<Exclude<ScriptName, 'install-agent' | 'update-jo
   'needs-reboot': () => exitWith(1),
   'poll-update-job': ({args: [folder = ''], guest, world}) => pollUpdateJob(world, guest.vmid, folder),
   'remove-update-job': ({args: [folder = ''], guest, world}) => removeUpdateJob(world, guest.vmid, folder),
-  'reset-identity': resetIdentity,
   'start-update-job': ({args: [folder = '', job = ''], guest, world}) => startUpdateJob(world, guest.vmid, folder, job),
 }
 
@@ -70,14 +68,9 @@ function hasHandler(name: string): name is keyof typeof HANDLERS {
 
 function cloudInitResult({guest, world}: ScriptCall): CommandResult {
   if (!hasCloudInit(guest)) return exitWith(RESULT_EXIT.noCloudInit)
-  const result = resultFile(world, guest)
+  const result =
+    guest.run?.cloudInit?.statusSeconds === undefined ? resultFile(world, guest) : seedStatusFile(world, guest)
   return result === undefined ? exitWith(RESULT_EXIT.running) : success(result)
-}
-
-function resetIdentity({guest, world}: ScriptCall): CommandResult {
-  changeSystem(world, guest.vmid, {instanceId: undefined})
-  removeHostKeys(world, guest.vmid)
-  return success()
 }
 
 function listFailedUnits({guest, script}: ScriptCall): CommandResult {

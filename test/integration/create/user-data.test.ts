@@ -1,5 +1,6 @@
 import {expect} from 'chai'
 
+import {Tty} from '../../../src/simulator/console/tty.js'
 import {NewServer, withRoles} from '../../helpers/new-server.js'
 
 const SECRET = 'tskey-hunter2'
@@ -96,11 +97,51 @@ describe('vm create --user-data', () => {
     expect(server.writes()).to.deep.equal([])
   })
 
+  for (const [source, logCommand] of [
+    ['debian-12', /vm exec \d+ -- tail/],
+    ['debian-12 --no-agent', /vm ssh \d+ -- sudo tail/],
+    ['fedora-44', /vm ssh \d+ -- sudo tail/],
+    ['rocky-9', /vm ssh \d+ -- sudo tail/],
+  ] as const) {
+    it(`reports a failed script on ${source}, deletes the seed, and suggests a command that works there`, async () => {
+      const {exitCode, json} = await server.run(`vm create web ${source} --user-data -`, FAILING)
+      expect(exitCode).to.equal(10)
+      expect(json().error.hint).to.match(logCommand)
+      expect(server.files()).to.deep.equal([])
+    })
+  }
+
+  for (const image of ['fedora-44', 'rocky-9']) {
+    it(`builds and clones ${image} with user data, although its agent may not run cloud-init`, async () => {
+      expect((await server.run(`template build ${image} --user-data -`, SETUP)).exitCode).to.equal(0)
+      expect((await server.run(`vm create web ${image} --user-data - --wait-for cloud-init`, SETUP)).exitCode).to.equal(
+        0,
+      )
+      expect(server.files()).to.deep.equal([])
+      expect((await server.run('vm wait web --for cloud-init')).stdout).to.contain('-- sudo cloud-init status --wait')
+    })
+  }
+
+  it('builds no template if the agent forbids commands and the console stays silent', async () => {
+    server.cluster.intercept = ({path}) => {
+      const vm = server.guests().find(({vmid}) => path.endsWith(`/${vmid}/agent/exec`))
+      if (vm?.run === undefined) return undefined
+      server.cluster.simulator.world.consoles.terminalOf(vm.vmid, vm.run.startedAt, () => new Tty(undefined, false))
+      server.skippedMs += 31_000
+      return undefined
+    }
+    const {stdout} = await server.run('template build rocky-9 --user-data -', SETUP)
+    expect(stdout).to.contain('neither the guest agent nor the serial console')
+    expect(server.guests()).to.have.length(1)
+    expect(server.files()).to.deep.equal([])
+  })
+
   for (const [title, template, file] of [
     ['another format', 'debian-12', 'version: v1alpha1\n'],
-    ['an agent that forbids commands', 'rocky-9', SETUP],
+    ['an unreadable agent and console', 'rocky-9', SETUP],
   ]) {
     it(`keeps the seed of ${title} until the VM is deleted`, async () => {
+      server.cluster.intercept = ({path}) => (path.endsWith('/termproxy') ? BROKEN : undefined)
       const {json} = await server.run(`vm create web ${template} --user-data -`, file)
       expect(json().warnings.join()).to.contain('stays attached')
       expect(server.config('web')['scsi30']).to.contain(server.files()[0])

@@ -222,4 +222,28 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
       expect(hostKey).not.to.equal(webIdentity.hostKey)
     })
   })
+
+  describe('vm create with a failing script, and an agent that refuses programs and files', () => {
+    let error: {message: string; hint: string}
+
+    before(async () => {
+      guests.restrictsAgents = true
+      error = (await create('restricted', FAILING_SCRIPT, EXIT_CHECK_FAILED)).error
+    })
+
+    after(() => {
+      guests.restrictsAgents = false
+    })
+
+    it('reads the failure from the serial console, and deletes the seed', async () => {
+      expect(error.message).to.contain('cloud-init failed: a script or module reported an error')
+      const {stdout} = await cluster.run(['proxmox', 'iso', 'list', '--json'])
+      expect(JSON.parse(stdout)).to.deep.equal([])
+    })
+
+    it('suggests a command that shows the log without the agent', () => {
+      const [, command] = /vm ssh \d+ -- (.*\.log)/.exec(error.hint)!
+      expect(ssh(command!)).to.match(/Failed to run module scripts.user/)
+    })
+  })
 })

@@ -84,6 +84,14 @@ export class Machine {
     }
   }
 
+  /** The agent's error message for a command; undefined if the command succeeds. */
+  async refusalOf(command: string, parameters: object): Promise<string | undefined> {
+    return this.request(command, parameters).then(
+      () => undefined,
+      (error: Error) => error.message,
+    )
+  }
+
   shutDown(): void {
     this.send('guest-shutdown')
   }

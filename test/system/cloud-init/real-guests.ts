@@ -5,6 +5,7 @@ import sinon from 'sinon'
 
 import {isoImage} from '../../../src/domain/text/iso9660.js'
 import {FileUploadService} from '../../../src/services/file/upload.js'
+import {Tty} from '../../../src/simulator/console/tty.js'
 import type {Interruption} from '../../../src/simulator/http/server.js'
 import type {GuestRecord} from '../../../src/simulator/kernel/state.js'
 import {dump} from '../../../src/simulator/qemu/cloudinit.js'
@@ -14,9 +15,22 @@ import {CLOUD_IMAGE, Machine} from './machine.js'
 
 const NO_AGENT = {status: 500, reason: 'QEMU guest agent is not running', body: '{"data":null}'}
 const KILLED = {signal: 15, stdout: Buffer.alloc(0), stderr: Buffer.alloc(0)}
+const BLOCKED_COMMANDS = [
+  'exec',
+  'exec-status',
+  'file-open',
+  'file-close',
+  'file-read',
+  'file-write',
+  'file-seek',
+  'file-flush',
+]
 
 /** Boots a simulator's VMs in QEMU, one at a time, and runs their programs with the real guest agent. */
 export class RealGuests {
+  /** True: the agents of new VMs refuse programs and files, as in Rocky Linux. */
+  restrictsAgents = false
+  private consoleReader: fs.FSWatcher | undefined
   private machine: Machine | undefined
   /** QEMU exits when its guest reboots. If this is true, the next VM that starts is then booted once more. */
   expectsReboot = false
@@ -35,7 +49,10 @@ export class RealGuests {
     fs.writeFileSync(this.consoleLog, '')
     cluster.intercept = (request) => this.follow(request)
     cluster.simulator.world.guestSystem = {
-      start: async (_vmid, command, input) => ({ended: this.runProgram(command, input)}),
+      start: async (_vmid, command, input) => {
+        const error = this.restrictsAgents ? await this.machine!.refusalOf('guest-exec', {path: 'true'}) : undefined
+        return error === undefined ? {ended: this.runProgram(command, input)} : {error}
+      },
       readFile: async () => 'Operation not supported',
       writeFile: async () => 'Operation not supported',
     }
@@ -73,6 +90,7 @@ export class RealGuests {
   }
 
   private async powerOff(): Promise<void> {
+    this.consoleReader?.close()
     const {machine} = this
     this.machine = undefined
     machine?.powerOff()
@@ -81,6 +99,7 @@ export class RealGuests {
 
   private follow(request: SentRequest): Interruption | undefined {
     const [, vmid, action = ''] = /\/qemu\/(\d+)\/(.+)$/.exec(request.path) ?? []
+    if (action === 'termproxy') this.connectConsole(Number(vmid))
     if (action === 'clone') this.sourceDisk = this.diskOf(Number(vmid))
     if (action === 'status/shutdown') this.machine?.shutDown()
     if (action === 'status/start') return {holdRequest: () => this.boot(Number(vmid))}
@@ -88,11 +107,33 @@ export class RealGuests {
     return undefined
   }
 
+  /** Replaces the simulated console with QEMU's output from now on. Like a serial port, it has no history. */
+  private connectConsole(vmid: number): void {
+    const {consoles, store} = this.cluster.simulator.world
+    const {startedAt} = store.of('guests').get(vmid)!.run!
+    const tty = consoles.terminalOf(vmid, startedAt, () => new Tty(undefined, false))
+    let offset = fs.statSync(this.consoleLog).size
+    this.consoleReader?.close()
+    this.consoleReader = fs.watch(this.consoleLog, () => {
+      const log = fs.readFileSync(this.consoleLog, 'latin1')
+      tty.write(log.slice(offset))
+      offset = log.length
+    })
+  }
+
+  private restrictAgent(disk: string): void {
+    const config = path.join(this.folder, 'qemu-ga.conf')
+    fs.writeFileSync(config, `[general]\nblock-rpcs=${BLOCKED_COMMANDS.map((name) => `guest-${name}`).join(',')}\n`)
+    const input = `cd /etc/qemu\nwrite ${config} qemu-ga.conf\n`
+    execFileSync('debugfs', ['-w', '-f', '-', disk], {input, stdio: 'pipe'})
+  }
+
   private async boot(vmid: number): Promise<void> {
     await this.powerOff()
     const guest = this.cluster.simulator.world.store.of('guests').get(vmid)!
     const disk = this.diskOf(vmid)
     if (!fs.existsSync(disk)) execFileSync('cp', [this.sourceDisk, disk])
+    if (this.restrictsAgents) this.restrictAgent(disk)
     const cdrom = path.join(this.folder, 'cdrom.iso')
     await fs.promises.writeFile(cdrom, this.cdromOf(guest))
     const mac = parseNet(String(guest.config['net0'])).mac!

@@ -24,6 +24,12 @@ export function runProgram(
 ): ProgramEnd {
   const [program = '', ...words] = command
   const name = String(guest.config['name'] ?? `vm${guest.vmid}`)
+  if (systemOf(world, guest.vmid).agent === 'confined') {
+    if (program.endsWith('cloud-init')) return cannotStart(program, 'Permission denied')
+    const log = words.find((word) => word.startsWith('/var/log/'))
+    if (log !== undefined) return {exitcode: 1, 'err-data': `${program}: ${log}: Permission denied\n`}
+  }
+
   switch (program.replace(/^(?:\/usr)?\/bin\//, '')) {
     case 'cat': {
       const contents = words.length === 0 ? [input] : words.map((path) => fileContent(world, guest, path))
@@ -31,7 +37,7 @@ export function runProgram(
     }
 
     case 'cloud-init': {
-      if (!hasCloudInit(guest)) return missing('cloud-init')
+      if (!hasCloudInit(guest)) return cannotStart('cloud-init')
       const {exitCode, stdout} = cloudInitStatus(world, guest)
       return {exitcode: exitCode, 'out-data': stdout}
     }
@@ -63,7 +69,7 @@ export function runProgram(
 
     default: {
       // the agent looks for a program with this name, including its arguments, which does not exist
-      return /\s/.test(program) ? missing(program) : {}
+      return /\s/.test(program) ? cannotStart(program) : {}
     }
   }
 }
@@ -73,8 +79,8 @@ export function hasProgram(world: World, guest: GuestRecord, program: string): b
   return !('error' in runProgram(world, guest, [program], undefined))
 }
 
-const missing = (program: string): ProgramEnd => ({
-  error: `Guest agent command failed, error was 'Failed to execute child process “${program}” (No such file or directory)'`,
+const cannotStart = (program: string, reason = 'No such file or directory'): ProgramEnd => ({
+  error: `Guest agent command failed, error was 'Failed to execute child process “${program}” (${reason})'`,
 })
 
 /** A file that was written in the guest, with one character per byte; undefined if there is none. */

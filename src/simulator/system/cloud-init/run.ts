@@ -16,7 +16,7 @@ import type {CloudInitRun, GuestRecord} from '../../kernel/state.js'
 import type {World} from '../../kernel/world.js'
 
 /** Seconds from the start of a VM. An agent that was already installed answers before the shortest run ends. */
-const SECONDS = {init: 6, final: 14, shortRun: 15, install: 30, seedRun: 40}
+const SECONDS = {init: 6, final: 14, shortRun: 15, install: 30, seedRun: 40, reboot: 30}
 const BANNER = 'Cloud-init v. 25.1.4'
 const AGENT_PACKAGE = 'qemu-guest-agent'
 const STARTS_AGENT = /^(?=.*qemu-guest-agent).*(?:start|--now)\b/m
@@ -42,14 +42,31 @@ export function runCloudInit(world: World, guest: GuestRecord): void {
   if (hasFault(world, vmid, 'cloud-init-hang')) {
     outcome = {seconds: 'never', errors: [], output: [stageLine('init', SECONDS.init)]}
   } else if (instanceId !== systemOf(world, vmid).instanceId) {
-    changeSystem(world, vmid, {instanceId})
+    changeSystem(world, vmid, {instanceId, seedErrors: []})
     if (seed) outcome = applySeed(world, guest, seed, canInstall(world, guest, downNics))
   }
 
+  if (seed) outcome = withStatus(world, vmid, seed, outcome)
   world.store.of('guests').update(vmid, {run: {...run, cloudInit: {...outcome, downNics}}})
 }
 
-function attachedSeed(world: World, {config, node}: GuestRecord): Seed | undefined {
+/** Imitates the client's `statusScript`, if the seed has it. A reboot only delays the status. */
+function withStatus(world: World, vmid: number, seed: Seed, outcome: Outcome): Outcome {
+  const {bootHooks, reboots} = userDataOf(seed)
+  const script = bootHooks.map((hook) => headerOf(hook)).find((header) => header?.name === 'report-status')
+  if (script === undefined) return outcome
+  if (outcome.seconds === 'never') return {...outcome, statusSeconds: 'never'}
+  if (outcome.errors.length > 0) changeSystem(world, vmid, {seedErrors: outcome.errors})
+  else if (script.variant === 'template') changeSystem(world, vmid, {instanceId: undefined})
+  return {...outcome, statusSeconds: outcome.seconds + (reboots ? SECONDS.reboot : 0)}
+}
+
+function userDataOf(seed: Seed): UserData {
+  return parseUserData(Buffer.from(seed['user-data'] ?? '', 'latin1').toString())
+}
+
+/** The seed in one of a VM's CD-ROM drives; undefined if there is none. */
+export function attachedSeed(world: World, {config, node}: GuestRecord): Seed | undefined {
   return drivesOf(config)
     .filter(([, drive]) => isPlainCdrom(drive) && splitVolid(drive.file) !== undefined)
     .flatMap(([, drive]) => findVolume(world, drive.file, node) ?? [])
@@ -80,7 +97,7 @@ function hasFault(world: World, vmid: number, kind: 'cloud-init-hang' | 'install
 }
 
 function applySeed(world: World, guest: GuestRecord, seed: Seed, isOnline: boolean): Outcome {
-  const {files, packages, scripts} = parseUserData(Buffer.from(seed['user-data'] ?? '', 'latin1').toString())
+  const {files, packages, scripts} = userDataOf(seed)
   writeFiles(world, guest.vmid, files)
 
   const hadAgent = agentAnswers(guest) !== undefined
@@ -130,8 +147,12 @@ function writeFiles(world: World, vmid: number, written: UserData['files']): voi
   changeSystem(world, vmid, {files: Object.fromEntries(files)})
 }
 
+function headerOf(script: string) {
+  return parseScriptHeader(script.replace(/^#!.*\n/, ''))
+}
+
 function isInstaller(script: string): boolean {
-  return parseScriptHeader(script.replace(/^#!.*\n/, ''))?.name === 'install-agent'
+  return headerOf(script)?.name === 'install-agent'
 }
 
 /** Only `false` and `exit N` fail, unless they are indented. As in a shell, `false` counts as the last command, or with `set -e`. */

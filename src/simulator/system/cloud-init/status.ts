@@ -1,4 +1,6 @@
+import {STATUS_PREFIX, type SeedStatus} from '../../../domain/guest-config/seed-status.js'
 import {cloudInitDrive} from '../../qemu/cloudinit.js'
+import {systemOf} from '../disk.js'
 import {type CommandResult, success} from '../shell.js'
 
 import type {GuestRecord} from '../../kernel/state.js'
@@ -22,7 +24,10 @@ function isRunning(world: World, {run}: GuestRecord): boolean {
 /** The content of `RESULT_PATH`; undefined until cloud-init has finished. */
 export function resultFile(world: World, guest: GuestRecord): string | undefined {
   if (!hasCloudInit(guest) || isRunning(world, guest)) return undefined
-  const errors = guest.run?.cloudInit?.errors ?? []
+  return resultWith(guest.run?.cloudInit?.errors ?? [])
+}
+
+function resultWith(errors: readonly string[]): string {
   return `${JSON.stringify({v1: {datasource: DATA_SOURCE, errors}}, undefined, 1)}\n`
 }
 
@@ -31,6 +36,22 @@ export function statusFile(world: World, guest: GuestRecord): string | undefined
   if (!hasCloudInit(guest)) return undefined
   const stage = isRunning(world, guest) ? 'modules-final' : null
   return `${JSON.stringify({v1: {datasource: DATA_SOURCE, stage}}, undefined, 1)}\n`
+}
+
+/** The current status of a VM whose seed reports one. */
+export function seedStatus(world: World, {run, vmid}: GuestRecord): SeedStatus {
+  const seconds = run?.cloudInit?.statusSeconds ?? 'never'
+  if (!run || seconds === 'never' || world.secondsLeft(run.startedAt, seconds) > 0) return 'running'
+  const {seedErrors = []} = systemOf(world, vmid)
+  return seedErrors.length === 0 ? 'done' : 'failed'
+}
+
+/** The content of the seed's status file; undefined until the status is final. */
+export function seedStatusFile(world: World, guest: GuestRecord): string | undefined {
+  const status = seedStatus(world, guest)
+  if (status === 'running') return undefined
+  const details = status === 'failed' ? resultWith(systemOf(world, guest.vmid).seedErrors ?? []) : ''
+  return `${STATUS_PREFIX}${status}\n${details}`
 }
 
 /** The answer to `cloud-init status --long`. */

@@ -10,11 +10,15 @@ export interface UserData {
   readonly packages: readonly string[]
   /** In the order in which they run, with the names that cloud-init gives them. */
   readonly scripts: readonly {readonly name: string; readonly text: string}[]
+  readonly bootHooks: readonly string[]
+  /** True if `power_state` asks for a reboot. */
+  readonly reboots: boolean
 }
 
 interface Part {
   readonly name: string
   readonly text: string
+  readonly isBootHook?: boolean
 }
 
 /**
@@ -22,16 +26,18 @@ interface Part {
  * as they are. Other formats and invalid YAML are ignored, as by cloud-init.
  */
 export function parseUserData(data: string): UserData {
-  const parts = partsOf(data).map(({name, text}) => ({name, text: text.replace(/^## *template: *jinja\s*\n/, '')}))
+  const parts = partsOf(data).map((part) => ({...part, text: part.text.replace(/^## *template: *jinja\s*\n/, '')}))
   const configs = parts.filter(({text}) => text.startsWith('#cloud-config')).map(({text}) => configOf(text))
   const list = (key: string): unknown[] => configs.flatMap((config) => config[key] ?? [])
   const commands = list('runcmd').map((command) => (Array.isArray(command) ? command.join(' ') : String(command)))
-  const scripts = parts.filter(({text}) => text.startsWith('#!'))
+  const scripts = parts.filter(({isBootHook, text}) => !isBootHook && text.startsWith('#!'))
   if (commands.length > 0) scripts.push({name: 'runcmd', text: commands.join('\n')})
   return {
     files: list('write_files').flatMap((entry) => fileOf(entry) ?? []),
     packages: list('packages').map((entry) => String(Array.isArray(entry) ? entry[0] : entry)),
     scripts: scripts.sort((a, b) => (a.name < b.name ? -1 : 1)),
+    bootHooks: parts.filter(({isBootHook}) => isBootHook).map(({text}) => text),
+    reboots: list('power_state').some((state) => isRecord(state) && state['mode'] === 'reboot'),
   }
 }
 
@@ -52,6 +58,7 @@ function partOf(message: string, position: number): Part {
   return {
     name: /filename="([^"]+)"/.exec(headers)?.[1] ?? `part-${String(position).padStart(3, '0')}`,
     text: isBase64 ? Buffer.from(body, 'base64').toString() : body,
+    isBootHook: /^content-type: *text\/cloud-boothook/im.test(headers),
   }
 }
 

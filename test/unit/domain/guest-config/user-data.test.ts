@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 
 import {cloudInitErrors} from '../../../../src/domain/guest-config/seed-scripts.js'
+import {statusScript} from '../../../../src/domain/guest-config/seed-status.js'
 import {seedImage} from '../../../../src/domain/guest-config/seed.js'
 import {parseUserData, redactUserData} from '../../../../src/domain/guest-config/user-data.js'
 import {readSeed} from '../../../../src/simulator/storage/seed-image.js'
@@ -57,7 +58,7 @@ describe('user data', () => {
   it("puts the user's file before the generated data, and keeps the instance ID", async () => {
     const text = `#cloud-config\nfinal_message: ${'ü'.repeat(3000)}\n`
     const image = seedImage({userData: await parse(text), installsAgent: false, isTemplate: false}, GENERATED)
-    expect(partsOf(image)).to.deep.equal([text, GENERATED.user])
+    expect(partsOf(image)).to.deep.equal([text, statusScript(false), GENERATED.user])
     expect(readSeed(image)).to.include({'meta-data': GENERATED.meta, 'network-config': GENERATED.network})
   })
 

@@ -2,12 +2,8 @@ import {expect} from 'chai'
 
 import {checksumIn} from '../../../../src/domain/file/checksum-file.js'
 import {cloudInitVerdict} from '../../../../src/domain/guest-config/cloud-init-status.js'
-import {
-  AGENT_INSTALL_FAILED,
-  CLOUD_INIT_RESULT,
-  cloudInitErrors,
-  RESET_IDENTITY,
-} from '../../../../src/domain/guest-config/seed-scripts.js'
+import {AGENT_INSTALL_FAILED, CLOUD_INIT_RESULT} from '../../../../src/domain/guest-config/seed-scripts.js'
+import {errorsInResult} from '../../../../src/domain/guest-config/seed-status.js'
 import {seedImage} from '../../../../src/domain/guest-config/seed.js'
 import {parseUserData} from '../../../../src/domain/guest-config/user-data.js'
 import {officialImages} from '../../../../src/domain/template/image-catalogue.js'
@@ -58,10 +54,10 @@ describe('cloud images and cloud-init in the simulator', () => {
 
   const dump = (type: string, user?: string): Promise<string> => api.call('GET', `${VM}/cloudinit/dump`, {type}, user)
 
-  async function attachSeed(text: string, installsAgent = true): Promise<void> {
+  async function attachSeed(text: string, installsAgent = true, isTemplate = false): Promise<void> {
     const userData = (await parseUserData(text, 'stdin'))._unsafeUnwrap()
     const generated = {user: await dump('user'), network: await dump('network'), meta: await dump('meta')}
-    await finish(api.uploadIso('seed.iso', seedImage({userData, installsAgent, isTemplate: false}, generated)))
+    await finish(api.uploadIso('seed.iso', seedImage({userData, installsAgent, isTemplate}, generated)))
     await api.call('PUT', `${VM}/config`, {ide2: `${SEED},media=cdrom`})
   }
 
@@ -78,7 +74,7 @@ describe('cloud images and cloud-init in the simulator', () => {
 
   const agentAnswers = async () => (await finish(api.failure('POST', `${VM}/agent/ping`))) === 'no failure'
   const result = () => exec('/bin/sh', '-c', CLOUD_INIT_RESULT)
-  const errors = async () => cloudInitErrors((await result())['out-data'])
+  const errors = async () => errorsInResult((await result())['out-data'])
   const status = async () => cloudInitVerdict((await exec('cloud-init', 'status', '--long'))['out-data']).state
 
   it('every built-in image matches its published checksum', async () => {
@@ -142,13 +138,23 @@ describe('cloud images and cloud-init in the simulator', () => {
     expect(await errors()).to.deep.equal([])
   })
 
-  it('a seed runs once, and again after the identity was reset', async () => {
+  it("the seed's status waits for a reboot, unlike cloud-init's", async () => {
+    await create()
+    await attachSeed('#cloud-config\npower_state: {mode: reboot}\n')
+    await boot(45)
+    expect([await status(), (await result()).exitcode]).to.deep.equal(['met', 75])
+    await api.world.clock.advance(30)
+    expect(await errors()).to.deep.equal([])
+  })
+
+  it('a seed runs once, and again after the clean-up of a template', async () => {
     await create()
     await attachSeed(APPENDS)
     await boot()
     await boot()
     expect((await exec('cat', '/etc/a.conf'))['out-data']).to.equal('x')
-    await exec('/bin/sh', '-c', RESET_IDENTITY)
+    await attachSeed(APPENDS, true, true)
+    await boot()
     await boot()
     expect((await exec('cat', '/etc/a.conf'))['out-data']).to.equal('xx')
   })
@@ -188,14 +194,15 @@ describe('cloud images and cloud-init in the simulator', () => {
     ['## template: jinja\n#!/bin/sh\nexit 3\necho', true],
     ['#!/bin/sh\nexit 0\nfalse', false],
   ] as const) {
-    it(`${JSON.stringify(text)} ${fails ? 'fails in the first boot only' : 'succeeds'}`, async () => {
+    it(`${JSON.stringify(text)} ${fails ? 'fails, which only the seed remembers after a reboot' : 'succeeds'}`, async () => {
       await create()
       await attachSeed(text)
       await boot()
       expect(String(await errors())).to.match(fails ? /scripts_user.*Runparts: 1 failures/ : /^$/)
       expect(await status()).to.equal(fails ? 'impossible' : 'met')
       await boot()
-      expect(await errors()).to.deep.equal([])
+      expect(await status()).to.equal('met')
+      expect(await errors()).to.have.length(fails ? 1 : 0)
     })
   }
 

@@ -6,6 +6,7 @@ import path from 'node:path'
 
 import {AGENT_INSTALL_FAILED} from '../../../src/domain/guest-config/seed-scripts.js'
 import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {ALLOW_SSH} from '../../helpers/fake-ssh.js'
 import {freePort} from '../../helpers/free-port.js'
 import {CLOUD_IMAGE} from './machine.js'
 import {RealGuests} from './real-guests.js'
@@ -55,10 +56,13 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
   let guests: RealGuests
   let folder: string
   let keyFile: string
-  let webIdentity: ReturnType<typeof identity>
+  /** The config folder, which has the host keys and the record of created VMs. */
+  let computer: string
+  let webIdentity: Awaited<ReturnType<typeof identity>>
 
   before(async () => {
     folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-cloud-init-'))
+    switchComputer()
     keyFile = path.join(folder, 'key')
     output('ssh-keygen', '-t', 'ed25519', '-N', '', '-f', keyFile)
     cluster = await startCluster({fixture: 'empty', pveVersion: '9.2'})
@@ -71,8 +75,12 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
     fs.rmSync(folder, {recursive: true})
   })
 
+  function switchComputer(): void {
+    computer = fs.mkdtempSync(path.join(folder, 'config-'))
+  }
+
   async function run(argv: readonly string[], {stdin = '', exitCode = 0} = {}) {
-    const outcome = await cluster.run(['proxmox', ...argv, '--timeout=25m', '--json'], {stdin})
+    const outcome = await cluster.run(['proxmox', ...argv, '--timeout=25m', '--json'], {stdin, configDir: computer})
     expect(outcome.exitCode, `${outcome.stdout}\n${guests.consoleTail()}`).to.equal(exitCode)
     return outcome.json()
   }
@@ -82,15 +90,18 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
     return run(['vm', 'create', name, 'debian-12', ...flags], {stdin: userData, exitCode})
   }
 
-  /** Runs a command in the VM that was started last. */
-  function ssh(command: string, user = 'ops'): string {
-    const options = ['-Fnone', '-oBatchMode=yes', '-oStrictHostKeyChecking=no', '-oUserKnownHostsFile=/dev/null']
-    return output('ssh', ...options, '-i', keyFile, '-p', String(guests.sshPort), `${user}@127.0.0.1`, command)
+  /** Runs a command with `vm ssh` and OpenSSH's default settings. Every VM has the same address, on loopback. */
+  async function ssh(vm: string, command: string, ...flags: string[]): Promise<string> {
+    const options = ['-Fnone', '-oHostName=127.0.0.1', '-p', String(guests.sshPort), '-i', keyFile]
+    const argv = ['proxmox', 'vm', 'ssh', vm, ...flags, '--', ...options, command]
+    const {exitCode, stderr, stdout} = await cluster.run(argv, {configDir: computer, env: ALLOW_SSH})
+    expect(exitCode, stderr).to.equal(0)
+    return stdout.trim()
   }
 
-  function identity() {
+  async function identity(vm: string) {
     const files = '/etc/hostname /etc/machine-id /etc/ssh/ssh_host_ed25519_key.pub'
-    const [hostname, machineId, , hostKey] = ssh(`cat ${files}`).split(/\s/)
+    const [hostname, machineId, , hostKey] = (await ssh(vm, `cat ${files}`)).split(/\s/)
     expect(machineId).to.match(/^[\da-f]{32}$/)
     expect(hostKey).to.match(/^AAAA/)
     return {hostname, machineId, hostKey}
@@ -141,16 +152,16 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
   describe('vm create with a cloud-config file', () => {
     before(async () => {
       await create('web', cloudConfig(fs.readFileSync(`${keyFile}.pub`, 'utf8').trim()))
-      webIdentity = identity()
+      webIdentity = await identity('web')
     })
 
-    it('applies the file, with its non-ASCII text', () => {
-      expect(ssh('cat /var/runs /etc/greeting')).to.equal(`${GREETING}\n${GREETING}`)
+    it('applies the file, with its non-ASCII text', async () => {
+      expect(await ssh('web', 'cat /var/runs /etc/greeting')).to.equal(`${GREETING}\n${GREETING}`)
     })
 
-    it('lets the user of --user and the user of the file log in with SSH', () => {
-      expect(ssh('whoami', 'ops')).to.equal('ops')
-      expect(ssh('whoami', 'alice')).to.equal('alice')
+    it('lets the user of --user and the user of the file log in with SSH', async () => {
+      expect(await ssh('web', 'whoami')).to.equal('ops')
+      expect(await ssh('web', 'whoami', '--user=alice')).to.equal('alice')
     })
 
     it('does not apply the file again after a restart with the ordinary cloud-init drive', async () => {
@@ -160,21 +171,23 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
       // Without KVM, `cloud-init status` can take longer than one check of `vm wait --for cloud-init` may.
       await guests.runScript('until [ -e /run/cloud-init/result.json ]; do sleep 1; done')
 
-      expect(ssh('sudo cat /dev/sr0')).to.contain('hostname: web').and.not.contain('multipart')
-      expect(ssh('cat /var/runs /etc/greeting')).to.equal(`${GREETING}\n${GREETING}`)
-      expect(identity()).to.deep.equal(webIdentity)
+      expect(await ssh('web', 'sudo cat /dev/sr0'))
+        .to.contain('hostname: web')
+        .and.not.contain('multipart')
+      expect(await ssh('web', 'cat /var/runs /etc/greeting')).to.equal(`${GREETING}\n${GREETING}`)
+      expect(await identity('web')).to.deep.equal(webIdentity)
     })
   })
 
   describe('vm create with a file that has its own user, AllowUsers, a host name and a reboot', () => {
-    const asCarol = (command: string) => ssh(command, 'carol')
+    const asCarol = (command: string) => ssh('shop', command)
 
-    function expectSettingsOfFile(boots: number) {
-      expect(asCarol('cat /var/boots').split('\n')).to.have.length(boots)
-      expect(asCarol('uname -n')).to.equal('storefront')
-      expect(asCarol('ls /home')).to.equal('carol')
-      expect(asCarol('sudo -kn true 2>&1 || true')).to.contain('password is required')
-      expect(asCarol('echo correct-horse | sudo -kS whoami')).to.equal('root')
+    async function expectSettingsOfFile(boots: number) {
+      expect((await asCarol('cat /var/boots')).split('\n')).to.have.length(boots)
+      expect(await asCarol('uname -n')).to.equal('storefront')
+      expect(await asCarol('ls /home')).to.equal('carol')
+      expect(await asCarol('sudo -kn true 2>&1 || true')).to.contain('password is required')
+      expect(await asCarol('echo correct-horse | sudo -kS whoami')).to.equal('root')
     }
 
     before(async () => {
@@ -182,13 +195,13 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
       await run(['vm', 'create', 'shop', 'debian-12', `--ssh-key=${keyFile}.pub`, '--user-data=-'], {stdin: OWN_USER})
     })
 
-    it("returns after the reboot, with only the file's user and its sudo rule", () => {
-      expectSettingsOfFile(2)
+    it("returns after the reboot, with only the file's user and its sudo rule", async () => {
+      await expectSettingsOfFile(2)
     })
 
-    it("chooses the file's user for vm ssh", async () => {
-      const {stdout} = await cluster.run(['proxmox', 'vm', 'ssh', 'shop', '--dry-run'])
-      expect(stdout).to.contain('carol')
+    it("logs in as the file's user from another computer, with the host key from the agent", async () => {
+      switchComputer()
+      expect(await ssh('shop', 'whoami')).to.equal('carol')
     })
 
     it('keeps the settings with the ordinary cloud-init drive and a new instance ID', async () => {
@@ -198,8 +211,8 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
       await run(['vm', 'start', 'shop'])
       await guests.runScript('until [ -e /run/cloud-init/result.json ]; do sleep 1; done')
 
-      expect(asCarol('ls /var/lib/cloud/instances').split('\n')).to.have.length(2)
-      expectSettingsOfFile(3)
+      expect((await asCarol('ls /var/lib/cloud/instances')).split('\n')).to.have.length(2)
+      await expectSettingsOfFile(3)
     })
   })
 
@@ -210,13 +223,13 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
       error = (await create('broken', FAILING_SCRIPT, EXIT_CHECK_FAILED)).error
     })
 
-    it('runs the script once, and reports its failure', () => {
-      expect(ssh('cat /var/runs')).to.equal(GREETING)
+    it('runs the script once, and reports its failure', async () => {
+      expect(await ssh('broken', 'cat /var/runs')).to.equal(GREETING)
       expect(error.message).to.match(/cloud-init failed: .*scripts.user.*1 failures \(user-data\)/)
     })
 
-    it('gives the second clone its own name, machine ID and host key', () => {
-      const {hostKey, hostname, machineId} = identity()
+    it('gives the second clone its own name, machine ID and host key', async () => {
+      const {hostKey, hostname, machineId} = await identity('broken')
       expect([webIdentity.hostname, hostname]).to.deep.equal(['web', 'broken'])
       expect(machineId).not.to.equal(webIdentity.machineId)
       expect(hostKey).not.to.equal(webIdentity.hostKey)
@@ -241,9 +254,9 @@ describe('the first boot, with real QEMU, cloud-init and sshd', function () {
       expect(JSON.parse(stdout)).to.deep.equal([])
     })
 
-    it('suggests a command that shows the log without the agent', () => {
+    it('suggests a command that shows the log without the agent', async () => {
       const [, command] = /vm ssh \d+ -- (.*\.log)/.exec(error.hint)!
-      expect(ssh(command!)).to.match(/Failed to run module scripts.user/)
+      expect(await ssh('restricted', command!)).to.match(/Failed to run module scripts.user/)
     })
   })
 })

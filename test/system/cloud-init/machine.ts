@@ -84,6 +84,14 @@ export class Machine {
     }
   }
 
+  /** Reads up to 4 KiB of a file. Throws with the agent's message if it refuses. */
+  async readFile(path: string): Promise<Buffer> {
+    const handle = await this.request('guest-file-open', {path})
+    const read = await this.request('guest-file-read', {handle})
+    await this.request('guest-file-close', {handle})
+    return Buffer.from(read['buf-b64'], 'base64')
+  }
+
   /** The agent's error message for a command; undefined if the command succeeds. */
   async refusalOf(command: string, parameters: object): Promise<string | undefined> {
     return this.request(command, parameters).then(

@@ -53,7 +53,7 @@ export class RealGuests {
         const error = this.restrictsAgents ? await this.machine!.refusalOf('guest-exec', {path: 'true'}) : undefined
         return error === undefined ? {ended: this.runProgram(command, input)} : {error}
       },
-      readFile: async () => 'Operation not supported',
+      readFile: (_vmid, file) => this.machine!.readFile(file).catch((error: Error) => error.message),
       writeFile: async () => 'Operation not supported',
     }
   }

@@ -1,3 +1,4 @@
+import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {err, ok, type Result} from 'neverthrow'
@@ -155,6 +156,30 @@ export function contextWithoutSecrets(
 ): Promise<Result<ContextSettings, Failure>> {
   const {login} = settings
   return clusterContext(environment, {...settings, ...(login && {login: {endpoints: login.endpoints}})}, typed)
+}
+
+/**
+ * Returns a checksum that changes with the endpoints, trust or login of a config file's cluster; undefined if they
+ * cannot be read. Runs no secret command.
+ */
+export async function loginDigest(
+  environment: AppEnvironment,
+  settings: Pick<AutopilotSettings, 'context' | 'file' | 'login'>,
+  typed: string | undefined,
+): Promise<string | undefined> {
+  const context = await contextWithoutSecrets(environment, settings, typed)
+  if (context.isErr()) return undefined
+  const {endpoints, login, trust} = context.value
+  const hash = createHash('sha256').update(JSON.stringify([endpoints, trust, login]))
+  const secret = login?.kind === 'token' ? login.secret : login?.password
+  if (secret?.kind === 'value') hash.update(secret.value.reveal())
+  try {
+    if (secret?.kind === 'file' && fs.statSync(secret.path).isFile()) hash.update(fs.readFileSync(secret.path))
+    if (trust.kind === 'ca') hash.update(fs.readFileSync(trust.file))
+    return hash.digest('hex')
+  } catch {
+    return undefined
+  }
 }
 
 function isSimulator(

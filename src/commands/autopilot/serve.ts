@@ -13,6 +13,8 @@ import {
 import {dashboardLines} from '../../autopilot/cli/login-link.js'
 import {defined} from '../../domain/defined.js'
 import {SettingsWatch, type Reader} from '../../autopilot/server/daemon/settings-watch.js'
+import {LoginWatch} from '../../autopilot/server/daemon/login-watch.js'
+import {loginDigest} from '../../autopilot/cli/cluster-context.js'
 import {Daemon} from '../../autopilot/server/daemon/daemon.js'
 import {DaemonLog} from '../../autopilot/cli/log/file.js'
 
@@ -69,10 +71,14 @@ export default class AutopilotServe extends CredentialCommand {
       this.daemonLog.write(text)
       this.note(text)
     }
+    const loginWatch = await LoginWatch.start(() =>
+      loginDigest(this.environment, autopilot.settings, this.globals.context),
+    )
     const daemon = new Daemon(autopilot, log, async () => {
       const next = await watch.next()
       if (next !== undefined) this.daemonLog.logFile = next.settings.logFile
-      return next
+      const hasNewLogin = await loginWatch.hasChanged()
+      return next ?? (hasNewLogin ? autopilot.fresh() : undefined)
     })
     const credentials = await this.credentials()
     const token = credentials.prepare()

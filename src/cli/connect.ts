@@ -12,8 +12,10 @@ import {resolveSecret} from '../config/resolve-secret.js'
 import {fail, failAsync, type Failure} from '../domain/failure.js'
 import {decodeText} from '../domain/text/decode.js'
 import type {Secret} from '../domain/text/secret.js'
+import {shellWord} from '../domain/text/shell-words.js'
 import {openConnection, type Connection} from '../proxmox/connection.js'
 import {endpointCacheFile} from '../proxmox/endpoint-memory-file.js'
+import type {EndpointCache} from '../proxmox/endpoint-memory.js'
 import type {AroundWrite} from '../proxmox/engine.js'
 import type {AskSecondFactor} from '../proxmox/second-factor.js'
 import type {Credentials, Trust} from '../proxmox/settings.js'
@@ -71,10 +73,7 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
         {
           aroundWrite,
           clock: timingOf(runtime),
-          endpointMemory: endpointCacheFile(
-            path.join(stateFolder(environment), 'endpoints', `${keyOf(context)}.json`),
-            {isTrusted: (file) => guardFile(file, environment.uid).length === 0, unique: () => environment.unique()},
-          ),
+          endpointMemory: endpointCacheOf(context, environment),
           onSlowAnswer,
           otp: askSecondFactor(caller.prompt),
           random: () => runtime.random(),
@@ -83,6 +82,31 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
         },
       )
     })
+}
+
+function endpointCacheOf(context: ContextSettings, environment: AppEnvironment): EndpointCache {
+  return endpointCacheFile(path.join(stateFolder(environment), 'endpoints', `${keyOf(context)}.json`), {
+    isTrusted: (file) => guardFile(file, environment.uid).length === 0,
+    unique: () => environment.unique(),
+  })
+}
+
+/**
+ * Saves the confirmed fingerprint of a fallback endpoint among the learned ones, because the config file has only that
+ * of the first endpoint. Does nothing for a context that is verified by a CA.
+ */
+export function pinFallback(
+  context: ContextSettings,
+  {endpoint, fingerprint}: {readonly endpoint: string; readonly fingerprint: string},
+  environment: AppEnvironment,
+): void {
+  if (context.trust.kind !== 'pin') return
+  const cache = endpointCacheOf(context, environment)
+  const known = cache.load() ?? {anchor: context.trust.fingerprint, nodes: {}, pins: {}, failed: {}}
+  const nodes = {...known.nodes}
+  for (const [name, node] of Object.entries(nodes))
+    if (node.endpoint === endpoint) nodes[name] = {endpoint, fingerprint}
+  cache.save({...known, nodes, pins: {...known.pins, [endpoint]: fingerprint}})
 }
 
 /** File name for the saved state of a connection. Includes endpoints, trust and user, so that the state is never used for another cluster. */
@@ -118,7 +142,7 @@ function credentialsOf(context: ContextSettings, caller: Caller): ResultAsync<Cr
     }
 
     return failAsync('authentication', `context "${context.name}" has no user or API token`, {
-      hint: `to log in: homelab auth login ${context.endpoints[0] ?? 'URL'}`,
+      hint: `to log in: homelab auth login ${context.endpoints[0] ?? 'URL'} --name ${shellWord(context.name)}`,
     })
   }
 

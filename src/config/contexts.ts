@@ -5,7 +5,7 @@ import {isMap, isSeq, type Document, type YAMLMap} from 'yaml'
 
 import {fail, failure, type Failure} from '../domain/failure.js'
 import {closest} from '../domain/text/suggest.js'
-import type {ContextSettings, SecretSource} from './configuration.js'
+import type {ContextSettings, SecretSource, TrustSetting} from './configuration.js'
 import {editConfiguration} from './edit-configuration.js'
 import {configFolder, secretsFolder, userFile, type AppEnvironment} from './locations.js'
 import {replaceFile} from './replace-file.js'
@@ -52,13 +52,15 @@ export function putContext(
 ): ResultAsync<StoredContext, Failure> {
   const file = userFile(environment)
   let stored: StoredContext = {file, current: false}
+  let undoSecret: (() => void) | undefined
   return editConfiguration(file, environment, (document) => {
     const contexts = mapAt(document, 'contexts')
     const existing = contexts.get(context.name)
     if (existing !== undefined && !options.replace) return err(alreadyExists(context.name, file))
     const target = isMap(existing) ? existing : (document.createNode({}) as YAMLMap)
     for (const key of [...ADDRESS_KEYS, ...LOGIN_KEYS]) target.delete(key)
-    const secretFile = storeSecret(context, environment)
+    const secret = storeSecret(context, environment)
+    undoSecret = secret?.undo
     for (const [key, value] of Object.entries(fieldsOf(context))) target.set(key, document.createNode(value))
     if (existing !== target) contexts.set(context.name, target)
     const previous = document.get('currentContext')
@@ -66,13 +68,44 @@ export function putContext(
     stored = {
       file,
       current: document.get('currentContext') === context.name,
-      ...(secretFile !== undefined && {secretFile}),
+      ...(secret !== undefined && {secretFile: secret.file}),
     }
     return ok()
-  }).map(() => {
-    forgetTickets(context.name, environment)
-    return stored
   })
+    .map(() => {
+      forgetTickets(context.name, environment)
+      return stored
+    })
+    .orTee(() => undoSecret?.())
+}
+
+/** Replaces the fingerprint or CA file of contexts in the user's config file. Fails like `editConfiguration`. */
+export function setTrust(
+  environment: AppEnvironment,
+  names: readonly string[],
+  trust: Exclude<TrustSetting, {kind: 'system'}>,
+): ResultAsync<void, Failure> {
+  return editConfiguration(userFile(environment), environment, (document) => {
+    for (const name of names) {
+      document.deleteIn(['contexts', name, trust.kind === 'pin' ? 'caFile' : 'fingerprint'])
+      if (trust.kind === 'pin') document.setIn(['contexts', name, 'fingerprint'], trust.fingerprint)
+      else document.setIn(['contexts', name, 'caFile'], trust.file)
+    }
+
+    return ok()
+  })
+}
+
+/** Returns the existing files with secrets of a context: that of its login, and those from `keepTokenSecret`. */
+export function secretFilesOf(environment: AppEnvironment, {login, name}: ContextSettings): string[] {
+  const folder = secretsFolder(environment)
+  const entries = fs.existsSync(folder) ? fs.readdirSync(folder) : []
+  const files = new Set(
+    entries.filter((entry) => entry.startsWith(`${name}+`)).map((entry) => path.join(folder, entry)),
+  )
+  const source = login?.kind === 'token' ? login.secret : login?.password
+  if (source?.kind === 'file' && fs.existsSync(source.path)) files.add(source.path)
+  return [...files]
 }
 
 /**
@@ -252,13 +285,21 @@ function secretFileOf(name: string, environment: AppEnvironment): string {
   return path.join(secretsFolder(environment), path.basename(name))
 }
 
-function storeSecret({login, name}: NewContext, environment: AppEnvironment): string | undefined {
+function storeSecret(
+  {login, name}: NewContext,
+  environment: AppEnvironment,
+): {file: string; undo: () => void} | undefined {
   const source = login?.kind === 'token' ? login.secret : login?.password
   if (source?.kind !== 'value') return undefined
   const file = secretFileOf(name, environment)
   fs.mkdirSync(path.dirname(file), {mode: 0o700, recursive: true})
+  const previous = fs.existsSync(file) ? fs.readFileSync(file, 'utf8') : undefined
   replaceFile(file, `${source.value.reveal()}\n`, environment.unique())
-  return file
+  const undo = (): void => {
+    if (previous === undefined) fs.rmSync(file, {force: true})
+    else replaceFile(file, previous, environment.unique())
+  }
+  return {file, undo}
 }
 
 function mapAt(document: Document, key: string): YAMLMap {

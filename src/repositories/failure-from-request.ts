@@ -1,4 +1,5 @@
 import {failure, type Failure, type FailureKind} from '../domain/failure.js'
+import {FINGERPRINT_COMMAND} from '../domain/text/fingerprint.js'
 import {oneLine} from '../domain/text/lines.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import {describe, isRejectedByProxy, RequestError, type RequestProblem} from '../proxmox/request-error.js'
@@ -38,7 +39,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
         'certificate-changed',
         `${cannot}: ${error.endpoint ?? 'the server'} presented a certificate that does not match the trusted one. Nothing was sent`,
         {
-          hint: `Expected ${problem.expected}, got ${problem.actual}. If the certificate was renewed, compare it on the node with "openssl x509 -in /etc/pve/local/pve-ssl.pem -noout -fingerprint -sha256" and trust it: homelab auth login ${error.endpoint ?? 'URL'}`,
+          hint: `Expected ${problem.expected}, got ${problem.actual}. If the certificate was renewed, compare it on the node with "${FINGERPRINT_COMMAND}" and trust it: homelab auth login ${error.endpoint ?? 'URL'}`,
           details: {endpoint: error.endpoint, expected: problem.expected, actual: problem.actual},
         },
       )
@@ -110,7 +111,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
       return failure('authentication', `${cannot}: the login needs a second factor`, {
         hint:
           problem.methods.length > 0
-            ? 'Run the command in a terminal to enter the code, or use an API token: homelab auth login URL'
+            ? 'Run the command in a terminal to enter the code, or use an API token: homelab auth login URL --use'
             : 'The second factors of this account only work in a browser. Use an API token',
         details: {reason: 'second-factor', methods: problem.methods},
       })

@@ -9,6 +9,7 @@ import {
   forgetLogin,
   putContext,
   removeContext,
+  secretFilesOf,
   setCurrentContext,
   unknownContext,
   type NewContext,
@@ -181,11 +182,20 @@ export abstract class ConfigurationCommand<R extends object = object> extends Ba
   }
 
   protected async dropContext(context: StoredContext): Promise<boolean> {
-    return this.unwrap(removeContext(this.environment, context.name, context.file))
+    const removed = await this.unwrap(removeContext(this.environment, context.name, context.file))
+    await this.#nameKeptSecrets(context)
+    return removed
   }
 
   protected async dropLogin(context: StoredContext): Promise<boolean> {
-    return this.unwrap(forgetLogin(this.environment, context.name, context.file))
+    const forgotten = await this.unwrap(forgetLogin(this.environment, context.name, context.file))
+    await this.#nameKeptSecrets(context)
+    return forgotten
+  }
+
+  async #nameKeptSecrets(context: StoredContext): Promise<void> {
+    for (const file of secretFilesOf(this.environment, context))
+      await this.warning(`a secret of context ${context.name} is kept in ${file}`)
   }
 
   /** Deletes the API token on the server; false for a login with a password. */

@@ -1,16 +1,26 @@
+import fs from 'node:fs'
 import path from 'node:path'
 import {shellWord} from '../../domain/text/shell-words.js'
-import {errAsync} from 'neverthrow'
+import {errAsync, type ResultAsync} from 'neverthrow'
 
 import type {ContextSettings, TrustSetting} from '../../config/configuration.js'
-import {checkWritable, keepTokenSecret, putContext, type NewLogin} from '../../config/contexts.js'
+import {
+  checkWritable,
+  keepTokenSecret,
+  putContext,
+  setTrust,
+  type NewContext,
+  type NewLogin,
+  type StoredContext,
+} from '../../config/contexts.js'
 import type {Failure, FailureKind} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {AccessService} from '../../services/access/tokens.js'
-import {saveTicket} from '../connect.js'
+import {pinFallback, saveTicket} from '../connect.js'
 import {ConfigurationCommand} from './configuration-command.js'
 import {loginFrom, wasTyped, type LoginFlagValues} from './login-flags.js'
 import {contextNameOf, decideTrust, endpointOf, provisionalContext} from './login.js'
+import {ownContextsAt, repeatedContext} from './saved-login.js'
 import {printable} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 
@@ -23,6 +33,8 @@ export interface LoggedIn {
   readonly tokenId?: string
   readonly tokenExpiresAt?: string
   readonly tokenCreated: boolean
+  /** Set if the context's saved login still works, and was not replaced. */
+  readonly loginKept?: true
   readonly user?: string
   readonly file: string
   readonly secretFile?: string
@@ -38,17 +50,104 @@ interface LoginCommandFlags extends LoginFlagValues {
   readonly use: boolean
 }
 
+/** An endpoint that the user trusts. */
+interface Server {
+  readonly endpoint: string
+  readonly trust: TrustSetting
+}
+
 /**
- * Creates a context with a login. Nothing is saved until the server has accepted the login. This is separate from
- * `auth login`, because commands must not import `config` or `proxmox`.
+ * Creates a context with a login, or renews the fingerprint of existing ones. No secret is sent until the server is
+ * trusted, and no login is saved until the server has accepted it. This is separate from `auth login`, because commands
+ * must not import `config` or `proxmox`.
  */
 export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
   protected async login(url: string, flags: LoginCommandFlags): Promise<LoggedIn> {
     this.#checkFlags(flags)
     const endpoint = await this.unwrap(endpointOf(url))
-    const name = flags.name ?? contextNameOf(endpoint)
-    const replaced = await this.#contextToReplace(name, endpoint)
-    const trust = await this.#trust(endpoint, flags)
+    const contexts = ownContextsAt(await this.unwrap(this.configuration()), endpoint)
+    const current = this.globals.context ?? (await this.currentName())
+    const repeated = repeatedContext(contexts, flags, {current, endpoint})
+    const newName = flags.name ?? contextNameOf(endpoint)
+    // Report a name conflict before the first question.
+    if (repeated === undefined) await this.#contextToReplace(newName, endpoint)
+
+    const server = {endpoint, trust: await this.#trust(endpoint, contexts, flags)}
+    const renewed = await this.#renewFingerprint(contexts, server)
+    if (repeated === undefined) return this.#newLogin(newName, server, flags)
+
+    // Without a renewal, the user of a password logs in again to change it, or to get a token.
+    const isKeepable = repeated.login?.kind === 'token' || renewed.includes(repeated.name)
+    const hasNewSecret = !wasTyped(flags)
+    const replacesSecret = hasNewSecret && flags.user === undefined
+    const saved = isKeepable && !replacesSecret ? await this.#testSaved(repeated, server) : undefined
+    if (saved === undefined) return this.#newLogin(repeated.name, server, flags)
+
+    const needsPassword = hasNewSecret || choosesRole(flags)
+    return needsPassword ? this.#newLogin(newName, server, flags, saved) : this.#keep(saved, server, flags)
+  }
+
+  /** Saves a confirmed fingerprint in the pinned contexts. Returns the names of those changed in the config file. */
+  async #renewFingerprint(contexts: readonly ContextSettings[], {endpoint, trust}: Server): Promise<string[]> {
+    if (trust.kind !== 'pin') return []
+    const {fingerprint} = trust
+    const isOutdated = (context: ContextSettings): boolean =>
+      context.endpoints[0] === endpoint && context.trust.kind === 'pin' && context.trust.fingerprint !== fingerprint
+    const names = contexts.filter(isOutdated).map(({name}) => name)
+    if (names.length > 0) await this.unwrap(setTrust(this.environment, names, trust))
+    for (const name of names) this.note(`renewed the fingerprint of context ${name}`)
+    for (const context of contexts)
+      if (context.endpoints[0] !== endpoint) pinFallback(context, {endpoint, fingerprint}, this.environment)
+
+    const configuration = await this.unwrap(this.configuration())
+    for (const {file, name} of Object.values(configuration.contexts).filter(isOutdated)) {
+      await this.warning(
+        `context ${name} still has the old fingerprint. Change it in ${file}, then run: homelab config trust`,
+      )
+    }
+
+    return names
+  }
+
+  /** Tests a context's saved login. Returns undefined if it is missing, unreadable or rejected. */
+  async #testSaved({login, name}: ContextSettings, {endpoint, trust}: Server): Promise<LoggedIn | undefined> {
+    if (login === undefined) return undefined
+    const checked = await this.tryConnection(provisionalContext(name, endpoint, trust, login)).andThen((connection) => {
+      const access = this.pveOf(connection).service(AccessService)
+      return access.check().map(({version}) => ({access, connection, version}))
+    })
+    if (checked.isErr() && UNUSABLE_LOGIN_KINDS.has(checked.error.kind)) {
+      this.note(`cannot use the saved login of context ${name}: ${checked.error.message}`)
+      return undefined
+    }
+
+    const {access, connection, version} = this.unwrap(checked)
+    await this.#learn(connection)
+    return {
+      context: name,
+      current: name === (await this.currentName()),
+      url: endpoint,
+      ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
+      version,
+      ...(await identityOf(login, access)),
+      tokenCreated: false,
+      loginKept: true,
+      file: this.userFile,
+    }
+  }
+
+  /** Keeps a working login. Its context may still change from a CA to a fingerprint, or the other way. */
+  async #keep(saved: LoggedIn, {endpoint, trust}: Server, flags: LoginCommandFlags): Promise<LoggedIn> {
+    const {endpoints, name} = await this.storedContext(saved.context)
+    if (trust.kind !== 'system' && endpoints[0] === endpoint)
+      await this.unwrap(setTrust(this.environment, [name], trust))
+    if (flags.use) await this.useContext(name)
+    return {...saved, current: saved.current || flags.use}
+  }
+
+  /** @param saved a working login, which is kept if its token has the requested user and role */
+  async #newLogin(name: string, server: Server, flags: LoginCommandFlags, saved?: LoggedIn): Promise<LoggedIn> {
+    const {endpoint, trust} = server
     const {prompt, runtime} = this
     const given = await this.unwrap(loginFrom(flags, {prompt, runtime}))
     const context = provisionalContext(name, endpoint, trust, given)
@@ -60,22 +159,26 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     }
 
     await this.#learn(connection)
-    const keptFile = replaced && this.unwrap(keepTokenSecret(this.environment, replaced, given))
-    if (keptFile !== undefined)
-      await this.warning(`this login replaces the API token of context ${name}; its secret is kept in ${keptFile}`)
+    if (given.kind === 'password' && saved?.tokenId?.startsWith(`${given.username}!`)) {
+      const isSame = !choosesRole(flags) || (await this.unwrap(access.hasOnlyRole(saved.tokenId, flags.role)))
+      if (isSame) return this.#keep(saved, server, flags)
+    }
+
+    const replaced = await this.#contextToReplace(name, endpoint)
+    const ownEndpoints = replaced === undefined || replaced.project ? [] : replaced.endpoints
     const token = given.kind === 'password' ? await this.#offerToken(given.username, access, flags) : undefined
     const login: NewLogin = token ?? withoutTypedPassword(given, flags)
     const stored = await this.unwrap(
-      putContext(
-        this.environment,
+      this.#save(
         {
           name,
-          endpoints: [endpoint],
+          endpoints: [...new Set([endpoint, ...ownEndpoints])],
           login,
           ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
           ...(trust.kind === 'ca' && {caFile: trust.file}),
         },
-        {replace: replaced !== undefined, use: flags.use ? 'always' : 'if-none'},
+        replaced,
+        flags.use,
       ).orElse((failed) =>
         token === undefined
           ? errAsync(failed)
@@ -87,19 +190,35 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     )
     const willPrompt = login.kind === 'password' && login.password === undefined
     if (willPrompt) await saveTicket(context, connection, {environment: this.environment, runtime})
-    const tokenExpiresAt = login.kind === 'token' ? await access.tokenExpiry(login.id) : undefined
     return {
       context: name,
       current: stored.current,
       url: endpoint,
       ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
       version,
-      ...(login.kind === 'token' ? {tokenId: login.id} : {user: login.username}),
-      ...(tokenExpiresAt !== undefined && {tokenExpiresAt}),
+      ...(await identityOf(login, access)),
       tokenCreated: token !== undefined,
       file: stored.file,
       ...(stored.secretFile !== undefined && {secretFile: stored.secretFile}),
     }
+  }
+
+  /** Saves a context. The secret of a replaced token is kept in another file, but only if saving succeeds. */
+  #save(
+    context: NewContext & {readonly login: NewLogin},
+    replaced: ContextSettings | undefined,
+    use: boolean,
+  ): ResultAsync<StoredContext, Failure> {
+    const options = {replace: replaced !== undefined, use: use ? 'always' : 'if-none'} as const
+    const put = () => putContext(this.environment, context, options)
+    if (replaced === undefined) return put()
+    return keepTokenSecret(this.environment, replaced, context.login).asyncAndThen((keptFile) => {
+      if (keptFile === undefined) return put()
+      const warning = `this login replaces the API token of context ${context.name}; its secret is kept in ${keptFile}`
+      return put()
+        .andTee(() => this.warning(warning))
+        .orTee(() => fs.rmSync(keptFile, {force: true}))
+    })
   }
 
   protected sentence(loggedIn: LoggedIn): string {
@@ -110,7 +229,10 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     const use = loggedIn.current
       ? ''
       : `\nto use it: -c ${loggedIn.context}, or: homelab context use ${loggedIn.context}`
-    return `logged in to ${loggedIn.url} (Proxmox VE ${loggedIn.version}) as ${who}${secret}${expiry}\ncontext ${loggedIn.context} saved in ${loggedIn.file}${use}`
+    const outcome = loggedIn.loginKept
+      ? 'keeps its login; for another one, add --name NAME'
+      : `saved in ${loggedIn.file}`
+    return `logged in to ${loggedIn.url} (Proxmox VE ${loggedIn.version}) as ${who}${secret}${expiry}\ncontext ${loggedIn.context} ${outcome}${use}`
   }
 
   #checkFlags(flags: LoginCommandFlags): void {
@@ -146,11 +268,12 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     )
   }
 
-  #trust(url: string, flags: LoginCommandFlags): Promise<TrustSetting> {
+  #trust(url: string, contexts: readonly ContextSettings[], flags: LoginCommandFlags): Promise<TrustSetting> {
     const caFile = flags['ca-file']
     return this.unwrap(
       decideTrust({
         url,
+        contexts,
         caFile: caFile === undefined ? undefined : path.resolve(this.runtime.cwd, caFile),
         fingerprint: flags.fingerprint,
         prompt: this.prompt,
@@ -176,11 +299,12 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     }
 
     this.unwrap(checkWritable(this.environment))
-    const name = flags['token-name'] ?? 'homelab'
-    const created = access
-      .createToken(username, name, flags.role)
-      .mapErr((failed) => withTokenHint(failed, `${username}!${name}`))
-    const {id, secret} = await this.unwrap(created)
+    let name = flags['token-name']
+    const created =
+      name === undefined
+        ? access.createDefaultToken(username, flags.role, (attempted) => (name = attempted))
+        : access.createToken(username, name, flags.role)
+    const {id, secret} = await this.unwrap(created.mapErr((failed) => withTokenHint(failed, `${username}!${name}`)))
     return {kind: 'token', id, secret: {kind: 'value', value: secret}}
   }
 
@@ -198,6 +322,23 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
 
 type NewToken = Extract<NewLogin, {kind: 'token'}>
 
+/** Failures that a new login repairs. `usage` means that the password cannot be asked for. */
+const UNUSABLE_LOGIN_KINDS: ReadonlySet<FailureKind> = new Set(['authentication', 'config-invalid', 'usage'])
+
+/** --create-token without --role asks for all permissions of the user. */
+function choosesRole(flags: LoginCommandFlags): boolean {
+  return flags.role !== undefined || flags['create-token'] === true
+}
+
+async function identityOf(
+  login: NewLogin,
+  access: AccessService,
+): Promise<Pick<LoggedIn, 'tokenExpiresAt' | 'tokenId' | 'user'>> {
+  if (login.kind === 'password') return {user: login.username}
+  const tokenExpiresAt = await access.tokenExpiry(login.id)
+  return {tokenId: login.id, ...(tokenExpiresAt !== undefined && {tokenExpiresAt})}
+}
+
 /** Failures after which the token may exist anyway. */
 const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
   'interrupted',
@@ -208,7 +349,7 @@ const UNKNOWN_OUTCOME_KINDS: ReadonlySet<FailureKind> = new Set([
 
 function withTokenHint(failed: Failure, id: string): Failure {
   if (failed.kind === 'already-exists')
-    return {...failed, hint: `choose another --token-name, or use the existing token: --token-id ${id}`}
+    return {...failed, hint: `choose another --token-name, or use the existing token: --token-id ${shellWord(id)}`}
   if (failed.details?.['reason'] === 'token-policy') {
     const hint =
       'If the policy requires privilege separation, add --role ROLE, e.g. --role Administrator. Otherwise create a token in the web interface, and log in with --token-id'
@@ -220,7 +361,7 @@ function withTokenHint(failed: Failure, id: string): Failure {
 
 function leftToken(id: string): string {
   const [user = '', name = ''] = id.split('!')
-  return `The API token ${id} may have been created, but its secret is lost. To remove it: homelab proxmox token delete ${shellWord(id)}, or on a node: pveum user token remove ${user} ${shellWord(name)}`
+  return `The API token ${id} may have been created, but its secret is lost. To remove it: homelab proxmox token delete ${shellWord(id)}, or on a node: pveum user token remove ${shellWord(user)} ${shellWord(name)}`
 }
 
 /** A typed password is not stored. */

@@ -2,7 +2,7 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 
 import type {ContextSettings, Login, TrustSetting} from '../../config/configuration.js'
 import type {NewLogin} from '../../config/contexts.js'
-import {normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
+import {FINGERPRINT_COMMAND, normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
 import type {Prompt} from '../terminal/prompt.js'
@@ -12,6 +12,8 @@ interface TrustRequest {
   readonly fingerprint?: string | undefined
   /** Absolute path of a file with trusted CAs. */
   readonly caFile?: string | undefined
+  /** The user's contexts at this address, whose secrets will be sent to the server once it is trusted. */
+  readonly contexts: readonly ContextSettings[]
   readonly prompt: Prompt
   readonly signal: AbortSignal
   /** Shows the certificate to the user, who decides whether to trust it. */
@@ -55,12 +57,18 @@ export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Fa
         return given === shown
           ? okAsync({kind: 'pin', fingerprint: shown})
           : errAsync(mismatch(request.url, given, shown))
-      if (certificate.trustedBySystem) return okAsync({kind: 'system'})
+      // A public CA must not overrule the fingerprint or CA that the user has chosen for this address.
+      const stricter = request.contexts.filter(
+        ({trust}) => trust.kind === 'ca' || (trust.kind === 'pin' && trust.fingerprint !== shown),
+      )
+      if (certificate.trustedBySystem && stricter.length === 0) return okAsync({kind: 'system'})
       request.show(certificateLines(certificate))
+      const names = stricter.map(({name}) => name).join(', ')
+      if (names !== '') request.show([`If you trust it, this server can receive the saved logins of: ${names}`])
       return request.prompt
         .confirm(
           'Trust this certificate?',
-          `--fingerprint ${shown}, after you have compared it on the node: openssl x509 -in /etc/pve/local/pve-ssl.pem -noout -fingerprint -sha256`,
+          `--fingerprint ${shown}, after you have compared it on the node: ${FINGERPRINT_COMMAND}`,
         )
         .andThen((yes): ResultAsync<TrustSetting, Failure> =>
           yes
@@ -78,13 +86,13 @@ function certificateLines(certificate: ServerCertificate): string[] {
     `  subject              ${certificate.subject}`,
     `  issuer               ${certificate.issuer}`,
     `  valid                ${certificate.validFrom} to ${certificate.validTo}`,
-    'To compare the fingerprint, run on the node: openssl x509 -in /etc/pve/local/pve-ssl.pem -noout -fingerprint -sha256',
+    `To compare the fingerprint, run on the node: ${FINGERPRINT_COMMAND}`,
   ]
 }
 
 function mismatch(url: string, expected: string, actual: string): Failure {
   return failure('certificate-changed', `the certificate of ${url} does not match --fingerprint; nothing was sent`, {
-    hint: `expected ${expected}, got ${actual}; to compare it, run on the node: openssl x509 -in /etc/pve/local/pve-ssl.pem -noout -fingerprint -sha256`,
+    hint: `expected ${expected}, got ${actual}; to compare it, run on the node: ${FINGERPRINT_COMMAND}`,
     details: {endpoint: url, expected, actual},
   })
 }

@@ -9,6 +9,7 @@ export default class AuthLogin extends LoginCommand {
   static override description = [
     'Shows the server certificate and asks whether to trust it. The login verifies your credentials and saves the cluster connection under a name, called a context.',
     'If you log in with a password, you can create an API token and store the token instead of the password. The new token has all the permissions of its user, unless you restrict the token with --role.',
+    'After a node gets a new certificate, log in again with only the URL. Once you confirm the new fingerprint, it is saved in all your contexts at that address, and their tokens are kept. --yes never confirms a fingerprint.',
     'Secrets are stored in a separate file that only you can read (mode 0600). Passwords and token secrets are never printed.',
   ].join('\n\n')
   static override examples = [
@@ -17,7 +18,10 @@ export default class AuthLogin extends LoginCommand {
     'pass show pve/homelab | <%= config.bin %> <%= command.id %> https://pve1.lan:8006 --fingerprint AA:BB:… --token-id automation@pve!homelab --secret-stdin',
   ]
   static override flags = {
-    name: textFlag('Name of the context to save. Default: the host name in the URL.', 'CONTEXT'),
+    name: textFlag(
+      'Name of the context to save. Default: your context at that address, or the host name in the URL.',
+      'CONTEXT',
+    ),
     fingerprint: Flags.string({
       description: 'Trust the server certificate with this SHA-256 fingerprint, without prompting.',
       exclusive: ['ca-file'],
@@ -30,7 +34,11 @@ export default class AuthLogin extends LoginCommand {
       description: 'Create an API token and store it instead of the password.',
       helpGroup: 'Token',
     }),
-    'token-name': textFlag('Name of the new API token. Default: homelab.', 'NAME', 'Token'),
+    'token-name': textFlag(
+      'Name of the new API token. Default: homelab, with a number if that is taken.',
+      'NAME',
+      'Token',
+    ),
     role: textFlag('Restrict the new API token to this role, granted on the whole cluster (path /).', 'ROLE', 'Token'),
     use: Flags.boolean({
       description: 'Make the new cluster connection the current context, even if another context is current.',

@@ -12,6 +12,8 @@ import {Service} from '../service.js'
 const DEFAULT_LIFETIME_SECONDS = 365 * 24 * 3600
 /** Keeps an expiry below the limit although the server's time is only estimated. */
 const CLOCK_MARGIN_SECONDS = 60
+const DEFAULT_TOKEN_NAME = 'homelab'
+const MAX_TOKEN_NUMBER = 100
 
 interface LoginCheck {
   readonly version: string
@@ -58,6 +60,34 @@ export class AccessService extends Service {
             .andThen((): ResultAsync<NewToken, Failure> => errAsync(cause))
             .mapErr((last) => (last === cause ? cause : leftOver(token.id, cause))),
         )
+    })
+  }
+
+  /**
+   * Like `createToken`, with the first free name of `homelab`, `homelab-2` and so on. `onAttempt` receives each name
+   * before its request, whose outcome may stay unknown.
+   */
+  createDefaultToken(
+    userid: string,
+    role: string | undefined,
+    onAttempt: (name: string) => void,
+  ): ResultAsync<NewToken, Failure> {
+    const attempt = (number: number): ResultAsync<NewToken, Failure> => {
+      const name = number === 1 ? DEFAULT_TOKEN_NAME : `${DEFAULT_TOKEN_NAME}-${number}`
+      onAttempt(name)
+      return this.createToken(userid, name, role).orElse((failed) =>
+        failed.kind === 'already-exists' && number < MAX_TOKEN_NUMBER ? attempt(number + 1) : errAsync(failed),
+      )
+    }
+    return attempt(1)
+  }
+
+  /** True if a token has exactly the grants that `createToken` makes for this role. */
+  hasOnlyRole(tokenId: string, role: string | undefined): ResultAsync<boolean, Failure> {
+    return this.grants.list().map((grants) => {
+      const [first, ...others] = grants.filter(({subject}) => subject === tokenId)
+      if (first === undefined) return role === undefined
+      return others.length === 0 && first.path === '/' && first.role === role
     })
   }
 

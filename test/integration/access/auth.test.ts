@@ -32,7 +32,7 @@ describe('logging in', () => {
 
   it('wraps the text about an untrusted certificate, and shows it even with --quiet', async () => {
     const {stderr} = await runCommand(login('--user', 'root@pam', '--quiet'), {terminalWidth: 80})
-    expect(stderr).to.contain('To compare the fingerprint, run on the node:\n  openssl x509')
+    expect(stderr).to.contain('To compare the fingerprint, run on the node:\n  openssl s_client')
   })
 
   it('login tests the token, stores its secret separately, and never prints it', async () => {
@@ -184,9 +184,12 @@ describe('logging in', () => {
       expect((await byToken()).stderr).to.equal('')
       if (place === 'the config file')
         folder.write('config.yaml', folder.read().replace('secretFile: secrets/lab', `secret: ${tokenSecret}`))
-      const {exitCode, stderr} = await run(login('--fingerprint', pin(), '--user', 'root@pam', '--secret-stdin'), {
-        stdin: 'rootpw123\n',
-      })
+      const {exitCode, stderr} = await run(
+        login('--fingerprint', pin(), '--user', 'root@pam', '--no-create-token', '--secret-stdin'),
+        {
+          stdin: 'rootpw123\n',
+        },
+      )
       expect(exitCode, stderr).to.equal(0)
       expect(stderr).not.to.contain(tokenSecret)
       const copy = /is kept in (\S+)/.exec(stderr)![1]!

@@ -1,0 +1,132 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import path from 'node:path'
+
+import {loginDigest} from '../../../src/autopilot/cli/cluster-context.js'
+import {LoginWatch} from '../../../src/autopilot/server/daemon/login-watch.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+import {runCommand} from '../../helpers/run-command.js'
+
+describe('logging in again', () => {
+  const WITH_PASSWORD = '--user root@pam --secret-stdin --create-token'
+  let cluster: TestCluster
+  let folder: ConfigFolder
+
+  const run = (line: string) =>
+    runCommand(line.trim().split(' '), {configDir: folder.path, stdin: 'demo-root-password\n'})
+  const login = (flags = '', node = 'pve1') =>
+    run(
+      `auth login ${cluster.simulator.urls[node]} --json --fingerprint ${cluster.simulator.fingerprints[node]} ${flags}`,
+    )
+  const renew = (node = 'pve1') => cluster.simulator.faults.add({kind: 'certificate', node})
+  const works = async (context: string) => (await run(`auth status ${context}`)).exitCode === 0
+  const secrets = () => fs.readdirSync(path.join(folder.path, 'secrets'))
+
+  beforeEach(async () => {
+    cluster = await startCluster()
+    folder = new ConfigFolder()
+    await login(`--name lab ${WITH_PASSWORD}`)
+  })
+  afterEach(async () => {
+    await cluster.stop()
+    folder.remove()
+  })
+
+  it('login renews every context at the address, and changes nothing else', async () => {
+    const old = cluster.simulator.fingerprint
+    expect((await login(`--name second ${WITH_PASSWORD}`)).json().tokenId).to.equal('root@pam!homelab-2')
+    await run(`context add elsewhere --endpoint other.lan --fingerprint ${old}`)
+    const before = folder.read()
+    await renew()
+    expect((await login()).json()).to.include({context: 'lab', loginKept: true})
+    const {fingerprint} = cluster.simulator
+    expect(folder.read()).to.equal(before.replace(old, fingerprint).replace(old, fingerprint))
+    expect([await works('lab'), await works('second')]).to.deep.equal([true, true])
+  })
+
+  it('login sends and saves nothing until the new fingerprint is confirmed', async () => {
+    const old = cluster.simulator.fingerprint
+    const before = folder.read()
+    await renew()
+    cluster.requests.length = 0
+    for (const flags of ['', '--yes', `--fingerprint ${old}`])
+      expect((await run(`auth login ${cluster.simulator.url} ${flags}`)).exitCode).not.to.equal(0)
+    expect(cluster.requests).to.deep.equal([])
+    expect(folder.read()).to.equal(before)
+  })
+
+  it('a repeated login creates a token only for another role', async () => {
+    const created = []
+    for (const role of ['', '--role PVEAuditor', '--role PVEAuditor', '--role PVEVMAdmin', ''])
+      created.push((await login(`--name lab ${WITH_PASSWORD} ${role}`)).json().tokenCreated)
+    expect(created).to.deep.equal([false, true, false, true, true])
+  })
+
+  it('login replaces a token that the server rejects', async () => {
+    folder.write('secrets/lab', 'wrong\n')
+    expect((await login(WITH_PASSWORD)).json()).to.include({context: 'lab', tokenCreated: true})
+    expect(await works('lab')).to.equal(true)
+  })
+
+  it('login at a fallback endpoint keeps the fingerprint of the first one', async () => {
+    const {url, urls} = cluster.simulator
+    const config = folder.read().replace(url, `${url}\n      - ${urls['pve2']}`)
+    folder.write('config.yaml', config)
+    expect(await works('lab')).to.equal(true)
+    await renew('pve2')
+    await cluster.simulator.powerOff('pve1')
+    expect(await works('lab')).to.equal(false)
+    await login('', 'pve2')
+    expect(await works('lab')).to.equal(true)
+    expect(folder.read()).to.equal(config)
+  })
+
+  it('login neither changes nor uses the context of a project file', async () => {
+    const project = folder.read()
+    fs.renameSync(folder.file, path.join(folder.path, 'homelab.yaml'))
+    await run('config trust --yes')
+    await renew()
+    cluster.requests.length = 0
+    expect((await login()).stderr).to.contain('context lab still has the old fingerprint')
+    expect(cluster.requests).to.deep.equal([])
+    expect(folder.read('homelab.yaml')).to.equal(project)
+  })
+
+  it('a taken token name leaves no copy of the secret, and is quoted in the hint', async () => {
+    await login(`--name second ${WITH_PASSWORD} --token-name taken`)
+    const {error} = (await login(`--name lab ${WITH_PASSWORD} --token-name taken`)).json()
+    expect(error.hint).to.contain("--token-id 'root@pam!taken'")
+    expect(secrets()).to.have.members(['lab', 'second'])
+  })
+
+  it('a login that cannot be saved leaves only the previous secret', async () => {
+    const secret = folder.read('secrets/lab')
+    const invalid = `${folder.read()}unknown: 1\n`
+    cluster.intercept = (request) => {
+      if (request.path.endsWith('/token/next')) folder.write('config.yaml', invalid)
+      return undefined
+    }
+    expect((await login(`--name lab ${WITH_PASSWORD} --token-name next`)).exitCode).to.equal(78)
+    expect(secrets()).to.deep.equal(['lab'])
+    expect(folder.read('secrets/lab')).to.equal(secret)
+  })
+
+  it('logout names the kept secret of a replaced token', async () => {
+    await login(`--name lab ${WITH_PASSWORD} --token-name next`)
+    const {stderr} = await run('auth logout')
+    expect(secrets()).to.have.length(1)
+    expect(stderr).to.contain(secrets()[0])
+  })
+
+  it("the daemon's login watch reports a new fingerprint or secret once, and ignores an invalid file", async () => {
+    const watch = await LoginWatch.start(() => loginDigest(folder.environment(), {context: 'lab', file: ''}, undefined))
+    await renew()
+    await login()
+    expect([await watch.hasChanged(), await watch.hasChanged()]).to.deep.equal([true, false])
+    folder.write('secrets/lab', 'another\n')
+    expect(await watch.hasChanged()).to.equal(true)
+    folder.write('config.yaml', 'contexts: [')
+    expect(await watch.hasChanged()).to.equal(false)
+  })
+})

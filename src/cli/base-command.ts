@@ -178,11 +178,13 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected async connection(): Promise<Connection> {
     const context = await this.settings()
     const aroundWrite: AroundWrite = async (request, send) =>
-      !this.isRecorded || ACTIONS.test(request.path)
-        ? send()
-        : (await (this.#recording ??= this.#record())).around(request, send)
+      !this.isRecorded || ACTIONS.test(request.path) ? send() : (await this.recording()).around(request, send)
     this.#connection ??= this.unwrap(this.tryConnection(context, aroundWrite))
     return this.#connection
+  }
+
+  recording(): Promise<Recording> {
+    return (this.#recording ??= this.#record())
   }
 
   /**

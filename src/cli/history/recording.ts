@@ -9,7 +9,8 @@ import type {Params} from '../../proxmox/encode.js'
 import type {WriteRequest} from '../../proxmox/engine.js'
 import type {Reply} from '../../proxmox/reply.js'
 import {Pve} from '../../repositories/pve.js'
-import {Recorder, type WriteOutcome} from '../../services/history/recorder.js'
+import {Recorder} from '../../services/history/recorder.js'
+import type {BeforeWrite, WriteOutcome} from '../../services/operation/before-write.js'
 import {KnownHosts} from '../guest/known-hosts.js'
 import {HistoryStore} from './store.js'
 
@@ -42,9 +43,11 @@ export class Recording {
     this.#recorder = new Recorder(pve, (changes) => this.save(changes))
   }
 
+  readonly before: BeforeWrite = (request) => this.#recorder.before(request)
+
   /** Sends a write request, and lets the recorder read the state before and after it. */
   async around({method, params, path}: WriteRequest, send: () => Promise<Reply>): Promise<Reply> {
-    const report = await this.#recorder.before({method, path, parameters: parametersOf(params)})
+    const report = await this.before({method, path, parameters: parametersOf(params)})
     if (CREATES_GUEST.test(path)) this.markCreated(params)
     let outcome: WriteOutcome = 'unknown'
     try {

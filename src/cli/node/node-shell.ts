@@ -6,6 +6,7 @@ import {trimmedLines} from '../../domain/text/lines.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {NodeShell} from '../../services/node/node-shell.js'
 import {NodeSshService} from '../../services/node/ssh.js'
+import type {BeforeWrite} from '../../services/operation/before-write.js'
 import type {Runtime} from '../process/runtime.js'
 import {Ssh} from '../shell/ssh.js'
 import type {BaseCommand} from '../base-command.js'
@@ -30,7 +31,9 @@ export function nodeShell(runtime: Runtime, pve: Pve, settings: SshSettings | un
     )
 }
 
-/** `nodeShell` for the cluster and the SSH settings of a command. */
+/** `nodeShell` for the cluster and the SSH settings of a command. Its changes are recorded in the history. */
 export async function nodeShellOf(command: BaseCommand): Promise<NodeShell> {
-  return nodeShell(command.runtime, await command.pve(), (await command.settings()).ssh)
+  const shell = nodeShell(command.runtime, await command.pve(), (await command.settings()).ssh)
+  const beforeWrite: BeforeWrite = async (request) => (await command.recording()).before(request)
+  return Object.assign(shell, {beforeWrite})
 }

@@ -288,8 +288,15 @@ export class BackupRestoreService extends Service {
   private async send(prepared: PreparedRestore, vmid: number, options: WaitOptions): Promise<Result<string, Failure>> {
     const {backup, node, plan, request, route, target, type} = prepared
     const task = {node, type: taskTypeOf(type), vmid}
-    if (route.via === 'ssh' && request.ssh !== undefined)
-      return startAsRoot(this.pve, request.ssh, restoreArgv(type, backup.volume, vmid, plan.parameters), task)
+    if (route.via === 'ssh' && request.ssh !== undefined) {
+      const parameters = {vmid: String(vmid), force: target === undefined ? '0' : '1'}
+      const report = await request.ssh.beforeWrite?.({method: 'post', path: `/nodes/${node}/${type}`, parameters})
+      const argv = restoreArgv(type, backup.volume, vmid, plan.parameters)
+      const started = await startAsRoot(this.pve, request.ssh, argv, task)
+      report?.(started.isOk() ? {upid: started.value} : 'unknown')
+      return started
+    }
+
     const known = await knownTasks(this.pve, task)
     const send = () => this.newGuests.create(type, node, vmid, target?.name ?? '', parametersOf(type, backup, plan))
     return startTask(this.pve, {...task, known}, send, options)

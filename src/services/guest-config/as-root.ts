@@ -95,7 +95,11 @@ function checkHookScript(ssh: NodeShell, node: string, volume: string): ResultAs
 export function setAsRoot(pve: Pve, ssh: NodeShell, change: RootChange, digest?: string): ResultAsync<void, Failure> {
   return safeTry(async function* () {
     yield* checkAsRoot(pve, ssh, change)
-    const done = await ssh(change.guest.node, commandFor(change, digest))
+    const {node, type, vmid} = change.guest
+    const path = `/nodes/${node}/${type}/${vmid}/config`
+    const report = await ssh.beforeWrite?.({method: 'put', path, parameters: change.set})
+    const done = await ssh(node, commandFor(change, digest))
+    report?.(done.isOk() ? 'done' : 'unknown')
     if (done.isOk()) return ok()
     const {message} = done.error
     return /checksum miss?match|detected modified configuration/.test(message)

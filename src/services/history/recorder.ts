@@ -4,13 +4,11 @@ import {keyOf, type Resource} from '../../domain/resource/resource.js'
 import type {EntryRequest} from '../../repositories/entry.js'
 import {TaskRepository} from '../../repositories/node/tasks.js'
 import type {Pve} from '../../repositories/pve.js'
+import type {WriteOutcome} from '../operation/before-write.js'
 import type {ResourceKind} from '../resource/kind.js'
 import {readAll, Readers} from '../resource/read.js'
 import {titleOf} from '../resource/report.js'
 import {isNested, KINDS} from '../resource/stages.js'
-
-/** The outcome of a write request. `unknown`: it may or may not have had an effect. `upid`: it started this task. */
-export type WriteOutcome = 'done' | 'unknown' | {readonly upid: string}
 
 /** One resource or, without an ID, all resources of a kind. */
 interface Scope {

@@ -4,9 +4,14 @@ import type {GuestType} from '../../domain/guest.js'
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Pve} from '../../repositories/pve.js'
+import type {BeforeWrite} from '../operation/before-write.js'
 
 /** Runs a program as root on a node over SSH, and returns its output. Fails unless the program exits with 0. */
-export type NodeShell = (node: string, command: NodeCommand, input?: Uint8Array) => PromiseLike<Result<string, Failure>>
+export interface NodeShell {
+  (node: string, command: NodeCommand, input?: Uint8Array): PromiseLike<Result<string, Failure>>
+  /** The history watches only the API, so a change of settings must be announced as the equivalent API request. */
+  readonly beforeWrite?: BeforeWrite
+}
 
 type Parameters = Readonly<Record<string, boolean | number | string>>
 

@@ -31,7 +31,10 @@ describe('root-only options and snippets', () => {
   const config = (vmid: number) => cluster.simulator.world.store.of('guests').get(vmid)?.config
   const write = (name: string, text: string) => fs.writeFileSync(path.join(folder.path, name), text)
   async function run(line: string, exitCode = 0, env: Readonly<Record<string, string>> = {}) {
-    const outcome = await cluster.run(['proxmox', ...line.split(' ')], {cwd: folder.path, env})
+    const outcome = await cluster.run(['proxmox', ...line.split(' ')], {
+      cwd: folder.path,
+      env: {HOMELAB_STATE_DIR: path.join(folder.path, 'state'), ...env},
+    })
     expect(outcome.exitCode, `${line}\n${outcome.stdout}${outcome.stderr}`).to.equal(exitCode)
     return outcome.stdout + outcome.stderr
   }
@@ -70,6 +73,28 @@ describe('root-only options and snippets', () => {
     })
   }
 
+  for (const change of ['lxc set 202 dev0=/dev/net/tun', 'vm set 103 usb0=host=10c4:ea60']) {
+    it(`undo refuses to revert "${change}", and keeps the earlier change`, async () => {
+      await run('lxc set 202 memory=700')
+      await run(change)
+      expect(await run('undo --yes', 8)).to.contain('only root@pam')
+      await run('undo --yes', 8)
+      expect(config(202)).to.include({memory: 700})
+    })
+  }
+
+  it('undo reverts a restore over SSH, and not the earlier change', async () => {
+    await run('lxc disk add 202 /srv --mount /srv')
+    await run('backup run 202 --storage local')
+    await run('lxc set 202 memory=700')
+    await run('backup restore 202 --in-place --yes')
+    expect(cluster.requests).not.to.deep.include({method: 'POST', path: '/nodes/pve3/lxc'})
+    expect(await run('undo --yes'))
+      .to.contain('backup restore')
+      .and.to.contain('disks were replaced')
+    expect(config(202)).to.include({memory: 700})
+  })
+
   it('changes existing guests', async () => {
     await run('lxc set 202 dev0=/dev/net/tun cores=3')
     await run('lxc disk add 202 /srv --mount /srv')
@@ -79,12 +104,7 @@ describe('root-only options and snippets', () => {
     expect(config(202)).not.to.have.any.keys('dev0', 'cores')
   })
 
-  for (const line of [
-    MEDIA,
-    'lxc set 202 dev0=/dev/sda cores=3',
-    'lxc disk add 202 /srv --mount /srv',
-    'snippet upload hook.sh',
-  ]) {
+  for (const line of [MEDIA, 'lxc set 202 dev0=/dev/sda cores=3', 'snippet upload hook.sh']) {
     it(`needs both SSH and the privilege: ${line}`, async () => {
       const before = structuredClone(config(202))
       for (const flag of ['', ' --dry-run'])

@@ -1,7 +1,7 @@
 import {Flags} from '@oclif/core'
 import {BACKUP_TIMEOUT_MS, backupTimeoutFlag} from '../../../cli/backup/run-flags.js'
 import {restoreFlags, restoreRequest} from '../../../cli/backup/restore-flags.js'
-import {nodeShell} from '../../../cli/node/node-shell.js'
+import {nodeShellOf} from '../../../cli/node/node-shell.js'
 import {backupArg} from '../../../cli/backup/backup-command.js'
 import {restoreQuestions} from '../../../cli/backup/restore-questions.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
@@ -97,7 +97,7 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
       }
     }
 
-    const ssh = nodeShell(this.runtime, await this.pve(), settings.ssh)
+    const ssh = await nodeShellOf(this)
     const testRecord = new TestFiles(this.environment, settings.endpoints)
     await identifyCluster(await this.pve(), testRecord)
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, testRecord}))

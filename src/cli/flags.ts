@@ -177,7 +177,7 @@ const selector = (helpGroup?: string) =>
   Flags.string({
     char: 'l',
     description:
-      'Select guests by name, vmid, type, tag, pool, node, status or template. Use key=value (* matches any text), key!=value or key~regex. A comma means "and", a repeated flag "or".',
+      'Select guests by name, vmid, type, tag, pool, node, status or template. Use key=value (* matches any text), key!=value, key~regex or vmid=100-199. A comma means "and", a repeated flag "or".',
     ...(helpGroup !== undefined && {helpGroup}),
     helpValue: 'key=value',
     multiple: true,

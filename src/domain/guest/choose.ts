@@ -2,6 +2,7 @@ import {ok, Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 import {GUEST_STATUSES, type Guest} from '../guest.js'
+import {LOWEST_VMID} from './vmid.js'
 
 /** The guests that a command applies to: names or VMIDs, selectors, or all guests. */
 export interface GuestChoice {
@@ -42,6 +43,22 @@ export type Selector = (guest: Guest) => boolean
 const SYNONYMS: Partial<Record<SelectorKey, Readonly<Record<string, string | undefined>>>> = {
   type: dictionary<string>({vm: 'qemu', ct: 'lxc', container: 'lxc'}),
   template: dictionary<string>({1: 'true', yes: 'true', 0: 'false', no: 'false'}),
+}
+
+/** All values of the keys that have a fixed set. */
+const CHOICES: Partial<Record<SelectorKey, readonly string[]>> = {
+  type: ['qemu', 'lxc'],
+  status: GUEST_STATUSES,
+  template: ['true', 'false'],
+}
+
+/** The characters that Proxmox VE allows in the other values, and the wildcard. */
+const FORMATS: Partial<Record<SelectorKey, RegExp>> = {
+  name: /^[\w*.-]+$/,
+  vmid: /^(?!0)(?:\d{3,9}|\d*\*[\d*]*)$/,
+  tag: /^[\w*][\w*.+-]*$/,
+  pool: /^[\w*.-][\w*./-]*$/,
+  node: /^[a-z\d*-]+$/i,
 }
 
 function valuesOf(guest: Guest, key: SelectorKey): readonly string[] {
@@ -103,8 +120,7 @@ function parseTerm(term: string, allowsEmptyPattern: boolean): Result<Selector, 
   const [, word, operator, desired] = match as unknown as [string, string, string, string]
   const key = SELECTOR_KEYS.find((known) => known === word)
   if (key === undefined) return refuse(term, `unknown selector key "${word}"`)
-  if (key === 'status' && operator !== '~' && !GUEST_STATUSES.some((status) => status === desired))
-    return refuse(term, `unknown status "${desired}"`, `A status is one of: ${GUEST_STATUSES.join(', ')}`)
+  if (key === 'vmid' && operator !== '~' && /^\d+-\d+$/.test(desired)) return parseRange(term, operator, desired)
 
   const parsed = operator === '~' ? parseRegex(term, desired) : ok(wildcardPattern(key, desired))
   return parsed.andThen((pattern) => {
@@ -114,9 +130,29 @@ function parseTerm(term: string, allowsEmptyPattern: boolean): Result<Selector, 
       return refuse(term, 'the pattern matches the empty string', hint)
     }
 
+    const choices = CHOICES[key]
+    if (choices !== undefined && !choices.some((choice) => pattern.test(choice)))
+      return refuse(term, `unknown ${key} "${desired}"`, `${key} is one of: ${choices.join(', ')}`)
+    const format = operator === '~' || desired === '' ? undefined : FORMATS[key]
+    if (format !== undefined && !format.test(desired)) {
+      const example =
+        key === 'vmid' ? 'a VMID such as 100, or a range such as 100-199' : 'one value, with * for any text'
+      const hint = `Write ${example}. To select several: -l ${key}=A -l ${key}=B. To exclude several: -l '${key}!=A,${key}!=B'`
+      return refuse(term, `no guest can have the ${key} "${desired}"`, hint)
+    }
+
     const has: Selector = (guest) => valuesOf(guest, key).some((value) => pattern.test(value.slice(0, MAX_MATCHED)))
     return ok<Selector>(operator === '!=' ? (guest) => !has(guest) : has)
   })
+}
+
+/** Parses a range of VMIDs such as `100-199`, which includes both ends. */
+function parseRange(term: string, operator: string, range: string): Result<Selector, Failure> {
+  const [first = 0, last = 0] = range.split('-').map(Number)
+  if (Math.max(first, LOWEST_VMID) > last)
+    return refuse(term, `the range ${range} contains no VMID`, 'Write the lower VMID first, e.g. 100-199')
+  const isInside: Selector = ({vmid}) => vmid >= first && vmid <= last
+  return ok(operator === '!=' ? (guest) => !isInside(guest) : isInside)
 }
 
 function parseRegex(term: string, source: string): Result<RegExp, Failure> {
@@ -141,8 +177,9 @@ function matchesEmptyText(pattern: RegExp): boolean {
 }
 
 /**
- * Parses selectors. Fails with `usage` for an invalid term, key, status or regular expression, and by default for a
- * pattern that matches the empty string: with an empty variable, `name~^$PREFIX` or `tag!=$KEEP` selects every guest.
+ * Parses selectors. Fails with `usage` for an invalid term, key or regular expression, for a value that no guest can
+ * have, because it would exclude nothing after `!=`, and by default for a pattern that matches the empty string: with
+ * an empty variable, `name~^$PREFIX` or `tag!=$KEEP` selects every guest.
  * @param texts values of `-l`, each a comma-separated list of terms; at least one
  */
 export function parseSelector(texts: readonly string[], {allowsEmptyPattern = false} = {}): Result<Selector, Failure> {

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 
-const LOWEST_VMID = 100
+export const LOWEST_VMID = 100
 const HIGHEST_VMID = 999_999_999
 
 /** Range of the VMIDs that a cluster assigns, without its upper end (docs/proxmox/guests.md, "VMIDs"). */

@@ -39,6 +39,28 @@ describe('selector', () => {
     expect(chosen('status=stopped', 'tag=dev')).to.deep.equal(['web', 'db'])
   })
 
+  it('a range of VMIDs includes both ends', () => {
+    expect(chosen('vmid=101-102')).to.deep.equal(['web', 'db'])
+    expect(chosen('vmid!=100-101')).to.deep.equal(['db'])
+    expect(chosen('vmid=102-1000,vmid=1*')).to.deep.equal(['db'])
+  })
+
+  const impossible = {
+    vmid: ['web', '102-101', '1-99', '99', '0101', '100..101', '100 101', '100-'],
+    type: ['vms'],
+    template: ['maybe'],
+    name: ['web|db', 'web?', '=web'],
+    tag: ['dev;www'],
+    pool: ['/pool/prod'],
+    node: ['pve[12]', 'pve1.lan'],
+  }
+  for (const [key, values] of Object.entries(impossible)) {
+    it(`refuses a ${key} that no guest can have`, () => {
+      const terms = values.flatMap((value) => [`${key}=${value}`, `${key}!=${value}`])
+      expect(terms.filter((term) => parseSelector([term]).isOk())).to.deep.equal([])
+    })
+  }
+
   it('matches regular expressions', () => {
     expect(chosen('name~^d')).to.deep.equal(['db'])
   })
@@ -46,7 +68,7 @@ describe('selector', () => {
   it('matches whole values, in which only * is special', () => {
     expect(chosen('name=w*')).to.deep.equal(['web'])
     expect(chosen('name!=*e*')).to.deep.equal(['db'])
-    expect(chosen('name=e*', 'name=*e', 'name=w.b', 'name=web|db', 'name=(')).to.deep.equal([])
+    expect(chosen('name=e*', 'name=*e', 'name=w.b')).to.deep.equal([])
   })
 
   it('finds a tag that the server has stored in lower case', () => {
@@ -66,7 +88,7 @@ describe('selector', () => {
     for (const text of ['status=runing', 'status!=runing']) {
       const failed = parseSelector([text])._unsafeUnwrapErr()
       expect(failed).to.include({kind: 'usage', message: `selector "${text}": unknown status "runing"`})
-      expect(failed.hint).to.match(/^A status is one of: running, stopped, .*paused, prelaunch/)
+      expect(failed.hint).to.match(/^status is one of: running, stopped, .*paused, prelaunch/)
     }
 
     expect(chosen('status~^runn')).to.deep.equal(['web'])

@@ -1,5 +1,6 @@
 /** Question 2: was the guest backed up? Each job is judged by its own schedule, its last run and its storage. */
 import type {Guest} from '../guest.js'
+import {canHoldLock} from '../task/locks.js'
 import {failedStorage, nextDue, wasDue, type BackupTask, type NodeHistory} from '../job/last-run.js'
 import type {TaskSummary} from '../task/task.js'
 import {DAY_MS, formatDuration} from '../time/duration.js'
@@ -248,7 +249,7 @@ function stuckTask({tasks}: NodeHistory, nowMs: number): TaskSummary | undefined
 /** True if no running task can hold the guest's lock. A hibernated VM is locked, but can be backed up. */
 function hasStaleLock({lock, vmid}: Guest, {tasks}: NodeHistory): boolean {
   if (lock === undefined || ['clone', 'create', 'suspended'].includes(lock)) return false
-  return !tasks.some(({id, state, type}) => state === 'running' && (type === 'vzdump' || id === String(vmid)))
+  return !tasks.some((task) => task.state === 'running' && (task.type === 'vzdump' || canHoldLock(task, vmid, lock)))
 }
 
 /** The API cannot unlock a container. */

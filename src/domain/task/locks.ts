@@ -19,12 +19,17 @@ const MEANINGS = dictionary<string>({
   suspending: 'hibernation is running or was interrupted',
 })
 
+/** True for the task of a guest's console, which runs for as long as the console is open and locks nothing. */
+export function isGuestConsole(taskType: string): boolean {
+  return taskType === 'vncproxy' || taskType === 'spiceproxy'
+}
+
 /**
  * True if a running task can be the cause of a guest's lock. A clone is locked by a task that names its source, and a backup of
  * several guests names none (docs/proxmox/tasks.md, "UPIDs").
  */
 export function canHoldLock({id, type}: Pick<TaskSummary, 'id' | 'type'>, vmid: number, lock: string): boolean {
-  if (id === String(vmid)) return true
+  if (id === String(vmid)) return !isGuestConsole(type)
   return type === 'vzdump'
     ? lock === 'backup' && id === undefined
     : /^(?:qm|vz)clone$/.test(type) && /^(?:clone|create)$/.test(lock)

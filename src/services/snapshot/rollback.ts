@@ -1,5 +1,6 @@
 import {err, ok, type ResultAsync, type Result} from 'neverthrow'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
+import {isGuestConsole} from '../../domain/task/locks.js'
 import {topicOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {
   newerThan,
@@ -217,7 +218,7 @@ export class SnapshotRollbackService extends Service {
       if (now.isErr() && !isOutcomeUnknown(now.error)) return err(now.error)
       if (now.isOk() && (now.value === 'stopped') !== run) return ok(now.value)
       const listed = run ? (await taskList.list(guest.node, {vmid: guest.vmid, source: 'active'})).unwrapOr([]) : []
-      const starting = listed.find(({state}) => state === 'running')
+      const starting = listed.find(({state, type}) => state === 'running' && !isGuestConsole(type))
       if (starting !== undefined) {
         const ended = await this.#tasks.wait(starting.upid, `start of ${guestLabel(guest)}`, waitOptions)
         if (ended.isErr()) return err(ended.error)

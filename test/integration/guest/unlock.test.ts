@@ -14,11 +14,18 @@ describe('unlocking a guest', () => {
 
   afterEach(() => cluster.stop())
 
-  const {config, refused} = stepsOn(() => cluster)
+  const {config, done, refused} = stepsOn(() => cluster)
 
   it('unlocking is refused while the running tasks are unknown', async () => {
     cluster.intercept = ({path}) => (path.endsWith('/tasks') ? {drop: 'before'} : undefined)
     expect((await refused(3, 'lxc', 'unlock', 'proxy', '--yes')).message).to.contain('tasks')
+  })
+
+  it('an open console does not hide a stale lock', async () => {
+    await cluster.simulator.faults.add({kind: 'task-hang', type: 'vncproxy'})
+    const {upid} = await done('api', 'post', '/nodes/pve2/lxc/201/termproxy')
+    expect((await refused(8, 'lxc', 'unlock', 'proxy', '--yes')).hint).to.contain('pct unlock 201')
+    expect(JSON.stringify(await done('task', 'list', '--running'))).to.contain(upid)
   })
 
   it('never says that no task runs when other tasks are not visible', async () => {

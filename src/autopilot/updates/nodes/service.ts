@@ -1,5 +1,6 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {contentFaults} from '../../../domain/audit/contents.js'
+import {isGuestConsole} from '../../../domain/task/locks.js'
 import {newestGood, timeOf, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {
@@ -70,7 +71,6 @@ const BOOT_ID = '/proc/sys/kernel/random/boot_id'
  * The Proxmox task types of open guest consoles. A node upgrade does not wait for these tasks, because they end when
  * the guests are migrated.
  */
-const CONSOLES: ReadonlySet<string> = new Set(['spiceproxy', 'vncproxy'])
 
 /** Upgrades the nodes of a cluster. Uses SSH for everything that the API does not offer. */
 export class NodeUpgradeService extends Service implements UpgradingNodes {
@@ -288,7 +288,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
       return this.guestsWithoutBackup(withBackups ? running : []).map((withoutBackup) => ({
         tasks: [
           ...tasks
-            .filter(({state, type}) => state === 'running' && !CONSOLES.has(type))
+            .filter(({state, type}) => state === 'running' && !isGuestConsole(type))
             .map(({id = '', type}) => `${type} ${id}`.trimEnd()),
           ...(recovers ? ['Ceph recovery'] : []),
         ],

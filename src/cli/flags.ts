@@ -150,11 +150,11 @@ export const ifExistsFlag = {
   'if-exists': Flags.boolean({description: 'Succeed if there is nothing to delete.', exclusive: ['apply']}),
 }
 
-/** Flag of commands that create something other than a guest. A skipped change would also skip `--apply` and `--role`. */
+/** Flag of commands that create something other than a guest. A skipped change would also skip `--apply`. */
 export const keepExistingFlag = {
   'if-not-exists': Flags.boolean({
     description: 'Succeed without a change if the name already exists. Settings are not compared.',
-    exclusive: ['apply', 'role'],
+    exclusive: ['apply'],
   }),
 }
 

@@ -1,16 +1,20 @@
 import {accessPath} from '../../../cli/access/grant-command.js'
 import {askPasswordFor} from '../../../cli/access/new-user.js'
+import {runChange, type ChangeFlags} from '../../../cli/change.js'
 import {textFlag} from '../../../cli/flags.js'
 import {createOf, type EntryTarget} from '../../../cli/entry/commands.js'
+import type {Grant} from '../../../domain/access/grant.js'
 import {USER} from '../../../domain/entry/access.js'
 import {GrantService} from '../../../services/access/grants.js'
+import {EntryService, type EntryChange} from '../../../services/entry/entries.js'
+import type {ApplyOptions} from '../../../services/operation/plan.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
 const Create = createOf(USER)
 
 export default class UserCreate extends Create {
   static override description =
-    'For users in the pve realm, the command prompts for a password. In scripts, pass the password with --password-file. A user in the pve realm cannot log in without a password.'
+    'For users in the pve realm, the command prompts for a password. In scripts, pass the password with --password-file. A user in the pve realm cannot log in without a password.\n\nWith --if-not-exists, an existing user keeps its settings and password, but still gets --role.'
   static override examples = [
     {
       description: 'Create a user with read-only access to the whole cluster',
@@ -28,6 +32,13 @@ export default class UserCreate extends Create {
   }
   static override resultFields = [...Create.resultFields, 'grant']
 
+  override async run(): Promise<object> {
+    const target = await this.target()
+    const grant = target.flags['if-not-exists'] === true ? await this.requestedGrant(target) : undefined
+    if (grant !== undefined && (await this.exists(target))) return this.completeExisting(grant, target.flags)
+    return this.change(await this.plan(target), target)
+  }
+
   protected override async wanted(target: EntryTarget) {
     const settings = await super.wanted(target)
     const {flags, id} = target
@@ -37,11 +48,33 @@ export default class UserCreate extends Create {
 
   protected override async plan(target: EntryTarget) {
     const creation = await super.plan(target)
-    const {flags, id} = target
+    const grant = await this.requestedGrant(target)
+    return grant === undefined ? creation : this.unwrap((await this.use(GrantService)).planWith(creation, grant))
+  }
+
+  private async requestedGrant({flags, id}: EntryTarget): Promise<Grant | undefined> {
     const {on = '/', role} = flags as {on?: string; role?: string}
-    if (role === undefined) return creation
+    if (role === undefined) return undefined
     const path = await this.unwrap(accessPath(on, await this.use(GuestService)))
-    const grant = {path, type: 'user', subject: id, role, propagates: true} as const
-    return this.unwrap((await this.use(GrantService)).planWith(creation, grant))
+    return {path, type: 'user', subject: id, role, propagates: true}
+  }
+
+  private async exists({id, place}: EntryTarget): Promise<boolean> {
+    const users = await this.unwrap((await this.use(EntryService)).list(USER, place))
+    return users.some((user) => user.id === id)
+  }
+
+  /** Grants the role if it is missing, because an earlier run may have failed after it created the user. */
+  private async completeExisting(grant: Grant, flags: ChangeFlags): Promise<object> {
+    const plan = await this.unwrap((await this.use(GrantService)).planAdd(grant))
+    const result: EntryChange & {grant: Grant} = {id: grant.subject, changed: plan.changes, action: 'change', grant}
+    const apply = (options: ApplyOptions) => plan.apply(options).map(() => result)
+    const sentence = (verb: string) =>
+      `user ${grant.subject} already exists, and ${plan.changes ? verb : 'has'} the role ${grant.role} on ${grant.path}`
+    return runChange(this, {...plan, preview: result, apply}, flags, {
+      planned: () => sentence('would get'),
+      done: () => sentence('now has'),
+      nameKey: 'id',
+    })
   }
 }

@@ -20,15 +20,15 @@ interface RollbackFlags extends GuestActionFlags {
 
 export default class SnapshotRollback extends SnapshotActionCommand<RollbackFlags, RolledBack, RollbackPreview> {
   static override summary = 'Roll back a guest to a snapshot.'
-  static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm the rollback, type the guest's name or pass --yes. Use -l or --all to roll back several guests to snapshots with the same name.
+  static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm the rollback, type the guest's name or pass --yes. To roll back several guests to snapshots with the same name, list the guests before the snapshot, or use -l or --all.
 
 A running guest is stopped for the rollback and then started again, unless you pass --no-start. Before stopping the guest for a rollback, the command checks for locks, missing storages and storage limitations.
 
 On ZFS and on storages that use volume chains, you can roll back only to the most recent snapshot.`
-  static override usage = '<%= command.id %> GUEST SNAPSHOT [-l key=value...] [--all] [--start | --no-start] [-y]'
+  static override usage = '<%= command.id %> GUEST... SNAPSHOT [-l key=value...] [--all] [--start | --no-start] [-y]'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade',
-    '<%= config.bin %> <%= command.id %> web before-upgrade --no-start --yes',
+    '<%= config.bin %> <%= command.id %> web db before-upgrade --no-start --yes',
     '<%= config.bin %> <%= command.id %> -l tag=lab clean --start --yes',
   ]
   static override args = guestsAndSnapshot
@@ -59,17 +59,9 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
 
   protected override read(typed: readonly string[], flags: RollbackFlags) {
     const selection = isSelection(flags)
-    const names = selection ? [] : typed.slice(0, 1)
-    const words = typed.slice(names.length)
-    if (words.length === 1) return {names, words, flags}
-    const hint = selection
-      ? 'Write: snapshot rollback -l key=value SNAPSHOT'
-      : 'Write: snapshot rollback GUEST SNAPSHOT'
-    return this.fail(
-      'usage',
-      words.length === 0 ? 'missing snapshot name' : 'cannot roll back to more than one snapshot',
-      {hint},
-    )
+    if (typed.length > (selection ? 0 : 1)) return {names: typed.slice(0, -1), words: typed.slice(-1), flags}
+    const hint = `Write: snapshot rollback ${selection ? '-l key=value' : 'GUEST...'} SNAPSHOT`
+    return this.fail('usage', 'missing snapshot name', {hint})
   }
 
   protected async plan(guest: Guest, {start}: RollbackFlags) {

@@ -16,8 +16,8 @@ export interface Column<Row> {
   readonly default?: boolean
   readonly align?: 'left' | 'right'
   /**
-   * True if the column is never shortened or omitted on a narrow terminal, because another command takes its value as an
-   * argument. By default, only names, states, addresses and times are essential.
+   * True if the column is never shortened or omitted on a narrow terminal, e.g. because another command takes its value
+   * as an argument. By default, only names, states, addresses and times are essential.
    */
   readonly whole?: boolean
   /** A long identifier, which is shortened first on a narrow terminal. */

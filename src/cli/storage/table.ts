@@ -15,8 +15,8 @@ import type {Column} from '../output/columns.js'
 const facts = [
   {key: 'content'},
   {key: 'usedBytes', header: 'USED', format: asBytes, align: 'right'},
-  {key: 'totalBytes', header: 'TOTAL', format: asBytes, align: 'right'},
-  {key: 'usedFraction', header: 'USE%', format: asPercent, align: 'right'},
+  {key: 'totalBytes', header: 'TOTAL', format: asBytes, align: 'right', whole: true},
+  {key: 'usedFraction', header: 'USE%', format: asPercent, align: 'right', whole: true},
   {key: 'enabled', default: false},
 ] as const
 

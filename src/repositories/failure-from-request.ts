@@ -129,8 +129,8 @@ export function failureFromAgent(text: string, {what}: RequestContext): Failure 
   return withMeaning(classifyError(text) ?? {kind: 'unexpected', details: {reason: 'agent-refused'}}, message, {})
 }
 
-/** Interprets the exit status of a failed task. */
-export function classifyTaskExit(exitStatus: string): ErrorClassification {
+/** Interprets the exit status of a failed task. `vmid` is its guest, for the hint. */
+export function classifyTaskExit(exitStatus: string, vmid?: string): ErrorClassification {
   const text = exitStatus.trim()
   if (/^(?:received interrupt|interrupted by signal)$/.test(text)) {
     return {kind: 'task-failed', details: {reason: 'task-stopped'}, hint: 'Someone stopped the task'}
@@ -148,7 +148,7 @@ export function classifyTaskExit(exitStatus: string): ErrorClassification {
     return {kind: 'task-failed', details: {reason: 'see-log'}, hint: 'The task log shows the reason'}
   }
 
-  const meaning = classifyError(text)
+  const meaning = classifyError(text, vmid)
   if (!meaning) return {kind: 'task-failed', details: {reason: 'task-failed'}}
   // Keep the kind only if it has an exit code that helps scripts; otherwise the task has just failed.
   return TASK_KINDS.has(meaning.kind) ? meaning : {...meaning, kind: 'task-failed'}
@@ -186,7 +186,8 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
     return withMeaning({...meaning, ...(hints.length > 0 && {hint: hints.join('. ')})}, cannot + errorText, details)
   }
 
-  const meaning = classifyError(text)
+  const vmid = /\/(?:qemu|lxc)\/(\d+)/.exec(error.path)?.[1]
+  const meaning = classifyError(text, vmid)
   if (meaning && (status !== 501 || meaning.kind === 'not-supported'))
     return withMeaning(meaning, cannot + errorText, details)
   if (status === 400) {

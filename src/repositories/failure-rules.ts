@@ -100,8 +100,8 @@ const RULES: readonly Rule[] = [
     pattern: /\b(?<holder>VM|CT) is locked \((?<lock>[^)]+)\)/,
     kind: 'locked',
     reason: 'guest-locked',
-    hint: ({holder, lock}) =>
-      `A ${lock} operation is running or was interrupted. To list tasks: homelab proxmox task list; to remove a stale lock: homelab proxmox ${holder === 'CT' ? 'lxc' : 'vm'} unlock NAME`,
+    hint: ({holder, lock, vmid = 'NAME'}) =>
+      `A ${lock} operation is running or was interrupted. To list tasks: homelab proxmox task list; to remove a stale lock: homelab proxmox ${holder === 'CT' ? 'lxc' : 'vm'} unlock ${vmid}`,
   },
   {
     pattern: /can't lock file '.*' - got timeout|can't (?:aquire|acquire) lock|got lock timeout/,
@@ -571,13 +571,16 @@ export function isAboutState(text: string): boolean {
  */
 const MAX_TEXT = 10_000
 
-/** Interprets a message of Proxmox VE; undefined if no rule matches. */
-export function classifyError(whole: string): ErrorClassification | undefined {
+/**
+ * Interprets a message of Proxmox VE; undefined if no rule matches.
+ * @param vmid the guest of the request or task, for hints about messages that name none
+ */
+export function classifyError(whole: string, vmid?: string): ErrorClassification | undefined {
   const text = whole.slice(0, MAX_TEXT)
   for (const rule of RULES) {
     const match = rule.pattern.exec(text)
     if (!match) continue
-    const found: Record<string, string> = {input: text}
+    const found: Record<string, string> = {input: text, ...(vmid !== undefined && {vmid})}
     const details: Record<string, unknown> = {}
     for (const [group, value] of Object.entries(match.groups ?? {})) {
       if (value === undefined) continue

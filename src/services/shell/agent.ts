@@ -195,7 +195,7 @@ export function withRemedy(failed: Failure, vm: Pick<Guest, 'name' | 'vmid'>): F
     case 'agent-not-configured':
       return {
         ...failed,
-        hint: `Enable it (homelab proxmox vm config set ${shellWord(name)} agent=1), install qemu-guest-agent in the guest, and stop and start the VM`,
+        hint: `Install qemu-guest-agent in the guest, and enable it: homelab proxmox vm set ${shellWord(name)} agent=1. Then restart the VM: homelab proxmox vm reboot ${shellWord(name)}`,
       }
 
     case 'agent-frozen':
@@ -204,7 +204,7 @@ export function withRemedy(failed: Failure, vm: Pick<Guest, 'name' | 'vmid'>): F
     case 'agent-fell-silent':
       return {
         ...failed,
-        hint: `If the VM is still booting: homelab proxmox vm wait ${shellWord(name)} --for agent. Otherwise it is paused, or qemu-guest-agent is not installed in the guest, does not run or hangs: log in (homelab proxmox vm console ${shellWord(name)}) and start it with "systemctl restart qemu-guest-agent"`,
+        hint: `If the VM is still booting: homelab proxmox vm wait ${shellWord(name)} --for agent. If it is paused: homelab proxmox vm resume ${shellWord(name)}. Otherwise qemu-guest-agent is not installed in the guest, does not run or hangs: log in (homelab proxmox vm console ${shellWord(name)}) and start it with "systemctl restart qemu-guest-agent"`,
       }
 
     default:

@@ -31,14 +31,15 @@ export function taskFailure(
   said = report.exitStatus,
 ): Failure {
   const {exitStatus, durationSeconds, upid} = report
-  const exit = classifyTaskExit(said)
+  const {id = '', node = '', type: taskType = ''} = parseUpid(upid) ?? {}
+  const vmid = /^\d+$/.test(id) ? id : undefined
+  const exit = classifyTaskExit(said, vmid)
   const inLog = GENERIC_REASONS.has(exit.details.reason)
     ? relevantLogLines(log, true)
-        .map(({text}) => classifyTaskExit(text))
+        .map(({text}) => classifyTaskExit(text, vmid))
         .find(({details}) => !GENERIC_REASONS.has(details.reason))
     : undefined
   const {details, kind} = inLog ?? exit
-  const {node = '', type: taskType = ''} = parseUpid(upid) ?? {}
   const cause = inLog && causeOf({reason: details.reason, details, upid, node, taskType})?.cause
   const summary = cause === undefined ? said : `${asClause(cause)} (${said})`
   // The exit status of a restore often has only a long command line and its exit code.

@@ -1,5 +1,5 @@
 import {splitCommand} from '../../domain/text/split-command.js'
-import {parseCommandLine, type CommandLine} from '../../domain/access/command-line.js'
+import {parseCommandLine, unknownFlag, type CommandLine} from '../../domain/access/command-line.js'
 import type {Grantee} from '../../domain/access/grant-commands.js'
 import {BaseCommand} from '../base-command.js'
 import {withNewGuests} from '../new-guest-settings.js'
@@ -14,8 +14,20 @@ export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> 
       this.fail('usage', `unknown command "${typed}"`, {
         hint: `put each command in quotes, e.g. ${this.config.bin} auth role "vm create" "backup run"`,
       })
+    await this.rejectUnknownFlag(line)
     const {environment, runtime} = this
     return this.unwrap(withNewGuests(line, {context: await this.settings(), environment, runtime}))
+  }
+
+  /** A mistyped flag would otherwise give a role that lacks the flag's privileges. */
+  private async rejectUnknownFlag({args, command}: CommandLine): Promise<void> {
+    // The built manifest has no flags, so the command is loaded.
+    const {baseFlags, flags} = await this.config.findCommand(command.replaceAll(' ', ':'), {must: true}).load()
+    const unknown = unknownFlag(args, {json: {type: 'boolean'}, ...baseFlags, ...flags})
+    if (unknown === undefined) return
+    this.fail('usage', `unknown flag ${unknown} for "${command}"`, {
+      hint: `To list its flags: ${this.config.bin} ${command} --help`,
+    })
   }
 
   /** The user, group or token that the flags name; by default the login of the context. */

@@ -23,7 +23,7 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> "vm create" "backup run"',
-    '<%= config.bin %> <%= command.id %> "vm create --start" --name ci --token automation@pve!ci',
+    `<%= config.bin %> <%= command.id %> "vm create --start" --name ci --token 'automation@pve!ci'`,
     '<%= config.bin %> <%= command.id %> "vm create -f web.yaml --start"',
     '<%= config.bin %> <%= command.id %> "vm create --user-data" "template build" --seed-storage seeds',
     `<%= config.bin %> <%= command.id %> "vm start" --jq '.commands[]'`,
@@ -66,6 +66,14 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
     const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee)
     if (grantee.kind === 'token')
       this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
+    if (privileges.some((need) => need.path === '/' && need.privileges.includes('Sys.Modify')))
+      await this.warning("this role has Sys.Modify on /, which can also change the datacenter's settings")
+    if (lines.some(({command}) => /^proxmox backup (?:restore|test)$/.test(command))) {
+      this.note(
+        'restoring a mapped device also needs Mapping.Use. Since Proxmox VE 9, a privileged container needs Sys.Modify on /, or SSH as root',
+      )
+    }
+
     if (lines.some(usesSeed)) {
       await this.warning(
         `deleting a seed image needs Datastore.Allocate, which can also delete all backups and other volumes on the storage ${seedStorage}. Use a storage that holds only ISO images for --seed-storage`,

@@ -43,3 +43,25 @@ export function parseCommandLine(typed: readonly string[], commands: readonly Kn
 
   return undefined
 }
+
+/** The parts of an oclif flag that decide how it can be typed. */
+interface KnownFlag {
+  readonly type: string
+  readonly char?: string
+  readonly aliases?: readonly string[]
+  readonly allowNo?: boolean
+}
+
+/**
+ * Returns the first flag that a command does not have, without its value, e.g. `--inplace`. Unlike the command's own
+ * parser, this accepts flags without values. Of joined short flags such as `-ny`, only the first is checked.
+ */
+export function unknownFlag(args: readonly string[], flags: Readonly<Record<string, KnownFlag>>): string | undefined {
+  const spellings = Object.entries(flags).flatMap(([name, {aliases = [], allowNo, char}]) => [
+    ...[name, ...aliases].map((long) => `--${long}`),
+    ...(allowNo === true ? [`--no-${name}`] : []),
+    ...(char === undefined ? [] : [`-${char}`]),
+  ])
+  const typed = args.flatMap((word) => /^(?:--[^\s=]+(?==|$)|-[a-z](?=\S*$))/i.exec(word)?.[0] ?? [])
+  return typed.find((flag) => !spellings.includes(flag))
+}

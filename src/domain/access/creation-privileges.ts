@@ -86,3 +86,11 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
 
   return inRelease([...grants, ...onGuests.map((privilege) => `/vms ${privilege}`)], release)
 }
+
+/** Returns the privileges besides `VM.Config.Options` that set an API option on a guest of either type. */
+export function optionGrants(key: string): readonly string[] {
+  if (key === 'startup') return ['/ Sys.Modify']
+  if (/^(?:hostname|nameserver|searchdomain)$/.test(key)) return ['/vms VM.Config.Network']
+  const rules = [...RULES.qemu, ...RULES.lxc].filter(([names]) => names.test(key))
+  return rules.flatMap(([, privileges]) => privileges.map((privilege) => `/vms ${privilege}`))
+}

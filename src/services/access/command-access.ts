@@ -1,5 +1,6 @@
 import {ok, ResultAsync, type Result} from 'neverthrow'
 
+import {backupGrants} from '../../domain/access/backup-privileges.js'
 import {
   byPath,
   grantsFor,
@@ -41,9 +42,9 @@ export class CommandAccess extends Service {
         const grants: string[] = []
         for (const line of lines) {
           if (usesSeed(line)) grants.push(...seedGrants(seedStorage, release))
-          if (line.newGuests !== undefined) {
-            const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
-            grants.push(...line.newGuests.flatMap((settings) => creationGrants(type, settings, release)))
+          const derived = grantsByRule(line, release)
+          if (derived !== undefined) {
+            grants.push(...derived)
             continue
           }
 
@@ -145,11 +146,19 @@ export class CommandAccess extends Service {
   }
 }
 
+/** Returns undefined for a command that has no rules, and relies on its recorded uses. */
+function grantsByRule(line: CommandLine, release: string): readonly string[] | undefined {
+  if (line.newGuests === undefined) return backupGrants(line, release)
+  const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
+  return line.newGuests.flatMap((settings) => creationGrants(type, settings, release))
+}
+
 /**
  * True if the privilege applies to the guest that the command creates. The guests on the command line are then only its
  * source.
  */
-function isForNewGuest({command}: CommandLine, privilege: string): boolean {
+function isForNewGuest({command, options}: CommandLine, privilege: string): boolean {
+  if (options.includes('--in-place')) return false
   return (
     / (clone|create|restore)$/.test(command) && !/^proxmox (snapshot|job) /.test(command) && privilege !== 'VM.Clone'
   )

@@ -1,0 +1,89 @@
+import {expect} from 'chai'
+
+import {splitCommand} from '../../../src/domain/text/split-command.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+
+const TOKEN = 'automation@pve!ci'
+
+/** `db` is a running VM, `scratch` a stopped VM, and `dns` a running container. Each command gets a role of its own. */
+const SCRIPTS = [
+  ['backup run git dns --storage nas --mode stop --compress gzip --prune'],
+  ['backup run db --storage nas --bandwidth 500MiB --fleecing local-lvm'],
+  ['backup run --pool lab --storage nas', 'backup run -l pool=lab --storage nas'],
+  ['backup restore scratch --in-place --yes', 'backup restore scratch --as copy --vmid 555'],
+  ['backup restore dns --in-place --stop --no-safety-copy --yes'],
+  ['backup restore dns --in-place --stop --bridge vmbr0 --yes'],
+  ['backup restore dns --as copy --start --cores 1 --memory 256MiB --tag old --pool lab --bandwidth 500MiB'],
+  ['backup restore dns --as copy --set swap=0 --set=cpulimit=1'],
+  ['backup restore scratch --as copy --set vga=std --set startup=order=1'],
+  ['vm delete scratch --yes', 'backup restore 103'],
+  ['backup test db dns --yes', 'backup test db --exec hostname --yes'],
+  ['backup show db@latest', 'backup config db@latest', 'backup notes db@latest old', 'backup protect db@latest'],
+  ['backup delete db@latest --yes', 'backup prune db --storage nas --keep-last 1 --trust-server --yes'],
+  ['snapshot create db old --ram', 'snapshot rollback db old --yes', 'snapshot rollback db old --no-start --yes'],
+  ['snapshot create dns old', 'snapshot diff dns old', 'snapshot rollback dns old -y', 'snapshot delete dns old -y'],
+]
+
+for (const pveVersion of ['8.4', '9.3'] as const) {
+  describe(`roles for backups and snapshots on ${pveVersion}`, () => {
+    let cluster: TestCluster
+    let env: Record<string, string>
+
+    const run = (line: string, login = {}) => cluster.run(splitCommand(`${line} --json`)!, {env: login})
+
+    async function succeed(line: string, login = {}) {
+      const result = await run(line, login)
+      expect(result.exitCode, `${line}\n${result.stdout}`).to.equal(0)
+      return result
+    }
+
+    /** Replaces the token's role by the one that `auth role` prints. */
+    async function grantOnly(command: string, name: string): Promise<void> {
+      const acl = cluster.simulator.world.store.of('acl')
+      for (const [key, {ugid}] of [...acl.entries()]) if (ugid === TOKEN) acl.delete(key)
+      const role = await succeed(`auth role "${command}" --name ${name} --token '${TOKEN}'`)
+      for (const line of role.json<{commands: string[]}>().commands) await succeed(line.replace(/^homelab /, ''))
+    }
+
+    before(async () => {
+      cluster = await startCluster({fixture: 'demo-backups', pveVersion})
+    })
+    beforeEach(async () => {
+      const token = await succeed('proxmox api post /access/users/automation@pve/token/ci')
+      env = {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.json<{value: string}>().value}
+    })
+    afterEach(() => cluster.simulator.reset())
+    after(() => cluster.stop())
+
+    for (const commands of SCRIPTS) {
+      it(`the printed role is enough for: ${commands.join('; ')}`, async () => {
+        for (const [index, command] of commands.entries()) {
+          await grantOnly(command, `role${index}`)
+          const {stderr, stdout} = await succeed(`proxmox ${command}`, env)
+          expect(stdout + stderr).not.to.match(/permission/i)
+        }
+      })
+    }
+
+    it('a backup role can change the datacenter only with --bandwidth, which prints a warning', async () => {
+      await grantOnly('backup run --mode snapshot --compress zstd', 'backup')
+      expect((await run('proxmox api put /cluster/options --data keyboard=fr', env)).exitCode).to.equal(4)
+      expect((await run('auth role "backup run --bandwidth"')).stderr).to.include("datacenter's settings")
+    })
+
+    it('auth check looks at the overwritten guest for an in-place restore', async () => {
+      const checked = await succeed('auth check "backup restore scratch --in-place"')
+      expect(checked.json().privileges).to.deep.include({privilege: 'VM.Backup', path: '/vms/103', granted: true})
+    })
+
+    it('auth role and auth check reject flags that the command does not have', async () => {
+      for (const line of ['role "backup restore --inplace"', 'check "vm start db -Z"', 'role "vm create --no-cores"']) {
+        const {exitCode, stdout} = await run(`auth ${line}`)
+        expect(exitCode, line).to.equal(2)
+        expect(stdout).to.include('unknown flag')
+      }
+
+      await succeed('auth role "backup run -n --json -c lab --no-wait --notes \'-x y\'" "vm exec db -- ls --all"')
+    })
+  })
+}

@@ -20,11 +20,11 @@ export const containerOptions = {
     'template-storage': text('Storage to download the template or OCI image to.', 'STORAGE'),
   }),
   cores: count('Number of CPU cores. Default: all cores of the node.', {max: 8192}),
-  memory: memory('Amount of memory, e.g. 2GiB. Default: 512MiB.'),
+  memory: memory('Amount of memory. Default: 512MiB, unless cloned.'),
   swap: option(memoryFlag({description: 'Amount of swap, e.g. 512MiB, or 0 for none.'}), specField.memoryOrNone, {
     send: (bytes: number) => wholeMib(bytes, 'swap'),
   }),
-  'disk-size': disk('Size of the root disk, e.g. 16GiB. Default: 8GiB.', {exclusive: ['rootfs']}),
+  'disk-size': disk('Size of the root disk. Default: 8GiB, unless cloned.', {exclusive: ['rootfs']}),
   rootfs: text('Storage, size and options of the root disk, e.g. local-lvm:16GiB,mountoptions=noatime.', 'DISK'),
   mount: list('Add a mount point, e.g. local-lvm:32GiB,mp=/data,backup', 'DISK', {
     key: 'mounts',

@@ -47,14 +47,14 @@ export const vmOptions = {
     'secure-boot': yesNo('Enroll the Secure Boot keys. Default: on for Windows.'),
     tpm: only('Add a TPM 2.0 device. Default: on for Windows 11.'),
     cpu: text('CPU type, e.g. host. Default: x86-64-v2-AES.', 'TYPE', {send: asIs}),
-    cores: count('Number of CPU cores. Default: 2.', {max: 128}),
+    cores: count("Number of CPU cores. Default: the template's, or 2.", {max: 128}),
     sockets: count('Number of CPU sockets.', {max: 4}, {send: asIs}),
     numa: yesNo('Enable NUMA.', {send: asNumber}),
-    memory: memory('Amount of memory, e.g. 4GiB. Default: 2GiB.'),
+    memory: memory("Amount of memory. Default: the template's, or 2GiB."),
     balloon: text('Minimum memory for ballooning, e.g. 1GiB, or "off".', 'SIZE|off', {
       send: balloonValue,
     }),
-    'disk-size': disk('Size of the boot disk, e.g. 40GiB. Default: 32GiB.'),
+    'disk-size': disk('Boot disk size. Default: that of the template or image.'),
     'disk-format': option(
       Flags.string({
         description: 'Format of the disks on a file-based storage. Default: qcow2, or that of the template.',

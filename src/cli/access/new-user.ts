@@ -1,6 +1,7 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
 
 import type {Failure} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import type {Prompt} from '../terminal/prompt.js'
 
 /**
@@ -15,6 +16,6 @@ export function askPasswordFor(
   if (!id.endsWith('@pve')) return okAsync({})
   if (prompt.possible)
     return prompt.newSecret(`Password for ${id}:`, '--password-file').map((password) => ({password: password.reveal()}))
-  note(`${id} cannot log in without a password; to set one: homelab proxmox user password ${id}`)
+  note(`${id} cannot log in without a password; to set one: homelab proxmox user password ${shellWord(id)}`)
   return okAsync({})
 }

@@ -11,6 +11,7 @@ import {
   type Parameters,
   type Place,
 } from '../../domain/entry/kind.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {EntryService, type EntryChange, type EntryPreview, type EntrySettings} from '../../services/entry/entries.js'
 import {PlaceService, type PlaceChoice} from '../../services/entry/place.js'
 import {BaseCommand} from '../base-command.js'
@@ -241,7 +242,7 @@ export function createOf(kind: EntryKind) {
   return class extends EntryChangeCommand {
     static override summary = `${verb} ${article(kind.noun)}${parentPhrase(kind.isPart === true ? 'to' : 'in', kind)}.`
     static override description = kind.about
-    static override examples: Command.Example[] = [exampleOf(kind)]
+    static override examples: Command.Example[] = [createExample(kind)]
     static override args = kind.isNumbered === true ? parentArg(kind) : idArg(kind)
     static override flags: Interfaces.FlagInput = {
       ...fieldFlags(kind, true),
@@ -273,7 +274,9 @@ export function setOf(kind: EntryKind) {
   )
   return class extends EntryChangeCommand {
     static override summary = `Update ${kind.isSingle === true ? kind.noun : article(kind.noun)}.`
-    static override examples = [exampleOf(kind, false, isSettable)]
+    static override examples = [
+      `<%= config.bin %> <%= command.id %>${idExample(kind)} ${kind.setSample ?? kind.sample}`,
+    ]
     static override args = idArg(kind)
     static override flags: Interfaces.FlagInput = {
       ...fieldFlags(kind, false, isSettable),
@@ -356,13 +359,10 @@ const changeOf = (before: unknown, value: unknown): string =>
   before === undefined || String(before) === String(value) ? String(value) : `${String(before)} -> ${String(value)}`
 
 const parentExample = ({parent}: EntryKind): string => (parent === undefined ? '' : ` ${parent.example}`)
-const idExample = (kind: EntryKind): string => parentExample(kind) + (kind.isSingle === true ? '' : ` ${kind.example}`)
+const idExample = (kind: EntryKind): string =>
+  parentExample(kind) + (kind.isSingle === true ? '' : ` ${shellWord(kind.example)}`)
 
-/** An example command with the first suitable setting. */
-function exampleOf(kind: EntryKind, isNew = true, isWanted: (field: EntryField) => boolean = () => true): string {
-  const {fields, sample} = kind
-  const flags = Object.entries(fields).filter(([, field]) => field.flag !== undefined && isWanted(field))
-  const [name = ''] = flags.find(([, {type}]) => type === undefined) ?? flags[0] ?? []
-  const named = isNew && kind.isNumbered === true ? parentExample(kind) : idExample(kind)
-  return `<%= config.bin %> <%= command.id %>${named} ${isNew && sample !== undefined ? sample : `--${flagOf(name)} …`}`
+function createExample(kind: EntryKind): string {
+  const named = kind.isNumbered === true ? parentExample(kind) : idExample(kind)
+  return `<%= config.bin %> <%= command.id %>${named} ${kind.sample}`
 }

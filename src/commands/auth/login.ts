@@ -15,7 +15,7 @@ export default class AuthLogin extends LoginCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %> https://pve1.lan:8006',
     '<%= config.bin %> <%= command.id %> https://pve1.lan:8006 --user root@pam --create-token --role PVEAuditor',
-    'pass show pve/homelab | <%= config.bin %> <%= command.id %> https://pve1.lan:8006 --fingerprint AA:BB:… --token-id automation@pve!homelab --secret-stdin',
+    `pass show pve/homelab | <%= config.bin %> <%= command.id %> https://pve1.lan:8006 --fingerprint "$FINGERPRINT" --token-id 'automation@pve!homelab' --secret-stdin`,
   ]
   static override flags = {
     name: textFlag(

@@ -10,7 +10,7 @@ export default class ContextAdd extends ConfigurationCommand<ContextRow> {
   static override description =
     'A context stores the address and credentials of a cluster. This command saves a context (cluster connection) without contacting the cluster. To verify the credentials while saving a cluster connection, use `homelab auth login` instead.'
   static override examples = [
-    '<%= config.bin %> <%= command.id %> lab --endpoint https://pve1.lan:8006 --fingerprint AA:BB:… --token-id automation@pve!homelab --secret-command "pass show pve/homelab"',
+    `<%= config.bin %> <%= command.id %> lab --endpoint https://pve1.lan:8006 --fingerprint "$FINGERPRINT" --token-id 'automation@pve!homelab' --secret-command "pass show pve/homelab"`,
   ]
   static override flags = {
     endpoint: Flags.string({

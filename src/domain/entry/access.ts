@@ -14,6 +14,7 @@ export const USER: EntryKind = {
   list: {path: '/access/users', parameters: {full: '1'}},
   id: 'userid',
   example: 'ann@pve',
+  sample: '--email ann@example.org',
   fields: {
     email: {api: 'email', flag: 'Email address.'},
     firstName: {api: 'firstname', flag: 'First name.', isMinor: true},
@@ -37,6 +38,7 @@ export const GROUP: EntryKind = {
   path: '/access/groups',
   id: 'groupid',
   example: 'family',
+  sample: '--comment "Family members"',
   fields: {users: {api: 'users', type: 'list'}, comment},
   loss: 'Members lose the permissions of the group.',
 }
@@ -48,6 +50,7 @@ export const ROLE: EntryKind = {
   path: '/access/roles',
   id: 'roleid',
   example: 'Operator',
+  sample: '--privileges VM.Audit,VM.PowerMgmt',
   fields: {
     privileges: {
       api: 'privs',
@@ -85,6 +88,7 @@ export const TOKEN: EntryKind = {
   },
   isNamedByPath: true,
   example: 'ann@pve!scripts',
+  sample: '--comment "Nightly scripts"',
   fields: {
     privilegeSeparation: {
       api: 'privsep',
@@ -106,6 +110,7 @@ export const REALM: EntryKind = {
   id: 'realm',
   example: 'ldap.example',
   sample: '--type ldap --server ldap.example.org --base-dn dc=example,dc=org --user-attribute uid',
+  setSample: '--comment "Office directory"',
   fields: {
     type: {
       api: 'type',
@@ -158,6 +163,7 @@ export const POOL: EntryKind = {
   entryPath: (id) => (id.includes('/') ? '/pools' : '/pools/{poolid}'),
   id: 'poolid',
   example: 'lab',
+  sample: '--comment "Test guests"',
   fields: {comment},
   loss: 'Guests of the pool are kept; permissions for the pool are lost.',
 }

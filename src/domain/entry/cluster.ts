@@ -14,6 +14,7 @@ export const METRIC_SERVER: EntryKind = {
   id: 'id',
   example: 'influx',
   sample: '--type influxdb --server 192.0.2.9 --port 8089',
+  setSample: '--server 192.0.2.10',
   fields: {
     type: {
       api: 'type',
@@ -36,6 +37,8 @@ export const REPLICATION: EntryKind = {
   path: '/cluster/replication',
   id: 'id',
   example: '100-0',
+  sample: '--target pve2',
+  setSample: '--schedule hourly',
   constant: {type: 'local'},
   fields: {
     target: {api: 'target', flag: 'Node to replicate the guest to.', isFixed: true, isRequired: true},
@@ -62,6 +65,7 @@ export const PCI_MAPPING: EntryKind = {
   path: '/cluster/mapping/pci',
   example: 'gpu',
   sample: '--map node=pve1,path=0000:01:00.0,id=10de:1c03',
+  setSample: '--comment "Graphics card"',
   fields: {
     map: {
       api: 'map',
@@ -95,6 +99,7 @@ export const USB_MAPPING: EntryKind = {
   path: '/cluster/mapping/usb',
   example: 'zigbee',
   sample: '--map node=pve1,id=10c4:ea60',
+  setSample: '--comment "Zigbee stick"',
   fields: {
     map: {
       api: 'map',
@@ -117,6 +122,7 @@ export const DIRECTORY_MAPPING: EntryKind = {
   since: '8.4',
   example: 'media',
   sample: '--map node=pve1,path=/srv/media',
+  setSample: '--comment "Films and music"',
   fields: {
     map: {
       api: 'map',
@@ -140,6 +146,7 @@ export const NOTIFICATION_TARGET: EntryKind = {
   since: '8.1',
   example: 'phone',
   sample: '--type gotify --server https://gotify.example.org --token-file gotify.token',
+  setSample: '--server https://push.example.org',
   fields: {
     type: {
       api: 'type',
@@ -198,6 +205,7 @@ export const NOTIFICATION_MATCHER: EntryKind = {
   since: '8.1',
   example: 'failed-backups',
   sample: '--target phone --field exact:type=vzdump --severity error',
+  setSample: '--mode any',
   fields: {
     target: {api: 'target', type: 'texts', flag: 'Notification target to send matching notifications to.'},
     severity: {

@@ -84,8 +84,10 @@ export interface EntryKind {
   readonly idDescription?: string
   /** Example of an identifier, for help texts. */
   readonly example: string
-  /** Further flags that the example for `create` needs. */
+  /** The flags in the example for `create`. */
   readonly sample?: string
+  /** The flags in the example for `set`. Default: `sample`. */
+  readonly setSample?: string
   /** The fields by their names in JSON. Flags have the same names. */
   readonly fields: Readonly<Record<string, EntryField>>
   /** Parameters that are always sent when an entry is created. */

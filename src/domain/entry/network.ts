@@ -17,6 +17,7 @@ export const INTERFACE: EntryKind = {
   constant: {autostart: '1'},
   example: 'vmbr1',
   sample: '--type bridge --ports eno2 --vlan-aware',
+  setSample: '--address 192.0.2.2/24',
   fields: {
     type: {
       api: 'type',
@@ -63,6 +64,7 @@ export const ZONE: EntryKind = {
   id: 'zone',
   example: 'office',
   sample: '--type vlan --bridge vmbr0',
+  setSample: '--bridge vmbr1',
   fields: {
     type: {
       api: 'type',
@@ -93,6 +95,7 @@ export const VNET: EntryKind = {
   id: 'vnet',
   example: 'guests',
   sample: '--zone office --tag 20',
+  setSample: '--tag 30',
   fields: {
     zone: {api: 'zone', flag: 'SDN zone that the VNet belongs to.', isRepeated: true, isRequired: true},
     tag: {api: 'tag', type: 'number', flag: 'VLAN or VXLAN tag.', isRepeated: true},
@@ -114,6 +117,7 @@ export const SUBNET: EntryKind = {
   alias: 'cidr',
   constant: {type: 'subnet'},
   example: '192.0.2.0/24',
+  sample: '--gateway 192.0.2.1',
   fields: {
     cidr: {api: 'cidr'},
     gateway: {api: 'gateway', flag: 'Gateway address of the subnet.'},
@@ -139,6 +143,7 @@ export const RULE: EntryKind = {
   id: 'pos',
   example: '0',
   sample: '--direction in --action ACCEPT --protocol tcp --port 443',
+  setSample: '--action DROP',
   fields: {
     direction: {
       api: 'type',
@@ -194,6 +199,7 @@ export const IP_SET: EntryKind = {
   id: 'name',
   isLowerCase: true,
   example: 'trusted',
+  sample: '--comment "Office network"',
   fields: {comment: {...comment, isFixed: true}},
 }
 
@@ -208,6 +214,7 @@ export const IP_SET_MEMBER: EntryKind = {
   isPart: true,
   id: 'cidr',
   example: '192.0.2.0/24',
+  sample: '--comment "Office network"',
   fields: {
     excluded: {
       api: 'nomatch',
@@ -226,6 +233,7 @@ export const SECURITY_GROUP: EntryKind = {
   id: 'group',
   isLowerCase: true,
   example: 'webserver',
+  sample: '--comment "HTTP and HTTPS"',
   fields: {comment: {...comment, isFixed: true}},
 }
 
@@ -237,6 +245,7 @@ export const FIREWALL_OPTIONS: EntryKind = {
   isSingle: true,
   id: 'id',
   example: '',
+  sample: '--policy-in DROP',
   fields: {
     enabled: {
       api: 'enable',

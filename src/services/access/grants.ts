@@ -3,6 +3,7 @@ import {okAsync, ResultAsync} from 'neverthrow'
 import type {Grant, Role} from '../../domain/access/grant.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
@@ -58,7 +59,7 @@ export class GrantService extends Service {
                 .mapErr((failed) => ({
                   ...failed,
                   message: `${grant.subject} was created, but without a role: ${failed.message}`,
-                  hint: `To grant the role: homelab proxmox acl add ${grant.path} --role ${grant.role} --${grant.type} ${grant.subject}`,
+                  hint: `To grant the role: homelab proxmox acl add ${shellWord(grant.path)} --role ${shellWord(grant.role)} --${grant.type} ${shellWord(grant.subject)}`,
                 })),
             ),
         }),

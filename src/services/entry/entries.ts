@@ -12,6 +12,7 @@ import {canLockOut} from '../../domain/entry/lockout.js'
 import {FIREWALL_OPTIONS} from '../../domain/entry/network.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
 import {EntryRepository, type EntryRequest, type FoundEntry} from '../../repositories/entry.js'
 import {ReleaseGate} from '../access/release.js'
@@ -99,7 +100,7 @@ export class EntryService extends Service {
       if (all.value.some((entry) => entry.id === id || (kind.alias !== undefined && entry[kind.alias] === id)))
         return fail('already-exists', `${kind.noun} "${id}" already exists`, {
           isDefinite: true,
-          hint: `To change it: homelab proxmox ${kind.topic} set ${id}`,
+          hint: `To change it: homelab proxmox ${kind.topic} set ${shellWord(id)}`,
           details: {id},
         })
     } else if (isUnique) {

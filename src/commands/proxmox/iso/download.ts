@@ -5,7 +5,7 @@ export default class IsoDownload extends FileDownloadCommand {
   static override flags = {...downloadFlags, ...compressionFlag}
   static override examples = [
     '<%= config.bin %> <%= command.id %> https://cdimage.debian.org/debian-13.iso --storage nas',
-    '<%= config.bin %> <%= command.id %> https://cdimage.debian.org/debian-13.iso --node pve1 --checksum sha256:9f86d0…',
+    '<%= config.bin %> <%= command.id %> https://cdimage.debian.org/debian-13.iso --node pve1 --checksum "sha256:$SHA256"',
     '<%= config.bin %> <%= command.id %> https://cdimage.debian.org/debian-13.iso --dry-run',
   ]
 }

@@ -15,8 +15,8 @@ To find out why a task failed, use "task why".`
 
   static override args = {upid: Args.string({description: 'Task ID (UPID), as shown by "task list".', required: true})}
   static override examples = [
-    '<%= config.bin %> <%= command.id %> UPID:pve1:…',
-    '<%= config.bin %> <%= command.id %> UPID:pve1:… --follow',
+    '<%= config.bin %> <%= command.id %> "$UPID"',
+    '<%= config.bin %> <%= command.id %> "$UPID" --follow',
   ]
 
   static override flags = {

@@ -7,7 +7,7 @@ import type {TaskSummary} from '../../../domain/task/task.js'
 export default class TaskShow extends BaseCommand<TaskSummary> {
   static override summary = "Show a task's status."
   static override args = {upid: Args.string({description: 'Task ID (UPID), as shown by "task list".', required: true})}
-  static override examples = ['<%= config.bin %> <%= command.id %> UPID:pve1:…']
+  static override examples = ['<%= config.bin %> <%= command.id %> "$UPID"']
 
   async run(): Promise<TaskSummary> {
     const {args} = await this.parse(TaskShow)

@@ -15,8 +15,8 @@ export default class TaskStop extends BaseCommand {
     upid: Args.string({description: 'Task IDs (UPIDs), as shown by "task list".', required: true}),
   }
   static override examples = [
-    '<%= config.bin %> <%= command.id %> UPID:pve1:…',
-    '<%= config.bin %> <%= command.id %> UPID:pve1:… UPID:pve2:… --json',
+    '<%= config.bin %> <%= command.id %> "$UPID"',
+    '<%= config.bin %> <%= command.id %> "$UPID1" "$UPID2" --json',
   ]
 
   static override flags = {...waitFlags, ...dryRunFlag}

@@ -19,9 +19,9 @@ ${NOTIFY_HELP}`
     upid: Args.string({description: 'Task IDs (UPIDs), as shown by "task list".', required: true}),
   }
   static override examples = [
-    '<%= config.bin %> <%= command.id %> UPID:pve1:…',
-    '<%= config.bin %> <%= command.id %> UPID:pve1:… UPID:pve2:… --any --timeout 10m',
-    `<%= config.bin %> <%= command.id %> UPID:pve1:… --notify-cmd 'notify-send "homelab: $HOMELAB_TASK_MESSAGE"'`,
+    '<%= config.bin %> <%= command.id %> "$UPID"',
+    '<%= config.bin %> <%= command.id %> "$UPID1" "$UPID2" --any --timeout 10m',
+    `<%= config.bin %> <%= command.id %> "$UPID" --notify-cmd 'notify-send "homelab: $HOMELAB_TASK_MESSAGE"'`,
   ]
 
   static override flags = {

@@ -17,8 +17,8 @@ export default class TaskWhy extends BaseCommand<TaskExplanation> {
   }
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
-    '<%= config.bin %> <%= command.id %> UPID:pve1:…',
-    "<%= config.bin %> <%= command.id %> UPID:pve1:… --jq '.causes[].reason'",
+    '<%= config.bin %> <%= command.id %> "$UPID"',
+    `<%= config.bin %> <%= command.id %> "$UPID" --jq '.causes[].reason'`,
   ]
 
   async run(): Promise<TaskExplanation> {

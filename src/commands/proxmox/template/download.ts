@@ -19,7 +19,7 @@ ${FileDownloadCommand.description}`
   static override examples = [
     '<%= config.bin %> <%= command.id %> debian-12 --storage nas',
     '<%= config.bin %> <%= command.id %> oci:docker.io/library/nginx:1.27 --node pve1 --storage local',
-    '<%= config.bin %> <%= command.id %> https://mirror.lab.example/web.tar.zst --checksum sha256:9f86d0…',
+    '<%= config.bin %> <%= command.id %> https://mirror.lab.example/web.tar.zst --checksum "sha256:$SHA256"',
   ]
 
   protected override async plan(service: FileDownloadService, source: string, flags: DownloadFlags) {

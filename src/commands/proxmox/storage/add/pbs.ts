@@ -12,7 +12,7 @@ export default class StorageAddPbs extends StorageAddCommand {
 
 The nodes verify the backup server by its certificate fingerprint. If you omit --fingerprint and this machine does not trust the certificate, the command shows the certificate and asks you to confirm it.`
   static override examples = [
-    'pass show pbs | <%= config.bin %> <%= command.id %> vault --server pbs.lan --datastore main --username backup@pbs!pve --password-stdin --fingerprint AA:BB:…',
+    `pass show pbs | <%= config.bin %> <%= command.id %> vault --server pbs.lan --datastore main --username 'backup@pbs!pve' --password-stdin --fingerprint "$FINGERPRINT"`,
     '<%= config.bin %> <%= command.id %> vault --server pbs.lan --datastore main --namespace homelab --username backup@pbs',
   ]
 

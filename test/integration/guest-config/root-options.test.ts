@@ -104,7 +104,12 @@ describe('root-only options and snippets', () => {
     expect(config(202)).not.to.have.any.keys('dev0', 'cores')
   })
 
-  for (const line of [MEDIA, 'lxc set 202 dev0=/dev/sda cores=3', 'snippet upload hook.sh']) {
+  for (const line of [
+    MEDIA,
+    'lxc set 202 dev0=/dev/sda cores=3',
+    'lxc disk add 202 /srv --mount /srv',
+    'snippet upload hook.sh',
+  ]) {
     it(`needs both SSH and the privilege: ${line}`, async () => {
       const before = structuredClone(config(202))
       for (const flag of ['', ' --dry-run'])

@@ -339,6 +339,7 @@ export function steady(text: string): string {
     .replaceAll(/ctime=\d+/g, 'ctime=TIME')
     .replaceAll(/(?<=<!-- homelab: \d+ created TIME) unfinished[^>]*(?= -->)/g, '')
     .replaceAll(/,"description":"<!-- homelab: \d+ created TIME -->"|(?:\\n)*<!-- homelab: \d+ created TIME -->/g, '')
+    .replaceAll(/-url-[\da-f]{16}/g, '-url-…')
     .replaceAll(/(127\.0\.0\.\d:|vzdumptmp|\.tmp\.)\d+/g, '$1…')
     .replaceAll(/(homelab-config-|homelab-|pveupload-)[\da-zA-Z]{6,}\b/g, 'FOLDER')
     .replaceAll(/([\dA-F]{2}:){31}[\dA-F]{2}/g, 'FINGERPRINT')

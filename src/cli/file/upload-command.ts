@@ -1,18 +1,24 @@
 import path from 'node:path'
 import {Args, Flags} from '@oclif/core'
+import {normalFileName} from '../../domain/file/file.js'
+import {checkSourceTag} from '../../domain/file/source-name.js'
 import {formatSize} from '../../domain/text/size.js'
 import {FileUploadService, type UploadPreview} from '../../services/file/upload.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
 import {dryRunFlag, fileSizeFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
+import {imageReader} from '../process/image-reader.js'
 import {uploadSource} from '../process/upload-source.js'
 import {offerContent} from '../storage/offer-content.js'
 import {contentOf, checksumFlags, checksumFrom, destinationFlags} from './flags.js'
+import {localImage, unpackedName} from './local-image.js'
 import {chosenStorageText, transferredText} from './table.js'
 
 /** Uploads a local file, or the data on stdin, to a storage. */
 export abstract class FileUploadCommand extends BaseCommand {
   static override description = `Before uploading, the command checks the storage, the file name, the free space and your permissions. An interrupted upload leaves no file on the storage. If you pass a checksum, both homelab and Proxmox VE verify the uploaded file against it.
+
+A disk or ISO image that ends with .xz, .gz, .bz2 or .zst is unpacked. Its checksum is that of the compressed file, and only homelab verifies it.
 
 Proxmox VE needs the file size before an upload starts. When you upload from stdin without --size, the data is first saved to a temporary file.`
   static override args = {
@@ -48,27 +54,36 @@ Proxmox VE needs the file size before an upload starts. When you upload from std
     const {file} = args
     const {force: overwrite, 'ignore-space': ignoreSpace, node, storage, verify} = flags
     const own = file === '-' ? undefined : path.basename(file)
-    const name = flags.name ?? own
+    const image = localImage(this.content, path.resolve(this.runtime.cwd, file))
+    const name = flags.name ?? (image === undefined ? own : await this.unwrap(unpackedName(image)))
     if (name === undefined) this.fail('usage', 'missing name for the data on stdin', {hint: 'Add --name NAME'})
-    const checksum = await this.unwrap(checksumFrom(this.runtime, flags, [own, flags.name]))
+    const expected = await this.unwrap(checksumFrom(this.runtime, flags, [own, flags.name]))
+    this.unwrap(checkSourceTag(normalFileName(name), expected))
     if (this.content === 'import') await offerContent(this, 'import', flags, storage)
+    const isCompressed = image?.compression !== undefined
+    if (isCompressed) this.note(`unpacking ${file}`)
     const source = await this.unwrap(
-      uploadSource(this.runtime, file, {
-        sizeBytes: flags.size,
-        signal: this.signal,
-        onSpool: (folder) => this.note(`writing stdin to a temporary file in ${folder} first; avoid this with --size`),
-      }),
+      isCompressed
+        ? imageReader.open({...image, checksum: expected}, {signal: this.signal})
+        : uploadSource(this.runtime, file, {
+            sizeBytes: flags.size,
+            signal: this.signal,
+            onSpool: (folder) =>
+              this.note(`writing stdin to a temporary file in ${folder} first; avoid this with --size`),
+          }),
     )
     this.onClose(() => source.close())
-    if (verify && !source.repeatable)
+    if (verify && source.repeatable !== true)
       this.fail('usage', 'a pipe cannot be read twice for --verify', {hint: 'Leave out --verify or --size'})
     const uploads = await this.use(FileUploadService)
     const {content} = this
+    const checksum = isCompressed ? undefined : expected
     const keepExisting = flags['if-not-exists']
     const plan = await this.unwrap(
       uploads.plan({content, name, source, node, storage, checksum, verify, overwrite, ignoreSpace, keepExisting}),
     )
-    if (!plan.preview.volume.endsWith(`/${name}`)) this.note(`the file will be stored as ${plan.preview.volume}`)
+    if (!plan.preview.volume.endsWith(`/${flags.name ?? own}`))
+      this.note(`the file will be stored as ${plan.preview.volume}`)
     if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {
       planned: plannedText,

@@ -3,6 +3,7 @@ import {dictionary} from '../dictionary.js'
 import {shellWord} from '../text/shell-words.js'
 import {fail, type Failure} from '../failure.js'
 import {normalFileName} from './file.js'
+import {withSource} from './source-name.js'
 
 /** Number of hexadecimal digits of each checksum algorithm. */
 const DIGEST_LENGTHS = dictionary<number>({
@@ -49,7 +50,7 @@ export function parseChecksum(text: string): Result<Checksum, Failure> {
 
 /**
  * Parses `local:import/debian-12.qcow2`, `https://…/debian-12.qcow2` or `/root/debian-12.qcow2`. A download's file name
- * includes its checksum, so an existing file with that name has already been verified. Fails with `usage` for an
+ * identifies its checksum or URL, so an existing file with that name can be reused. Fails with `usage` for an
  * invalid source, an OVA file, or a checksum without a download.
  */
 export function parseImage(text: string, checksum: Checksum | undefined): Result<ImageRef, Failure> {
@@ -90,12 +91,7 @@ export function importName(url: string, checksum?: Checksum, formats = EXTENSION
   const last = pathname.slice(pathname.lastIndexOf('/') + 1)
   const [, stem = '', extension = ''] = /^(.+)\.([^.]+)$/.exec(last.replaceAll(/[^\w.+=-]/g, '_')) ?? []
   const format = formats[extension.toLowerCase()]
-  return format === undefined ? undefined : `${withChecksum(stem, checksum)}.${format}`
-}
-
-/** Adds the start of a checksum to a file name without its extension. */
-export function withChecksum(stem: string, checksum: Checksum | undefined): string {
-  return checksum === undefined ? stem : `${stem}-${checksum.algorithm}-${checksum.value.slice(0, 16)}`
+  return format === undefined ? undefined : `${withSource(stem, checksum ?? url)}.${format}`
 }
 
 /** Parses the address of an OVA file. Fails with `usage`. */

@@ -1,5 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
+import {normalFileName} from './file.js'
+import {sourceTag} from './source-name.js'
 
 /** An image in a registry: `docker.io/library/nginx` and its tag. */
 export interface OciReference {
@@ -14,9 +16,15 @@ export function readOciReference(text: string): OciReference | undefined {
   return {repository, ...(tag !== undefined && {tag})}
 }
 
-/** The name of an image on a storage: `nginx_1.27.tar`. */
+const OFFICIAL_IMAGE = /^(?:docker\.io\/)?(?:library\/)?[^/]+$/
+
+/**
+ * The name of an image on a storage: `nginx_1.27.tar` for an official Docker Hub image. Any other name starts with its
+ * source, because container templates such as `debian-12` are found by the start of their names.
+ */
 export function ociFileName({repository, tag}: Required<OciReference>): string {
-  return `${`${repository.split('/').at(-1)}_${tag}`.replaceAll(/[^\w.-]/g, '_')}.tar`
+  const name = normalFileName(`${repository}_${tag}.tar`)
+  return OFFICIAL_IMAGE.test(repository) ? name : `${sourceTag(repository)}-${name}`
 }
 
 const TAGS_SHOWN = 20

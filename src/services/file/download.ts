@@ -5,6 +5,7 @@ import {findAppliances} from '../../domain/file/appliance.js'
 import {downloadedName, nameInUrl, readDownloadUrl, type Compression} from '../../domain/file/download-url.js'
 import {FILE_KINDS, fileLabel, storedName, type FileContent} from '../../domain/file/file.js'
 import {ociFileName, requireTag, type OciReference} from '../../domain/file/oci-reference.js'
+import {checkSourceTag} from '../../domain/file/source-name.js'
 import {formatSize} from '../../domain/text/size.js'
 import {TemplateRepository} from '../../repositories/node/appliances.js'
 import {DownloadRepository, type UrlFacts} from '../../repositories/storage/files.js'
@@ -110,7 +111,9 @@ export class FileDownloadService extends Service {
       unanswered?.kind === 'unexpected' ? [`the name and size of the file are unknown: ${unanswered.message}`] : []
     const {filename, sizeBytes} = facts.unwrapOr<UrlFacts>({})
     const found = downloadedName(content, filename ?? nameInUrl(url.value) ?? '')
-    const name = storedName(content, request.name ?? found.name)
+    const name = storedName(content, request.name ?? found.name).andThrough((stored) =>
+      checkSourceTag(stored, checksum ?? request.url),
+    )
     if (name.isErr()) return err(name.error)
     const compression = request.compression ?? found.compression
     const unpacking = compression === undefined ? ok(undefined) : await this.requireUnpacking(content)
@@ -221,12 +224,14 @@ export class FileDownloadService extends Service {
 
 /**
  * True if an existing file matches the download. Catalogue templates have their version in the name. Other files are
- * compared by size, and match a required checksum only with `keepExisting`.
+ * compared by size, and match a required checksum only with `keepExisting`. The same goes for raw disks, whose
+ * versions usually have the same size.
  */
 function isSame({checksum, from, keepExisting, sizeBytes, task}: PlannedDownload, existing: Volume): boolean {
   if (task.type === 'download' && !/^https?:/i.test(from)) return true
   if (keepExisting === true) return sizeBytes === undefined || existing.sizeBytes === sizeBytes
-  return checksum === undefined && sizeBytes !== undefined && existing.sizeBytes === sizeBytes
+  const mayBeRaw = /\.(?:img|raw)$/i.test(existing.volume)
+  return !mayBeRaw && checksum === undefined && sizeBytes !== undefined && existing.sizeBytes === sizeBytes
 }
 
 function alreadyExists(download: PlannedDownload, existing: Volume): Failure {

@@ -1,9 +1,8 @@
-import {createHash} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {FILE_KINDS, type VolumeFile} from '../../domain/file/file.js'
-import {withChecksum} from '../../domain/file/image.js'
+import {withSource} from '../../domain/file/source-name.js'
 import type {PublishedImage, UnresolvedImage} from '../../domain/file/published-image.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
@@ -62,9 +61,8 @@ export class ImageResolver extends Service {
   private storedName(image: PublishedImage, files: readonly VolumeFile[]): ResultAsync<string, Failure> {
     const {images} = this.pve.outside
     return safeTry(async function* () {
-      const ofUrl = {algorithm: 'url', value: createHash('sha256').update(image.location).digest('hex')}
-      const checksum = image.checksum ?? (image.kind === 'url' ? ofUrl : yield* await images.digest(image))
-      const stem = withChecksum(image.stem, checksum)
+      const source = image.checksum ?? (image.kind === 'url' ? image.location : yield* await images.digest(image))
+      const stem = withSource(image.stem, source)
       if (image.content === 'iso' || image.extension !== 'img') return ok(`${stem}.${image.extension}`)
       // Proxmox VE takes the format from the extension, and publishers use .img for both formats.
       const earlier = files.find(({name}) => name === `${stem}.raw` || name === `${stem}.qcow2`)

@@ -2,7 +2,8 @@ import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
 import {normalFileName} from '../../domain/file/file.js'
-import {withChecksum, type Checksum} from '../../domain/file/image.js'
+import type {Checksum} from '../../domain/file/image.js'
+import {withSource} from '../../domain/file/source-name.js'
 import type {ImportSource} from '../../domain/import/source.js'
 import type {StorageNeed} from '../../domain/placement/new-guest.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
@@ -147,7 +148,7 @@ function hashed(ova: LocalOva): ResultAsync<HashedOva, Failure> {
   const checked = hashedSource(bytes, ova.checksum, name)
   const stem = normalFileName(name).replace(/\.ova$/i, '')
   return ResultAsync.fromPromise(digestOf(checked.source), (error) => checked.failure() ?? unreadable(name, error)).map(
-    (checksum) => ({...ova, checksum, file: `${withChecksum(stem, checksum)}.ova`}),
+    (checksum) => ({...ova, checksum, file: `${withSource(stem, checksum)}.ova`}),
   )
 }
 

@@ -8,6 +8,7 @@ import path from 'node:path'
 
 import {startCluster, type Interceptor, type TestCluster, pveFor} from '../../helpers/cluster.js'
 import {vmRequest} from '../../helpers/vm-request.js'
+import {sourceTag} from '../../../src/domain/file/source-name.js'
 import {planGuests} from '../../../src/services/create/create.js'
 import {VMS} from '../../../src/services/create/vm.js'
 import {RELEASES} from '../../helpers/releases.js'
@@ -151,17 +152,22 @@ for (const pveVersion of RELEASES) {
       const again = await create('b', '--image', image, '--node', 'pve3')
       expect(again.json().source.downloaded).to.equal(false)
       expect(served).to.equal(1)
-      const byVolume = await create('c', '--image', 'local:import/debian-12.qcow2')
+      const byVolume = await create('c', '--image', again.json().source.volume)
       expect(byVolume.json()).to.include({node: 'pve3'})
       expect(byVolume.json().placement.rejected).to.deep.include({
         node: 'pve2',
-        reason: 'local:import/debian-12.qcow2 is not available on this node',
+        reason: `${again.json().source.volume} is not available on this node`,
       })
 
-      const other = http.createServer((_request, response) => response.setHeader('content-length', 9).end('something'))
+      let body = 'something'
+      const other = http.createServer((_request, response) =>
+        response.setHeader('content-length', body.length).end(body),
+      )
       await new Promise<void>((resolve) => other.listen(0, '127.0.0.1', resolve))
       const elsewhere = `http://127.0.0.1:${(other.address() as AddressInfo).port}/debian-12.qcow2`
-      const refused = await create('d', '--image', elsewhere, '--node', 'pve3')
+      await create('d', '--image', elsewhere, '--node', 'pve3')
+      body = 'a newer version'
+      const refused = await create('e', '--image', elsewhere, '--node', 'pve3')
       other.close()
       expect(refused.exitCode).to.equal(6)
       expect(refused.json().error.code).to.equal('already-exists')
@@ -194,7 +200,7 @@ for (const pveVersion of RELEASES) {
         const url = image.replace('debian-12', drop)
         const {json, exitCode} = await create(`image-${drop}`, '--image', url, '--node', 'pve3')
         expect(exitCode, JSON.stringify(json())).to.equal(0)
-        expect(json().source).to.include({volume: `local:import/${drop}.qcow2`, downloaded: true})
+        expect(json().source).to.include({volume: `local:import/${drop}-${sourceTag(url)}.qcow2`, downloaded: true})
       }
 
       expect(served).to.equal(drops.length)
@@ -219,13 +225,13 @@ for (const pveVersion of RELEASES) {
       expect(exitCode).to.equal(0)
       expect(json()).to.deep.include({dryRun: true, name: 'web', node: 'pve3'})
       expect(json().steps).to.deep.equal([
-        `download ${image} to local:import/debian-12.qcow2`,
+        `download ${image} to local:import/debian-12-${sourceTag(image)}.qcow2`,
         'create the VM with a copy of the image as its disk',
         'grow the boot disk to 32 GiB',
       ])
       expect(json().parameters).to.include({
         name: 'web',
-        scsi0: 'local-lvm:0,import-from=local:import/debian-12.qcow2,discard=on,ssd=1,iothread=1',
+        scsi0: `local-lvm:0,import-from=local:import/debian-12-${sourceTag(image)}.qcow2,discard=on,ssd=1,iothread=1`,
         scsi30: 'local-lvm:cloudinit',
         ciuser: 'ops',
       })
@@ -241,7 +247,7 @@ for (const pveVersion of RELEASES) {
       const lines = stdout.trim().split('\n')
       expect(lines[0]).to.equal('# on pve3')
       expect(lines[1]).to.equal(
-        `pvesh create /nodes/pve3/storage/local/download-url --content import --filename debian-12.qcow2 --url ${image}`,
+        `pvesh create /nodes/pve3/storage/local/download-url --content import --filename debian-12-${sourceTag(image)}.qcow2 --url ${image}`,
       )
       expect(lines[2]).to.equal("read -rsp 'cipassword: ' CIPASSWORD")
       expect(lines[3])

@@ -184,10 +184,8 @@ describe('vm import', () => {
     try {
       const url = `http://127.0.0.1:${(web.address() as AddressInfo).port}/demo+1.ova`
       const result = (await run(`vm import ${url} --start ${TARGET}`)).json()
-      expect(result).to.deep.include({
-        status: 'running',
-        source: {kind: 'ova', name: 'demo_1.ova', volume: 'local:import/demo_1.ova'},
-      })
+      expect(result.status).to.equal('running')
+      expect(result.source.volume).to.match(/^local:import\/demo_1-url-\w+\.ova$/)
       expect((await run('image list --json')).json()).to.have.length(1)
     } finally {
       web.close()

@@ -30,7 +30,7 @@ describe('images as they are published', () => {
     web = http.createServer((request, response) => {
       requests++
       if (request.url?.startsWith('/latest/') === true) response.writeHead(302, {location: '/file'}).end()
-      else response.end(body)
+      else response.writeHead(200, {'content-length': body.length}).end(body)
     })
     await new Promise<void>((resolve) => web.listen(0, '127.0.0.1', resolve))
   })
@@ -68,7 +68,7 @@ describe('images as they are published', () => {
     expect(opened._unsafeUnwrapErr().message).to.contain('sha256 checksum')
   })
 
-  describe('in vm create', () => {
+  describe('on a cluster', () => {
     let cluster: TestCluster
 
     beforeEach(async () => {
@@ -109,6 +109,32 @@ describe('images as they are published', () => {
       expect(transfers()).to.deep.equal(['upload', 'download-url'])
       const changed = await create('pc2', '--iso', local('answers.iso', 'other'))
       expect(config.ide0).not.to.contain(changed.source.volume)
+    })
+
+    const image = (...argv: string[]) =>
+      cluster.run(['proxmox', 'image', ...argv, '--node', 'pve1', '--json'], {configDir: folder.path})
+
+    it('does not take a raw disk for that of another URL with the same name and size', async () => {
+      await create('old', '--image', url('v1/disk.raw'))
+      await create('new', '--image', url('v2/disk.raw'))
+      expect(transfers()).to.deep.equal(['download-url', 'download-url'])
+      expect((await image('download', url('v1/disk.raw'))).exitCode).to.equal(0)
+      expect((await image('download', url('v2/disk.raw'))).exitCode).to.equal(6)
+    })
+
+    it('stores no unverified image under the name of a verified one', async () => {
+      const name = `disk-sha256-${sha256(RAW).value.slice(0, 16)}.raw`
+      expect((await create('planted', '--image', url(name))).source.volume).not.to.contain(name)
+      expect((await image('download', url(name))).stdout).to.contain('is reserved')
+      expect((await image('upload', local(name, body))).stdout).to.contain('is reserved')
+      expect((await image('upload', local(name, RAW), '--checksum', sha256(RAW).value)).exitCode).to.equal(0)
+    })
+
+    it('image upload verifies and unpacks a compressed image, and detects its format', async () => {
+      const file = local('wrt.img.gz', body)
+      expect((await image('upload', file, '--checksum', sha256(RAW).value)).stdout).to.contain('sha256 checksum')
+      const uploaded = await image('upload', file, '--checksum', sha256(body).value)
+      expect(uploaded.json()).to.include({name: 'wrt.raw', sizeBytes: RAW.length})
     })
 
     it('never uploads a local image that a guest file or machine class names', async () => {

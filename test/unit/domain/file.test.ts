@@ -87,6 +87,7 @@ describe('files on storages', () => {
     const image = readOciReference('oci:docker.io/library/nginx:1.27')!
     expect(image).to.deep.equal({repository: 'docker.io/library/nginx', tag: '1.27'})
     expect(ociFileName({repository: 'docker.io/library/nginx', tag: '1.27'})).to.equal('nginx_1.27.tar')
+    expect(ociFileName({repository: 'ghcr.io/eve/nginx', tag: '1.27'})).to.equal('url-70592c8ebf9ea32b-nginx_1.27.tar')
     expect(requireTag(image, ['1.27'])._unsafeUnwrap()).to.equal('1.27')
     expect(requireTag(image, ['1.28'])._unsafeUnwrapErr().kind).to.equal('not-found')
     expect(requireTag({repository: 'x'}, ['1.28'])._unsafeUnwrapErr().kind).to.equal('usage')

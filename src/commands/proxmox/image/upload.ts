@@ -5,8 +5,9 @@ export default class ImageUpload extends FileUploadCommand {
   static override examples = [
     '<%= config.bin %> <%= command.id %> debian-13.qcow2 --storage local --node pve2',
     '<%= config.bin %> <%= command.id %> debian-13.qcow2 --checksum-file SHA256SUMS',
+    '<%= config.bin %> <%= command.id %> haos.qcow2.xz',
     {
-      command: 'xz -dc haos.qcow2.xz | <%= config.bin %> <%= command.id %> - --name haos.qcow2 --storage local',
+      command: 'unzip -p haos.qcow2.zip | <%= config.bin %> <%= command.id %> - --name haos.qcow2 --storage local',
       description: 'Upload from stdin',
     },
   ]

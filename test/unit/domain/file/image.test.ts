@@ -9,12 +9,16 @@ describe('cloud images', () => {
     const read = (text: string) => parseImage(text, undefined)._unsafeUnwrap()
     expect(read('local:import/debian.qcow2')).to.deep.equal({kind: 'volume', volume: 'local:import/debian.qcow2'})
     expect(read('/root/a.raw')).to.deep.equal({kind: 'path', path: '/root/a.raw'})
-    expect(read('https://example.com/x/debian%2B1.qcow2?a=b')).to.include({file: 'debian_2B1.qcow2'})
+    expect(read('https://example.com/x/debian%2B1.qcow2?a=b')).to.include({
+      file: 'debian_2B1-url-5aaa2d10053063b4.qcow2',
+    })
   })
 
   it('a cloud image is stored with its real format and its checksum in its name', () => {
     const url = 'https://example.com/noble-server-cloudimg-amd64.img'
-    expect(parseImage(url, undefined)._unsafeUnwrap()).to.include({file: 'noble-server-cloudimg-amd64.qcow2'})
+    expect(parseImage(url, undefined)._unsafeUnwrap()).to.include({
+      file: 'noble-server-cloudimg-amd64-url-4e7af0fbb876aeb9.qcow2',
+    })
     const checksum = parseChecksum(`sha256:${SHA.toUpperCase()}`)._unsafeUnwrap()
     expect(parseImage(url, checksum)._unsafeUnwrap()).to.deep.equal({
       kind: 'url',

@@ -11,6 +11,8 @@ import {TaskService} from '../task/tasks.js'
 import type {PreparedRestore} from './restore-request.js'
 import {setArgv} from '../node/node-shell.js'
 
+const EMPTY_DRIVE = 'none,media=cdrom'
+
 /** Makes the changes that a restore request cannot express. Changes that are already made are skipped. */
 export class RestoreCompletion extends Service {
   private readonly configs = this.pve.repository(ConfigRepository)
@@ -30,6 +32,7 @@ export class RestoreCompletion extends Service {
       const warnings: string[] = []
       const unwanted = (prepared.request.recovery?.without ?? []).filter((key) => key !== 'lxc' && key in config)
       const detached = Object.entries(attach).filter(([key]) => !(key in config))
+      const loaded = (prepared.drivesToEject ?? []).filter((key) => config[key] !== EMPTY_DRIVE)
       const misplaced = Object.entries(moves).filter(
         ([key, storage]) => readDisk('qemu', key, String(config[key])).storage !== storage,
       )
@@ -42,6 +45,7 @@ export class RestoreCompletion extends Service {
         ...(unprotects ? [{protection: '0'}] : []),
         ...unwanted.map((key) => ({delete: key})),
         ...(protects ? [{protection: '1'}] : []),
+        ...loaded.map((key) => ({[key]: EMPTY_DRIVE})),
         ...detached.map(([key, value]) => ({[key]: value})),
       ]
       if (changes.length + misplaced.length === 0) return ok({config, warnings})

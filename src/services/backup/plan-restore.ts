@@ -18,6 +18,7 @@ import {BackupInventoryService} from './find.js'
 import {bestNode} from '../create/placement.js'
 import {ReachCheck} from '../placement/reach.js'
 import {allowingMismatch, otherGuestWarning, refusalInPlace, replacedVolumes} from './in-place.js'
+import {withMissingIsos} from './missing-isos.js'
 import type {PlacedRestore, PreparedRestore, RestoreRequest} from './restore-request.js'
 import {withoutKeys} from './restore-route.js'
 import {targetFor, withRoute} from './routed-plan.js'
@@ -60,7 +61,8 @@ export class RestorePreparation extends Service {
       )
       const base = {request, backup, type, kind, plan: withOptions(planned, request), resources}
       const placed = yield* this.#place(base, saved)
-      return withRoute(this.pve, placed, saved)
+      const startable = yield* await withMissingIsos(this.pve, placed)
+      return withRoute(this.pve, startable, saved)
     })
   }
 

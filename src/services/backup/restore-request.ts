@@ -70,6 +70,8 @@ export interface PreparedRestore {
   readonly targetUid?: string
   /** The storage of the safety copy. */
   readonly safetyStorage?: string
+  /** The CD-ROM drives whose image is missing on the node. */
+  readonly drivesToEject?: readonly string[]
   readonly running: boolean
   readonly resources: ClusterResources
   readonly warnings: readonly string[]

@@ -219,12 +219,17 @@ function serviceUses(
     {purpose: 'copies', usesNodes: targetsOf(settings, service).some((target) => !isProxmoxStorage(target))},
   )
   const resources = resourceGrants(isContainer, guest.config ?? {}, zones)
+  // A restore ejects missing ISO images.
+  const eject = isContainer ? [] : ['VM.Config.CDROM']
   const restores: Use[] = []
   if (deployAllows(settings, 'restore_as_new', service))
-    restores.push({purpose: 'restores as new guests', grants: [[`/pool/${RESTORE_POOL}`, ...NEW_GUEST], ...resources]})
+    restores.push({
+      purpose: 'restores as new guests',
+      grants: [[`/pool/${RESTORE_POOL}`, ...NEW_GUEST, ...eject], ...resources],
+    })
   if (deployAllows(settings, 'restore_in_place', service)) {
     const overwrite = ['VM.PowerMgmt', ...(isContainer ? OVERWRITE_CONTAINER : [])]
-    restores.push({purpose: 'restores in place', grants: [[own, ...overwrite], ...resources]})
+    restores.push({purpose: 'restores in place', grants: [[own, ...overwrite, ...eject], ...resources]})
   }
 
   if (restoreTest !== undefined) {

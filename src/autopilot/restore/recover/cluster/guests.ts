@@ -11,6 +11,7 @@ import {guestLabel, topicOf} from '../../../../domain/guest.js'
 import {parsePropertyString} from '../../../../domain/text/property-string.js'
 import {shellWord} from '../../../../domain/text/shell-words.js'
 import type {ClusterReader} from '../../../../repositories/resource/reader.js'
+import {isIsoMissing} from '../../../../services/backup/missing-isos.js'
 import {restoreRoute} from '../../../../services/backup/restore-route.js'
 import type {NodeShell} from '../../../../services/node/node-shell.js'
 import {guestIndex} from '../../../../services/resource/guest/lookup.js'
@@ -166,6 +167,7 @@ function hostOf(node: TargetNode, {mappings, pathExists, reader, storages}: Gues
       return planned !== undefined && planned['disable'] !== '1'
     }
 
+    if (volume.startsWith(`${storage}:iso/`)) return !(await isIsoMissing(reader.pve, node.name, volume))
     const rows = await reader.rows(`/nodes/${node.name}/storage/${storage}/content`).unwrapOr([])
     return rows.some(({volid}) => volid === volume)
   }

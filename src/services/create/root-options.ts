@@ -5,20 +5,24 @@ import {isDiskKey} from '../../domain/guest-config/keys.js'
 import {withoutRootOptions, type RootOptions} from '../../domain/guest-config/root-options.js'
 import {guestNoun} from '../../domain/guest.js'
 import type {Pve} from '../../repositories/pve.js'
-import {checkAsRoot, fileRefusal, rootKeys, rootNote, rootRefusal} from '../guest-config/as-root.js'
+import {checkAsRoot, fileRefusal, rootKeys, rootNote, rootRefusal, privilegedRefusal} from '../guest-config/as-root.js'
 import type {SetupSteps} from './finish.js'
 import type {NumberedGuest} from './kind.js'
 import type {GuestCreateRequest} from './request.js'
+import {isFalseWord} from '../../domain/text/property-string.js'
 
 /**
  * Plans to set a guest's root-only options over SSH, between its creation and its start. The API login still creates
- * the guest, so the server checks all other options. Fails like `untrustedSource` and `checkAsRoot`.
+ * the guest, so the server checks all other options. Fails like `untrustedSource` and `checkAsRoot`, or with
+ * `privilegedRefusal`.
  */
 export function planRootOptions(pve: Pve, guest: NumberedGuest): ResultAsync<NumberedGuest, Failure> {
   const {creation, firstVmid, node, request, rootOptions = {}, type} = guest
   const {layers, rootLogin, ssh} = request
   const change = {guest: {node, type, vmid: firstVmid}, set: rootOptions, pool: creationOn(node, layers).pool}
   const keys = rootKeys(change)
+  const isPrivileged = creation.kind === 'create' && isFalseWord(creation.parameters['unprivileged'])
+  if (isPrivileged && request.refuseRootOptions) return errAsync(privilegedRefusal())
   if (keys.length === 0) return okAsync(guest)
   if (!rootLogin && ssh === undefined) return errAsync(rootRefusal(change, 'this command does not use SSH'))
   const refusal = untrustedSource(request, keys)

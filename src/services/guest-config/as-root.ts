@@ -48,6 +48,14 @@ export function fileRefusal(keys: readonly string[]): Failure {
   })
 }
 
+/** The `permission` failure for a file that creates a privileged container without the user's consent. */
+export function privilegedRefusal(): Failure {
+  return failure('permission', 'a file may create a privileged container only with --allow-root-options', {
+    hint: 'Review the file first: root in a privileged container can take over its node',
+    details: {rootOnly: ['privileged']},
+  })
+}
+
 /**
  * Checks a change without making it. Fails with `permission` if the API login may not configure the guest or SSH gives
  * no root shell, with `usage` for a control character or a hook script that is not a snippet, and with `refused` if a

@@ -17,20 +17,24 @@ import {previewFromSource, typeOf} from './create.js'
 import {newestBackup} from './delete.js'
 import {requireGuest} from './lookup.js'
 import {readState} from './read.js'
+import {privilegedRefusal} from '../../guest-config/as-root.js'
+import {isTrueWord} from '../../../domain/text/property-string.js'
 
 /** A placeholder VMID for a guest that has none yet. */
 const ANY_VMID = 999_999_999
 
 /**
  * Checks the creation of a guest, and all settings that it gets afterwards.
- * Fails with `refused` if there is no source for its disks, `invalid-parameter` for a container without `rootfs`, or
- * like `nodeForBlank` and `previewFromSource`.
+ * Fails with `refused` if there is no source for its disks, `invalid-parameter` for a container without `rootfs`,
+ * `privilegedRefusal`, or like `nodeForBlank` and `previewFromSource`.
  */
 export function assessCreation(change: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
   const {emptyDisks = false, undoOf} = context
   const {document} = change.desired
   return safeTry(async function* () {
     if (undoOf !== undefined || (!hasSource(document) && !emptyDisks)) return err(await withoutData(change, context))
+    if (context.refuseRootOptions && !isTrueWord(change.settings['unprivileged'] ?? '1'))
+      return err(privilegedRefusal())
     const warnings = change.settings['lxc'] === undefined ? [] : [rawLinesWarning(change, document['node'])]
     if (!hasSource(document)) {
       const node = yield* nodeForBlank(change, context)

@@ -1,0 +1,43 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import path from 'node:path'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {ConfigFolder} from '../../helpers/config-folder.js'
+
+describe('guards that several commands share', () => {
+  let cluster: TestCluster
+  let folder: ConfigFolder
+  beforeEach(async () => {
+    cluster = await startCluster({pveVersion: '9.3'})
+    folder = new ConfigFolder()
+  })
+  afterEach(async () => {
+    await cluster.stop()
+    folder.remove()
+  })
+
+  const setting = (vmid: number, key: string) =>
+    String(cluster.simulator.world.store.of('guests').get(vmid)?.config[key])
+  async function run(line: string, succeeds = true) {
+    const {exitCode, stderr, stdout} = await cluster.run(['proxmox', ...line.split(' ')], {cwd: folder.path})
+    expect(exitCode === 0, `${line}\n${stdout}${stderr}`).to.equal(succeeds)
+    return stdout + stderr
+  }
+  const refused = (line: string) => run(line, false)
+
+  for (const [command, source] of [
+    ['lxc create -f demo.yaml', 'template: debian-12'],
+    ['apply -f demo.yaml --yes', 'template: debian-12'],
+    ['apply -f demo.yaml --yes --empty-disks', 'rootfs: {storage: local-lvm, size: 1GiB}, options: {ostype: debian}'],
+  ] as const) {
+    it(`${command} needs consent for a privileged container`, async () => {
+      fs.writeFileSync(
+        path.join(folder.path, 'demo.yaml'),
+        `{kind: lxc, name: demo, vmid: 700, node: pve1, privileged: true, ${source}}`,
+      )
+      expect(await refused(command)).to.contain('--allow-root-options')
+      await run(`${command} --allow-root-options`)
+      expect(setting(700, 'hostname')).to.equal('demo')
+    })
+  }
+})

@@ -32,7 +32,7 @@ export const containerOptions = {
   }),
   privileged: only('Create a privileged container, whose root user is also root on the node.'),
   nesting: yesNo('Enable nesting, which systemd needs. Default: on for unprivileged containers.'),
-  feature: list('Enable a container feature, e.g. keyctl or mount=nfs (needs SSH)', 'FEATURE', {
+  feature: list('Enable container features, e.g. fuse or keyctl=1,mount=nfs (needs SSH)', 'FEATURE', {
     key: 'features',
     api: 'features',
   }),

@@ -16,6 +16,7 @@ import type {ContainerSource} from '../../services/create/container-source.js'
 import type {ContainerCreateRequest} from '../../services/create/request.js'
 import {readPairs} from '../guest-config/pairs.js'
 import {checkOverlap, othersOf} from './set-flag.js'
+import {normalBoolean, splitPropertyString} from '../../domain/text/property-string.js'
 
 /** Values of a request that are not options of the container. */
 interface ContainerInputEnvironment extends InputEnvironment {
@@ -99,19 +100,16 @@ function sourceOf(ask: ContainerOptions, machineClass: MachineClass | undefined)
 }
 
 function setupOf(ask: ContainerOptions, sshKeys: readonly string[] | undefined): Result<ContainerSetup, Failure> {
-  const {nesting, privileged} = ask
-  return Result.combine([
-    disksOf(ask),
-    netsOf(ask),
-    featuresOf(ask.features ?? []),
-    sentOptions(containerOptions, ask),
-  ]).map(([disks, nets, features, options]) => ({
-    ...disks,
-    ...nets,
-    features,
-    options,
-    ...defined({nesting, privileged, sshKeys}),
-  }))
+  const {privileged} = ask
+  return Result.combine([disksOf(ask), netsOf(ask), featuresOf(ask), sentOptions(containerOptions, ask)]).map(
+    ([disks, nets, features, options]) => ({
+      ...disks,
+      ...nets,
+      ...features,
+      options,
+      ...defined({privileged, sshKeys}),
+    }),
+  )
 }
 
 function disksOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'mounts' | 'rootDisk'>, Failure> {
@@ -158,15 +156,27 @@ function netsOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'net' | 'net
   }))
 }
 
-function featuresOf(features: readonly string[]): Result<string[], Failure> {
-  const desired = features.map((feature) => (feature.includes('=') ? feature : `${feature}=1`))
-  const wrong = desired.find((feature) => !/^(?:force_rw_sys|fuse|keyctl|mknod)=[01]$|^mount=[\w; ]+$/.test(feature))
-  return wrong === undefined
-    ? ok(desired)
-    : fail('usage', `invalid value for --feature: "${wrong}"`, {
-        hint: 'Use fuse, keyctl, mknod, force_rw_sys or mount=nfs;cifs; for nesting, use --nesting',
-        details: {field: 'feature', value: wrong},
-      })
+/** Also accepts the lists of `pct`, such as `keyctl=1,nesting=1`. Nesting is separate, because it has a default. */
+function featuresOf(ask: ContainerOptions): Result<Pick<ContainerSetup, 'features' | 'nesting'>, Failure> {
+  const features: string[] = []
+  let {nesting} = ask
+  for (const {key, value} of (ask.features ?? []).flatMap(splitPropertyString)) {
+    const feature = (key === undefined ? `${value}=1` : `${key}=${normalBoolean(value)}`).trim()
+    const details = {field: 'feature', value: feature}
+    if (!/^(?:force_rw_sys|fuse|keyctl|mknod|nesting)=[01]$|^mount=[\w; ]+$/.test(feature)) {
+      const hint = 'Use nesting, fuse, keyctl, mknod, force_rw_sys or mount=nfs'
+      return fail('usage', `invalid value for --feature: "${feature}"`, {hint, details})
+    }
+
+    if (feature.startsWith('nesting=')) {
+      const isOn = feature === 'nesting=1'
+      if (nesting === !isOn)
+        return fail('usage', 'nesting is turned both on and off', {hint: 'Set it only once', details})
+      nesting = isOn
+    } else features.push(feature)
+  }
+
+  return ok({features, ...defined({nesting})})
 }
 
 function checkSet(set: object, typed: ContainerOptions): Result<void, Failure> {

@@ -77,12 +77,18 @@ describe('container settings from flags and files', () => {
       expect(request({nets, ip: 'dhcp'})._unsafeUnwrapErr().message).to.contain('describe the same NIC')
   })
 
+  it('accepts a list of features, including nesting', () => {
+    const {setup} = request({features: ['keyctl=1,nesting=0', 'fuse']})._unsafeUnwrap()
+    expect(setup).to.deep.include({features: ['keyctl=1', 'fuse=1'], nesting: false})
+  })
+
   it('names the invalid container setting', () => {
     const wrong = (ask: ContainerOptions, more: Partial<InputEnvironment> = {}) =>
       request(ask, more)._unsafeUnwrapErr().message
     expect(wrong({oci: 'a:1'})).to.contain('cannot combine a template')
     expect(wrong({template: 'local:vztmpl/a', linked: true})).to.contain('--linked needs')
-    expect(wrong({features: ['nesting']})).to.contain('--feature: "nesting=1"')
+    expect(wrong({features: ['fuse,nest']})).to.contain('--feature: "nest=1"')
+    expect(wrong({features: ['nesting'], nesting: false})).to.contain('both on and off')
     expect(wrong({mounts: ['nas:8']})).to.contain('no mount path')
     expect(wrong({startup: 'soon'})).to.contain('--startup')
     expect(wrong({swap: 1000})).to.contain('--swap')

@@ -192,7 +192,7 @@ function fromStatus(error: RequestError, problem: Extract<RequestProblem, {kind:
     return withMeaning(meaning, cannot + errorText, details)
   if (status === 400) {
     return failure('invalid-parameter', cannot + (errorText || 'a parameter is not accepted'), {
-      hint: 'To list the accepted values, run the command with --help',
+      hint: 'The server rejected this. For the options and values that it accepts, see https://pve.proxmox.com/pve-docs/api-viewer/',
       details,
     })
   }

@@ -2,7 +2,7 @@ import {err, ok, Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {wireValue} from '../../domain/guest-config/config.js'
-import {isRequestParameter, isSecretKey, unknownKey} from '../../domain/guest-config/keys.js'
+import {isRequestParameter, isSecretKey, unknownKey, checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
 import type {GuestType} from '../../domain/guest.js'
 import {nameKey} from '../../services/guest-config/config.js'
 import type {GuestFileOptions} from './description.js'
@@ -24,7 +24,9 @@ export function othersOf(
 
       return wireValue(type, key, String(value)).map((text) => [key, text] as const)
     }),
-  ).map((entries) => Object.fromEntries(entries))
+  )
+    .map((entries) => Object.fromEntries(entries))
+    .andThrough(() => checkNoRawLxcKey(type, Object.keys(options)))
 }
 
 /**

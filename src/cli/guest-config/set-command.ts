@@ -21,6 +21,7 @@ import {
 import {changedSentence, plannedSentence} from './change-text.js'
 import {namesAndPairs, readPairs} from './pairs.js'
 import {nodeShellOf} from '../node/node-shell.js'
+import {checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
 
 export interface ConfigSetFlags extends GuestActionFlags {
   readonly unset?: string[] | undefined
@@ -81,6 +82,9 @@ export async function setConfig(
   words: readonly string[],
   flags: ConfigSetFlags,
 ): Promise<object> {
+  // Raw LXC lines are often pasted as `key: value` and repeat their key, which would cause misleading errors below.
+  const keys = words.flatMap((word) => /^([\w.]+) *[:=]/.exec(word)?.[1] ?? [])
+  command.unwrap(checkNoRawLxcKey(type, keys))
   const {names, pairs} = namesAndPairs(words)
   refuseKeyWithoutEquals(command, names)
 

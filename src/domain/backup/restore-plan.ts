@@ -1,7 +1,7 @@
 import {err, ok, Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
 import {wireValue} from '../guest-config/config.js'
-import {configKind} from '../guest-config/keys.js'
+import {configKind, checkNoRawLxcKey} from '../guest-config/keys.js'
 import {readDisk, type DiskLine} from '../device/disks.js'
 import type {StorageNeed} from '../placement/new-guest.js'
 import {guestNeeds} from '../placement/needs.js'
@@ -103,7 +103,7 @@ export function planRestore(
         (text): [string, string] => [key, text],
       ),
     ),
-  )
+  ).andThrough(() => checkNoRawLxcKey(type, Object.keys(request.options)))
   if (given.isErr()) return err(given.error)
   const options = Object.fromEntries(given.value)
   const disks = disksOf(type, saved)

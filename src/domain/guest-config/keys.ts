@@ -1,4 +1,5 @@
-import {failure, type Failure} from '../failure.js'
+import {ok, type Result} from 'neverthrow'
+import {fail, failure, type Failure} from '../failure.js'
 import {topicOf, guestNoun, type GuestType} from '../guest.js'
 import {closest} from '../text/suggest.js'
 
@@ -105,6 +106,16 @@ export function unknownKey(type: GuestType, key: string): Failure {
       details: {field: key, ...(meant !== undefined && {suggestion: meant})},
     },
   )
+}
+
+/** Fails with `usage` for a raw LXC key such as `lxc.mount.entry`, which the API of no release accepts. */
+export function checkNoRawLxcKey(type: GuestType, keys: readonly string[]): Result<void, Failure> {
+  const raw = keys.find((key) => key === 'lxc' || key.startsWith('lxc.'))
+  if (type !== 'lxc' || raw === undefined) return ok()
+  return fail('usage', `cannot change ${raw}: the Proxmox VE API does not accept raw LXC lines`, {
+    hint: 'To pass a device through, use devN, e.g. dev0=/dev/net/tun. For other lines, edit /etc/pve/lxc/VMID.conf on the node',
+    details: {field: raw},
+  })
 }
 
 /** True for disks, drives and mount points, including unused ones. */

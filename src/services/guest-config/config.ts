@@ -8,6 +8,7 @@ import {
   isRequestParameter,
   isSecretKey,
   unknownKey,
+  checkNoRawLxcKey,
 } from '../../domain/guest-config/keys.js'
 import {volumesToDelete} from '../../domain/device/deletion.js'
 import {defined} from '../../domain/defined.js'
@@ -166,6 +167,8 @@ export class ConfigService extends Service {
     if (removals.length + Object.keys(set).length + Object.keys(request.secrets ?? {}).length === 0)
       return failAsync('usage', 'nothing to change', {hint: 'Give key=value, --unset KEY or --revert KEY'})
     const keys = [...Object.keys(set), ...removals]
+    const supported = checkNoRawLxcKey(type, keys)
+    if (supported.isErr()) return errAsync(supported.error)
     const parameter = keys.find(isRequestParameter)
     if (parameter !== undefined) return errAsync(unknownKey(type, parameter))
     const strange = keys.find((key) => configKind(type, key) === undefined)

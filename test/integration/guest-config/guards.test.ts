@@ -40,4 +40,15 @@ describe('guards that several commands share', () => {
       expect(setting(700, 'hostname')).to.equal('demo')
     })
   }
+
+  it('refuses raw LXC lines in a dry run, also for a newer server', async () => {
+    for (const line of [
+      'set dns lxc.idmap=u lxc.idmap=g',
+      'set dns --unset lxc.idmap',
+      'create app debian-12 --set lxc.idmap=u',
+    ])
+      expect(await refused(`lxc ${line} --dry-run`))
+        .to.contain('devN')
+        .and.contain('/etc/pve/lxc/')
+  })
 })

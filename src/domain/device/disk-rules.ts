@@ -20,6 +20,13 @@ export const NOT_MOVED: Reasons = {
   cdrom: 'it is a CD-ROM drive',
   unused: 'it is not attached. Attach it first: disk attach',
 }
+export const NOT_SET: Reasons = {
+  cdrom: 'it is a CD-ROM drive',
+  cloudinit: 'it is the cloud-init drive',
+  efi: 'an EFI disk has no such options',
+  tpm: "the TPM's state has no such options",
+  unused: 'it is not attached. Attach it first: disk attach',
+}
 export const NOT_DETACHED: Reasons = {rootfs: 'a container needs its root disk'}
 export const NOT_REASSIGNED: Reasons = {
   bind: 'it is a directory or device of the node',

@@ -3,7 +3,12 @@ import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 import type {GuestType} from '../guest.js'
 import {readOptions, type OptionGrammar} from '../text/option-grammar.js'
-import {formatPropertyString, splitPropertyString, type PropertyPart} from '../text/property-string.js'
+import {
+  formatPropertyString,
+  splitPropertyString,
+  type PropertyPart,
+  parsePropertyString,
+} from '../text/property-string.js'
 import {formatSize, parseSize} from '../text/size.js'
 import {GIB, MIB} from '../units.js'
 
@@ -205,4 +210,25 @@ export function withBackupDefault(spec: DiskSpec): DiskSpec {
 /** Bytes as GiB without rounding errors (`32`, `0.5`), because a MiB is a multiple of 2^-10 GiB. */
 function gibibytes(bytes: number): string {
   return (bytes / GIB).toFixed(10).replace(/\.?0+$/, '')
+}
+
+/**
+ * Changes some options in the value of a disk, and keeps its volume and the other options. Fails with `usage` for an
+ * invalid value, or an option that the slot does not support.
+ * @param changes values by the names that `parseDiskSpec` accepts
+ */
+export function withDiskOptions(
+  type: GuestType,
+  slot: string,
+  current: string,
+  changes: Readonly<Record<string, string>>,
+): Result<string, Failure> {
+  const parts = Object.entries(changes).map(([key, value]) => ({key, value}))
+  return readOptions(parts, type === 'qemu' ? VM_DISK : CONTAINER_DISK, slot).andThen((options) => {
+    const unsupported = slot === 'rootfs' ? ['backup', 'mp'] : UNSUPPORTED_OPTIONS[slot.replace(/\d+$/, '')]
+    const option = unsupported?.find((name) => options.has(name))
+    if (option !== undefined)
+      return fail('usage', `${slot} has no option "${option}"`, {hint: 'Leave it out', details: {option}})
+    return ok(formatPropertyString(new Map([...parsePropertyString(current), ...options])))
+  })
 }

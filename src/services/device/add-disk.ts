@@ -23,6 +23,7 @@ import {StorageCheck} from '../storage/check.js'
 import {isRootLogin, type NodeShell} from '../node/node-shell.js'
 import {checkAsRoot, rootNote, setAsRoot} from '../guest-config/as-root.js'
 import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
+import {planDiskOptions} from './set-disk.js'
 
 interface Placed {
   readonly key: string
@@ -58,6 +59,19 @@ export class DiskPlaceService extends Service {
           )
         })
     })
+  }
+
+  /** Changes some options of an attached disk, and keeps its volume. Fails like `requireDisk` and `withDiskOptions`. */
+  set(
+    type: GuestType,
+    nameOrId: string,
+    key: string,
+    options: Readonly<Record<string, string>>,
+    ssh?: NodeShell,
+  ): ResultAsync<DevicePlan, Failure> {
+    return this.changes.plan(type, nameOrId, (target) =>
+      planDiskOptions(target, key, options).asyncAndThen((planned) => this.withRootRoute(target, planned, ssh)),
+    )
   }
 
   private withRootRoute(

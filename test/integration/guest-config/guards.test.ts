@@ -51,4 +51,14 @@ describe('guards that several commands share', () => {
         .to.contain('devN')
         .and.contain('/etc/pve/lxc/')
   })
+
+  it('disk set keeps the volume, refuses a taken path, and changes a bind mount over SSH', async () => {
+    await run('lxc create app debian-12 --vmid 700 --mount local-lvm:1,mp=/data --mount /srv,mp=/srv')
+    const before = setting(700, 'mp0')
+    await run('lxc disk set app mp0 --mount /other')
+    expect(setting(700, 'mp0')).to.equal(before.replace('/data', '/other'))
+    expect(await refused('lxc disk set app mp0 --mount /srv')).to.contain('is taken')
+    await run('lxc disk set app mp1 --read-only')
+    expect(setting(700, 'mp1')).to.contain('ro=1')
+  })
 })

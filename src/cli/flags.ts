@@ -138,6 +138,13 @@ export const dryRunFlag = {
   'dry-run': Flags.boolean({char: 'n', description: 'Show the planned changes without making them.'}),
 }
 
+/** Flag of commands that take raw disk options. `--yes` does not imply it, because scripts always pass that. */
+export const replaceFlag = {
+  replace: Flags.boolean({
+    description: 'Allow a new volume in place of an existing one, which becomes an unused disk.',
+  }),
+}
+
 /** Flag of commands that name a guest. */
 export const duplicateFlag = {
   'allow-duplicate': Flags.boolean({

@@ -130,6 +130,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
         ...(!order.request.rootLogin && {ssh}),
         refuseRootOptions: flags.file !== undefined && !flags['allow-root-options'],
         allowDuplicate,
+        replace: flags.replace,
         defaultKey: keyWithUserData(defaultKey, order.request.firstBoot?.userData),
         detach: !flags.wait,
       },

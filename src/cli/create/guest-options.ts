@@ -56,6 +56,7 @@ export const creationFlags = {
   'allow-duplicate': Flags.boolean({
     description: 'Allow a name or static IP address that another guest already uses, or a name of only digits.',
   }),
+  replace: Flags.boolean({description: 'Let --set replace a disk that comes from the template with a new volume.'}),
   ...ifNotExistsFlag,
   ...waitFlags,
   ...waitForFlag,

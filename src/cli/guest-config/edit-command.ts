@@ -17,7 +17,7 @@ import {
 } from '../../services/guest-config/config.js'
 import {BaseCommand} from '../base-command.js'
 import {editText, type EditedText} from '../process/editor.js'
-import {confirmFlags, duplicateFlag, waitFlags} from '../flags.js'
+import {confirmFlags, duplicateFlag, waitFlags, replaceFlag} from '../flags.js'
 import {changedSentence} from './change-text.js'
 import {GuestService} from '../../services/lookup/guests.js'
 
@@ -28,7 +28,7 @@ export abstract class GuestConfigEditCommand extends BaseCommand<ConfigChange> {
 If someone else changes the configuration while you edit, nothing is applied and the exit code is 6. Edits that conflict with someone else's change are saved to a file.`
 
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
-  static override flags = {...duplicateFlag, ...confirmFlags, ...waitFlags}
+  static override flags = {...duplicateFlag, ...replaceFlag, ...confirmFlags, ...waitFlags}
 
   override async run(): Promise<ConfigChange> {
     const {args, flags} = await this.parse(GuestConfigEditCommand)
@@ -44,7 +44,7 @@ If someone else changes the configuration while you edit, nothing is applied and
     const request = requestFor(reading, written.value)
     if (request === undefined) return this.#nothingDone(edited, reading)
     const plan = await configs
-      .check(this.guestType, {...request, allowDuplicate: flags['allow-duplicate']})
+      .check(this.guestType, {...request, allowDuplicate: flags['allow-duplicate'], replace: flags.replace})
       .andThen((checked) => configs.planFor(reading, checked))
     if (plan.isErr()) return this.fail(kept(plan.error, edited))
     if (!flags.yes) await this.#confirm(plan.value, edited)

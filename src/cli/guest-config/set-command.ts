@@ -10,7 +10,7 @@ import {
 } from '../../services/guest-config/config.js'
 import {BaseCommand} from '../base-command.js'
 import {confirm} from '../change.js'
-import {duplicateFlag, textsFlag} from '../flags.js'
+import {duplicateFlag, textsFlag, replaceFlag} from '../flags.js'
 import {
   changeGuests,
   guestActionFlags,
@@ -27,6 +27,7 @@ export interface ConfigSetFlags extends GuestActionFlags {
   readonly unset?: string[] | undefined
   readonly revert?: string[] | undefined
   readonly 'allow-duplicate': boolean
+  readonly replace: boolean
 }
 
 /** Keys that are often written without `=`. */
@@ -64,6 +65,7 @@ The output lists any changes that take effect only after the guest restarts. If 
     }),
     revert: textsFlag('Discard the pending changes to these guest options.', 'KEY[,KEY]'),
     ...duplicateFlag,
+    ...replaceFlag,
   }
 
   override async run(): Promise<object> {
@@ -99,6 +101,7 @@ export async function setConfig(
       delete: keysIn(flags.unset),
       revert: keysIn(flags.revert),
       allowDuplicate: flags['allow-duplicate'],
+      replace: flags.replace,
     }),
   )
   if (!flags['allow-duplicate']) refuseSharedName(command, type, guests, request)

@@ -38,6 +38,7 @@ import {migrationRoutes, nativeMigration} from './migrate-clone.js'
 import {nativeOptions, nativeResize} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
 import {memoryFor, requirementsOf, type GuestCreateRequest, type NamedGuest} from './request.js'
+import {checkVolumesKept} from '../../domain/device/replacement.js'
 
 type Config = Readonly<Record<string, unknown>>
 /** Excluded nodes, with the reason. */
@@ -83,14 +84,14 @@ export function findTemplateSource(
     .asyncAndThen((copies) => okAsync(copies))
     .orElse((failed) => pve.service(Visibility).explain<readonly Guest[]>(failed, resources.guests.length))
     .map(async (copies) => {
-      const clones = {...clone, options: optionsIn(clone, resources), request, copies, configOf}
+      const clones = {...clone, options: optionsIn(clone, resources, request.replace), request, copies, configOf}
       return cloneSource(pve, {...clones, routes: await migrationRoutes(pve, clones, resources)})
     })
 }
 
 /** The steps that finish an interrupted clone. Fails with `conflict` if it was made from another source. */
 export function remainingCloneSteps(
-  {defaultKey, layers, node: requested}: GuestCreateRequest,
+  {defaultKey, layers, node: requested, replace}: GuestCreateRequest,
   clone: TemplateClone,
   {guest, mark, resources}: UnfinishedGuest,
 ): Result<SetupSteps, Failure> {
@@ -100,7 +101,7 @@ export function remainingCloneSteps(
   const migration =
     isWaiting && (requested === undefined || requested === mark.migration?.to) ? mark.migration : undefined
   const node = migration?.to ?? guest.node
-  const options = optionsIn(clone, resources)
+  const options = optionsIn(clone, resources, replace)
   const configure = (config: Config) =>
     remainingOptions(clone.type, mark, config, (inherited) => options(node, inherited))
   return clone.check().map(() => ({
@@ -348,9 +349,17 @@ async function checkLinkable(pve: Pve, source: Guest, config: Config): Promise<R
   return err(noLinkedClones(source, config, rules))
 }
 
-/** The options of a clone, in which additional disks get the default format of their storage. */
-function optionsIn({options}: CloneSettings, {storages}: ClusterResources): CloneSettings['options'] {
-  return (node, config) => options(node, config).map((all) => withDiskFormats(all, storages))
+/** The options of a clone, in which additional disks get the default format of their storage. They fail like `checkVolumesKept`. */
+function optionsIn(
+  {options, type}: CloneSettings,
+  {storages}: ClusterResources,
+  replace = false,
+): CloneSettings['options'] {
+  const hint = 'The clone gets this disk from its template. Use a free slot, or add --replace'
+  return (node, config) =>
+    options(node, config)
+      .andThrough((all) => (replace ? ok() : checkVolumesKept(type, config, all, hint)))
+      .map((all) => withDiskFormats(all, storages))
 }
 
 function bootDiskKey(type: GuestType, config: Config): string {

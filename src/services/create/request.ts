@@ -44,6 +44,8 @@ export interface GuestCreateRequest {
   readonly detach?: boolean
   /** Allow a name or static address that another guest has, and numeric names. */
   readonly allowDuplicate?: boolean
+  /** Allow a new volume in place of one that a clone inherits. */
+  readonly replace?: boolean
   /** True if the guest becomes a template. Then it needs memory only for a start, and can have the same name as templates on other nodes. */
   readonly becomesTemplate?: boolean
   /** Present if the caller completes the guest. The guest then stays marked as unfinished. */

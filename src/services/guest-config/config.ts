@@ -48,6 +48,7 @@ import {isGuestLockTimeout} from '../../repositories/failure.js'
 import {needsRoot, rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
 import {isRootLogin, type NodeShell} from '../node/node-shell.js'
 import {checkAsRoot, rootKeys, rootNote, setAsRoot, type RootChange} from './as-root.js'
+import {checkVolumesKept, withCurrentMacs} from '../../domain/device/replacement.js'
 
 /** A guest with its configuration. */
 export interface ConfigReading {
@@ -76,6 +77,8 @@ export interface ConfigRequest {
   readonly revert?: readonly string[]
   /** Allow a name that another guest has, or that is a number. */
   readonly allowDuplicate?: boolean
+  /** Allow a new volume in a slot that already has one. */
+  readonly replace?: boolean
   /** Changes the options that are reserved for root@pam. Without it, the server refuses them. */
   readonly ssh?: NodeShell
 }
@@ -189,10 +192,14 @@ export class ConfigService extends Service {
   }
 
   /**
-   * Like `plan`, for changes that depend on what was read.
+   * Like `plan`, for changes that depend on what was read. Fails like `checkVolumesKept`.
    * @returns a plan that fails with `digest-changed` if the configuration was changed in the meantime
    */
   planFor(reading: ConfigReading, request: ConfigRequest): ResultAsync<ConfigPlan, Failure> {
+    const {guest, values} = reading
+    const hint = 'To keep the data, use "disk set" or "disk resize". To detach the old volume, add --replace'
+    const kept = request.replace ? ok() : checkVolumesKept(guest.type, values, request.set, hint)
+    if (kept.isErr()) return errAsync(kept.error)
     const pending =
       (request.revert ?? []).length === 0 ? okAsync<PendingValue[], Failure>([]) : this.pending(reading.guest)
     return pending
@@ -434,7 +441,7 @@ function deltaOf(reading: ConfigReading, request: ConfigRequest, pending: readon
   const {guest, values, digest} = reading
   const changes: ConfigDifference[] = []
   const set: Record<string, string> = {}
-  for (const [key, text] of Object.entries(request.set)) {
+  for (const [key, text] of Object.entries(withCurrentMacs(guest.type, values, request.set))) {
     const after = readConfigValue(guest.type, key, text)
     if (sameConfigValue(key, values[key], after)) continue
     set[key] = text

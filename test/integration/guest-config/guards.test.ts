@@ -61,4 +61,30 @@ describe('guards that several commands share', () => {
     await run('lxc disk set app mp1 --read-only')
     expect(setting(700, 'mp1')).to.contain('ro=1')
   })
+
+  for (const [noun, source, key, value, nic] of [
+    ['lxc', 'debian-12', 'mp0', 'mp=/data,volume=local-lvm:1', 'name=eth0,bridge=vmbr0,tag=5'],
+    ['vm', '--empty', 'tpmstate0', 'local-lvm:1', 'e1000,bridge=vmbr0,tag=5'],
+  ] as const) {
+    it(`${noun} set keeps the MAC address, and replaces a volume only with --replace`, async () => {
+      await run(`${noun} create app ${source} --vmid 700`)
+      const [mac] = /(?:\w\w:){5}\w\w/.exec(setting(700, 'net0'))!
+      const line = `${noun} set app ${key}=${value} net0=${nic} --yes`
+      await run(line)
+      expect(setting(700, 'net0')).to.contain(mac).and.contain('tag=5')
+      const before = setting(700, key)
+      expect(await refused(line)).to.contain('--replace')
+      expect(setting(700, key)).to.equal(before)
+      await run(`${line} --replace`)
+      expect(setting(700, key)).not.to.equal(before)
+    })
+  }
+
+  it('guards a boot disk over SSH and in a clone, but not a cloud-init drive', async () => {
+    expect(await refused('vm set scratch scsi0=local-lvm:0,import-from=/root/a.raw')).to.contain('--replace')
+    const line = 'vm create app debian-12 --set scsi0=local-lvm:4'
+    expect(await refused(line)).to.contain('--replace')
+    await run(`${line} --replace`)
+    await run('vm set app ide2=local-lvm:cloudinit --dry-run')
+  })
 })

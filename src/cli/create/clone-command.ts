@@ -8,18 +8,10 @@ import {ExistingGuests, type ExistingGuest} from '../../services/create/existing
 import type {ApplyOptions} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange, applyOptions} from '../change.js'
-import {
-  countFlag,
-  dryRunFlag,
-  duplicateFlag,
-  ifNotExistsFlag,
-  nativeFlag,
-  waitFlags,
-  warningsFlag,
-  textFlag,
-} from '../flags.js'
+import {countFlag, dryRunFlag, ifNotExistsFlag, nativeFlag, waitFlags, warningsFlag, textFlag} from '../flags.js'
 import {overcommitFlag, memoryCeilingFlag, newGuestPlacement} from '../placement-flags.js'
-import {createdText} from './created-text.js'
+import {createdText, previewText} from './created-text.js'
+import {TakenCheck} from '../../services/create/taken.js'
 
 /** Base of commands that clone a guest or template. */
 export abstract class GuestCloneCommand extends BaseCommand {
@@ -49,7 +41,10 @@ export abstract class GuestCloneCommand extends BaseCommand {
     pool: textFlag('Add the clone to this resource pool.', 'POOL'),
     vmid: countFlag({description: 'VMID of the clone. Default: a free VMID.', min: 0}),
     description: textFlag('Description, shown as notes in the Proxmox VE web UI.', 'TEXT'),
-    ...duplicateFlag,
+    start: Flags.boolean({description: 'Start the clone.'}),
+    'allow-duplicate': Flags.boolean({
+      description: "Allow a name that is in use or has only digits, and --start with the source's static IP address.",
+    }),
     ...ifNotExistsFlag,
     ...waitFlags,
     ...dryRunFlag,
@@ -63,13 +58,27 @@ export abstract class GuestCloneCommand extends BaseCommand {
     const node = target === 'auto' ? undefined : target
     const settings = {node, vmid, creation: defined({pool, storage}), options: defined({description})}
     const acceptsTemplate = (template: Guest) =>
-      findGuestsByName([template], args.source).length === 0 && template.vmid === (vmid ?? template.vmid)
+      !flags.start &&
+      findGuestsByName([template], args.source).length === 0 &&
+      template.vmid === (vmid ?? template.vmid)
     const expected = {acceptsTemplate, name: args.name, start: false, waitFor: [], settings}
     const guests = await this.use(ExistingGuests)
     const orExisting = <Created>(created: ResultAsync<Created, Failure>) =>
       flags['if-not-exists'] ? guests.orExisting(created, this.guestType, expected, applyOptions(this, flags)) : created
     if (flags['if-not-exists']) {
-      const existing = await this.unwrap(guests.plan(this.guestType, expected, applyOptions(this, flags)))
+      const existing = await this.unwrap(
+        guests.plan(this.guestType, {...expected, start: flags.start}, applyOptions(this, flags)),
+      )
+      if (flags.start && existing?.changes) {
+        const taken = await this.use(TakenCheck)
+        if (!flags['allow-duplicate']) await this.unwrap(taken.beforeStart(existing.preview, args.name))
+        return runChange<ExistingGuest, ExistingGuest>(this, existing, flags, {
+          progress: `start ${args.name}`,
+          planned: previewText,
+          done: createdText,
+        })
+      }
+
       for (const warning of existing?.warnings ?? []) await this.warning(warning)
       if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview, 0)})
     }
@@ -79,6 +88,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
       type: this.guestType,
       ...args,
       linked,
+      start: flags.start,
       allowDuplicate: flags['allow-duplicate'],
       overcommit,
       ...defined({description, format, pool, snapshot, storage, target, vmid}),
@@ -89,9 +99,11 @@ export abstract class GuestCloneCommand extends BaseCommand {
     const clone = {...plan, apply: (options: ApplyOptions) => orExisting(plan.apply(options))}
     return runChange<ClonePreview, ClonedGuest | ExistingGuest>(this, clone, flags, {
       progress: `clone ${args.source} to ${args.name}`,
-      planned: (preview) => `would create ${cloneText(preview)}`,
+      planned: (preview) => `would create ${flags.start ? 'and start ' : ''}${cloneText(preview)}`,
       done: (made, seconds) =>
-        'source' in made ? (made.upid ?? `${cloneText(made)}, in ${seconds}s`) : createdText(made, seconds),
+        'source' in made
+          ? (made.upid ?? `${cloneText(made)}, ${flags.start ? 'started ' : ''}in ${seconds}s`)
+          : createdText(made, seconds),
       ...(flags['allow-duplicate'] && {nameKey: 'vmid'}),
     })
   }

@@ -26,6 +26,7 @@ import {SafetyCopies} from './safety-copy.js'
 import {Service} from '../service.js'
 import {VolumeUseService} from '../guest/volume-use.js'
 import {haveSameUid, isBackupOf, uidOf} from '../../domain/guest/identity.js'
+import {TakenCheck} from '../create/taken.js'
 
 type Draft = Omit<PlacedRestore, 'node' | 'running' | 'warnings'>
 
@@ -81,6 +82,7 @@ export class RestorePreparation extends Service {
       const {backup, plan, request, resources} = base
       const {allowDuplicate, memoryCeiling, overcommit = true, vmidsOn} = request
       if (allowDuplicate !== true) yield* checkNewNames([plan.name], resources.guests)
+      const inherited = yield* await this.#inheritedAddresses(base)
       const settings = {
         memoryBytes: startMemory(base.type, plan.memoryBytes),
         starts: request.start === true || request.live || request.isIsolatedLater === true,
@@ -110,9 +112,17 @@ export class RestorePreparation extends Service {
         node,
         placement,
         running: false,
-        warnings: [...plan.warnings, ...warnings, ...nameWarnings(plan.name, resources.guests)],
+        warnings: [...plan.warnings, ...warnings, ...inherited, ...nameWarnings(plan.name, resources.guests)],
       }))
     })
+  }
+
+  /** A copy on another bridge only gets warnings, because `--bridge` usually names an isolated network. */
+  async #inheritedAddresses({kind, plan, request, resources, type}: Draft): Promise<Result<string[], Failure>> {
+    if (kind !== 'copy' || request.isIsolatedLater === true) return ok([])
+    const copy = {type, name: plan.name, config: plan.saved.values, overrides: plan.parameters}
+    const start = (request.start === true || request.live) && request.settings.bridge === undefined
+    return this.pve.service(TakenCheck).inherited(copy, {allowDuplicate: request.allowDuplicate, start}, resources)
   }
 
   /**

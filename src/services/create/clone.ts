@@ -19,21 +19,31 @@ import {followingMigration} from '../lookup/follow-guest.js'
 import {resolveGuest} from '../lookup/guests.js'
 import {Inventory} from '../lookup/inventory.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
-import {allocateVmids, chooseNodes, claimName, cloneOrCreate, waitForTask} from './create.js'
+import {
+  allocateVmids,
+  chooseNodes,
+  claimName,
+  cloneOrCreate,
+  waitForTask,
+  migrateAndConfigure,
+  start,
+} from './create.js'
 import {cloneSource} from './from-template.js'
 import type {NumberedGuest, PlacedGuest} from './kind.js'
 import {nativeCommands} from './native.js'
 import type {PlacementReport} from './placement.js'
 import type {GuestCreateRequest} from './request.js'
 import {TakenCheck} from './taken.js'
+import {checkNoWait} from './checks.js'
 
 interface GuestCloneRequest extends Pick<NodeRequirements, 'memoryCeiling' | 'vmidsOn'> {
   readonly type: GuestType
   /** Name or VMID. */
   readonly source: string
   readonly name: string
-  /** Allow a name that is numeric, or that another guest already has. */
+  /** Allow a name that is numeric, or that another guest already has, and a start with the source's static address. */
   readonly allowDuplicate?: boolean
+  readonly start?: boolean
   readonly linked: boolean
   readonly snapshot?: string
   /** Target node. Undefined: the node of the source; `auto`: the best node. */
@@ -79,7 +89,7 @@ interface CloneSource {
 
 /**
  * `vm clone` and `lxc clone`: clones any guest, on its own node or on one that shares its storage. These are the steps
- * of `planGuests`, without configuring or starting the clone.
+ * of `planGuests`, without configuring the clone.
  */
 export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Plan<ClonePreview, ClonedGuest>, Failure> {
   const {description, format, linked, name, pool, snapshot, storage, type, vmid} = request
@@ -101,6 +111,7 @@ export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Pla
       type,
       request: creation,
       copies: [original],
+      isExact: true,
       linked,
       description,
       format,
@@ -111,7 +122,8 @@ export function planClone(pve: Pve, request: GuestCloneRequest): ResultAsync<Pla
     })
 
     const placed = yield* chooseNodes(source, {names: [name], request: creation}, [], resources)
-    const [guest] = (yield* allocateVmids(pve, placed, resources)) as [NumberedGuest]
+    // A clone is complete before its start, so it needs no marker.
+    const [{marker: _marker, ...guest}] = (yield* allocateVmids(pve, placed, resources)) as [NumberedGuest]
     const commands = nativeCommands(guest)
     return ok(
       makePlan({
@@ -132,11 +144,13 @@ function clone(
   options: ApplyOptions,
 ): ResultAsync<ClonedGuest, Failure> {
   return safeTry(async function* () {
+    yield* checkNoWait(guest, options)
     const pending = yield* cloneOrCreate(pve, guest, options)
     const facts = (vmid: number) => ({...factsOf(request, original, pending.guest, vmid), changed: true as const})
     if (options.detach === true) return ok({...facts(pending.running.vmid), upid: pending.running.upid})
     const made = yield* waitForTask(pve, pending, options)
     yield* claimName(pve, made, options)
+    if (guest.request.start) yield* start(pve, made, yield* migrateAndConfigure(pve, made, options))
     const status = await pve.repository(GuestRepository).status(made.fresh).unwrapOr('unknown')
     return ok({...facts(made.fresh.vmid), status, task: made.task})
   })
@@ -175,7 +189,7 @@ function creationRequest(request: GuestCloneRequest, original: Guest, {nodes}: C
   } = request
   return {
     name,
-    start: false,
+    start: request.start ?? false,
     waitFor: [],
     removeOnFailure: false,
     rootLogin: false,

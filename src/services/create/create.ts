@@ -227,7 +227,11 @@ export function claimName(pve: Pve, {fresh, guest}: MadeGuest, options: ApplyOpt
  * Migrates a clone that had to be made on the node of its template. Then sets the options that the first request could
  * not carry, and enlarges the boot disk.
  */
-function migrateAndConfigure(pve: Pve, {fresh, guest}: MadeGuest, options: ApplyOptions): ResultAsync<Setup, Failure> {
+export function migrateAndConfigure(
+  pve: Pve,
+  {fresh, guest}: MadeGuest,
+  options: ApplyOptions,
+): ResultAsync<Setup, Failure> {
   const {allowDuplicate = false, handover, removeOnFailure, waitFor} = guest.request
   const finish = {
     ...guest.setup,
@@ -245,7 +249,7 @@ function migrateAndConfigure(pve: Pve, {fresh, guest}: MadeGuest, options: Apply
 }
 
 /** Starts the guest and waits for it, if that was requested. The guest is then marked as finished. */
-function start(pve: Pve, made: MadeGuest, setup: Setup): ResultAsync<CreatedGuest, Failure> {
+export function start(pve: Pve, made: MadeGuest, setup: Setup): ResultAsync<CreatedGuest, Failure> {
   const {downloads, fresh, guest, task} = made
   return pve
     .service(GuestFinishService)

@@ -39,6 +39,7 @@ import {nativeOptions, nativeResize} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
 import {memoryFor, requirementsOf, type GuestCreateRequest, type NamedGuest} from './request.js'
 import {checkVolumesKept} from '../../domain/device/replacement.js'
+import {TakenCheck} from './taken.js'
 
 type Config = Readonly<Record<string, unknown>>
 /** Excluded nodes, with the reason. */
@@ -50,6 +51,8 @@ interface Clones extends CloneSettings {
   /** The source. For a template, this includes those with the same name on other nodes. */
   readonly copies: readonly Guest[]
   readonly routes?: CloneRoutes
+  /** True for `clone`, where the addresses of the source always count as taken. */
+  readonly isExact?: boolean
   /** Snapshot to clone instead of the current state. */
   readonly snapshot?: string | undefined
   /** Returns the configuration of one of the copies. */
@@ -126,10 +129,14 @@ export function cloneSource(pve: Pve, clones: Clones): CreationSource {
         const {source} = choice.candidate
         const config = yield* clones.configOf(source)
         if (clones.linked) yield* await checkLinkable(pve, source, config)
-        return placedClone(pve, clones, guest, choice, resources).map((placed) => ({
-          ...placed,
-          warnings: [...warnings, ...placed.warnings],
-        }))
+        const placed = yield* placedClone(pve, clones, guest, choice, resources)
+        const {allowDuplicate, hasSiblings, start} = clones.request
+        const copy = {type: clones.type, name: guest.name, config, overrides: placed.parameters}
+        const isShared = hasSiblings === true || clones.isExact
+        const inherited = yield* await pve
+          .service(TakenCheck)
+          .inherited(copy, {allowDuplicate, isShared, start}, resources)
+        return ok({...placed, warnings: [...warnings, ...placed.warnings, ...inherited]})
       }),
   }
 }

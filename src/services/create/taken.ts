@@ -3,7 +3,7 @@ import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
 import {finishHint, recreateHint} from '../../domain/create/unfinished.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin} from '../../domain/guest-config/origin.js'
-import {guestLabel, type Guest} from '../../domain/guest.js'
+import {guestLabel, type Guest, type GuestOnNode} from '../../domain/guest.js'
 import {cardsOf} from '../../domain/guest/address.js'
 import {parseCidr} from '../../domain/text/ip-address.js'
 import {fanOut} from '../operation/fan-out.js'
@@ -11,9 +11,17 @@ import {fanOut} from '../operation/fan-out.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {Service} from '../service.js'
 import type {GuestCreateRequest} from './request.js'
+import {copiedAddresses, type GuestCopy} from '../../domain/create/copied-addresses.js'
 
 /** Number of configurations to read at the same time. */
 const PARALLEL = 8
+
+interface CopyStart {
+  readonly start: boolean
+  readonly allowDuplicate?: boolean | undefined
+  /** True if the source or a planned sibling is known to have the same addresses. */
+  readonly isShared?: boolean | undefined
+}
 
 /** Refuses VMIDs, names and static addresses that other guests have. */
 export class TakenCheck extends Service {
@@ -33,6 +41,36 @@ export class TakenCheck extends Service {
     const free = allowDuplicate || becomesTemplate ? ok(undefined) : checkNewNames(names, resources.guests)
     if (free.isErr()) return this.explain(free.error, resources.guests)
     return new ResultAsync(this.addresses(allowDuplicate ? [] : addresses, resources))
+  }
+
+  /** Returns warnings about the static addresses that a copy inherits. Fails with `conflict` if it would start with a duplicate. */
+  async inherited(
+    copy: GuestCopy,
+    {allowDuplicate, isShared, start}: CopyStart,
+    resources: ClusterResources,
+  ): Promise<Result<string[], Failure>> {
+    const copied = copiedAddresses(copy)
+    const warnings = copied.map(({warning}) => warning)
+    if (!start || allowDuplicate) return ok(warnings)
+    for (const {address, command} of copied) {
+      if (!isShared && (await this.addresses([address], resources)).isOk()) continue
+      return fail('conflict', `${copy.name} would start with the same static address as another guest: ${address}`, {
+        hint: `Add --allow-duplicate, or omit --start and then change the address: ${command}`,
+        details: {reason: 'address-taken', address},
+      })
+    }
+
+    return ok(warnings)
+  }
+
+  /** Like `inherited`, before the start of a clone that an earlier command has created. */
+  beforeStart(guest: GuestOnNode, name: string): ResultAsync<unknown, Failure> {
+    return this.steps(async function* () {
+      const config = yield* this.guests.config(guest)
+      const resources = yield* this.cluster.current({})
+      const guests = resources.guests.filter(({vmid}) => vmid !== guest.vmid)
+      return this.inherited({type: guest.type, name, config, overrides: {}}, {start: true}, {...resources, guests})
+    })
   }
 
   /** Returns the failure for a name or VMID that is in use. If its guest is unfinished, the failure says how to finish it. */

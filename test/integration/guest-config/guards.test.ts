@@ -87,4 +87,37 @@ describe('guards that several commands share', () => {
     await run(`${line} --replace`)
     await run('vm set app ide2=local-lvm:cloudinit --dry-run')
   })
+
+  for (const noun of ['vm', 'lxc']) {
+    const createOriginal = () =>
+      run(`${noun} create app debian-12 --on-boot --ip 198.51.100.53/24 --gateway 198.51.100.1`)
+
+    it(`${noun} clone warns about a static address, and starts once the hint is followed`, async () => {
+      await createOriginal()
+      const line = `${noun} clone app trial --start --if-not-exists`
+      expect(await refused(line)).to.contain('--allow-duplicate')
+      const output = await run(`${noun} clone app trial`)
+      expect(output).to.contain('198.51.100.53/24, and starts at boot')
+      await refused(line)
+      await run(/address: homelab proxmox (.*)/.exec(output)![1]!)
+      expect(await run(`${line} --json`)).to.contain('"running"')
+      expect(await run(`${noun} clone app twin --start --allow-duplicate --json`)).to.contain('"running"')
+    })
+
+    it(`${noun} create starts only one guest with the address of its template`, async () => {
+      await createOriginal()
+      await run(`${noun} template app --yes`)
+      expect(await refused(`${noun} create many app --count 2 --start`)).to.contain('same static address')
+      expect(await run(`${noun} create first app --start`)).to.contain('inherits')
+      expect(await refused(`${noun} create second app --start`)).to.contain('same static address')
+      expect(await run(`${noun} create second app --start --ip dhcp`)).not.to.contain('inherits')
+    })
+
+    it(`a restored ${noun} does not start with the address of its original`, async () => {
+      await createOriginal()
+      await run('backup run app --storage nas')
+      expect(await refused('backup restore app --as trial --start --keep-network')).to.contain('same static address')
+      expect(await run('backup restore app --as trial --start')).not.to.contain('inherits')
+    })
+  }
 })

@@ -100,6 +100,7 @@ proxmox job set --compress --keep-last --mode --node --storage: / Sys.Audit, / S
 proxmox job set --pool: / Sys.Audit, / Sys.Modify, /pool VM.Backup, /storage Datastore.Audit
 proxmox job show: / Sys.Audit, /vms VM.Audit
 proxmox lxc clone: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone
+proxmox lxc clone --start: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone, /vms VM.PowerMgmt
 proxmox lxc config diff --all-keys: /vms VM.Audit
 proxmox lxc config edit --yes: /vms VM.Audit, /vms VM.Config.CPU
 proxmox lxc config set cores= hostname=: /vms VM.Audit, /vms VM.Config.CPU, /vms VM.Config.Network
@@ -123,6 +124,7 @@ proxmox lxc disk move: ?
 proxmox lxc disk reassign: ?
 proxmox lxc disk remove --yes: /vms VM.Audit, /vms VM.Config.Disk, /vms VM.Config.Options
 proxmox lxc disk resize: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Config.Disk
+proxmox lxc disk set --acl: /vms VM.Audit, /vms VM.Config.Disk
 proxmox lxc exec: / Sys.Audit, /vms VM.Audit
 proxmox lxc file pull: / Sys.Audit, /vms VM.Audit
 proxmox lxc file push: / Sys.Audit, /vms VM.Audit
@@ -328,6 +330,7 @@ proxmox vm agent timezone: /vms VM.Audit, /vms VM.Monitor
 proxmox vm agent users: ?
 proxmox vm agent vcpus: /vms VM.Audit, /vms VM.Monitor
 proxmox vm clone --vmid: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone
+proxmox vm clone --start: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone, /vms VM.PowerMgmt
 proxmox vm cloudinit dump: /vms VM.Audit
 proxmox vm cloudinit regenerate: /vms VM.Audit, /vms VM.Config.Cloudinit
 proxmox vm cloudinit set --dns --gateway --ip --search --user: /vms VM.Audit, /vms VM.Config.Cloudinit
@@ -371,6 +374,7 @@ proxmox vm disk move: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.C
 proxmox vm disk reassign: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Config.Disk
 proxmox vm disk remove --yes: /vms VM.Audit, /vms VM.Config.Disk
 proxmox vm disk resize: /storage Datastore.AllocateSpace, /vms VM.Audit, /vms VM.Config.Disk
+proxmox vm disk set --discard --no-backup --ssd: /vms VM.Audit, /vms VM.Config.Disk
 proxmox vm exec: /vms VM.Audit, /vms VM.Monitor
 proxmox vm file pull: /vms VM.Audit, /vms VM.Monitor
 proxmox vm file push: /vms VM.Audit, /vms VM.Monitor

@@ -28,7 +28,7 @@ describe('guards that several commands share', () => {
   for (const [command, source] of [
     ['lxc create -f demo.yaml', 'template: debian-12'],
     ['apply -f demo.yaml --yes', 'template: debian-12'],
-    ['apply -f demo.yaml --yes --empty-disks', 'rootfs: {storage: local-lvm, size: 1GiB}, options: {ostype: debian}'],
+    ['apply -f demo.yaml --yes --empty-disks', 'rootfs: {storage: local-lvm, size: 1GiB}'],
   ] as const) {
     it(`${command} needs consent for a privileged container`, async () => {
       fs.writeFileSync(

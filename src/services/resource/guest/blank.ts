@@ -112,8 +112,9 @@ export function createBlank(change: Change, context: WriteContext): ResultAsync<
 /** Reverts the settings that Proxmox VE added to a new guest, or that the empty archive required. */
 export function withoutAdditions(type: GuestType, desired: Pick<Desired, 'patch'>): Patch {
   const named = desired.patch({})
-  const added = type === 'qemu' ? ['boot', 'machine', 'smbios1'] : ['ostype']
-  return Object.fromEntries(added.map((key) => [key, named[key] ?? null]))
+  // Proxmox VE refuses to delete the OS type of a container.
+  if (type === 'lxc') return {ostype: named['ostype'] ?? 'unmanaged'}
+  return Object.fromEntries(['boot', 'machine', 'smbios1'].map((key) => [key, named[key] ?? null]))
 }
 
 function disksOf(type: GuestType, settings: Settings) {

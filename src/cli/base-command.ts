@@ -12,7 +12,15 @@ import {render} from './output/render.js'
 import {reportFailure, reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
 import {terminalWidth, wrapProse} from './output/wrap.js'
-import {inTypedOrder, nonGreedy, settleFlags, withoutRequired, withoutStdin} from './parser-input.js'
+import {
+  ignoredYesFlag,
+  inTypedOrder,
+  nonGreedy,
+  removeYes,
+  settleFlags,
+  withoutRequired,
+  withoutStdin,
+} from './parser-input.js'
 import {environmentOf, timingOf} from './process/environment.js'
 import {isOutputMerged, runtimeOf, wantsColor, type Runtime} from './process/runtime.js'
 import {Interruption} from './terminal/interruption.js'
@@ -411,6 +419,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const input = options ?? (this.ctor as Interfaces.Input<F, B, A>)
+    const ignoredYes = ignoredYesFlag(this.id ?? '', input, argv ?? this.argv)
     const parsed = await this.#parseWithFields<F, B, A>(
       {
         ...input,
@@ -418,10 +427,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
         ...(input.strict !== undefined && {strict: input.strict}),
         args: withoutStdin(input.args),
         flags: withoutOpenChoices(nonGreedy(input.flags)),
-        baseFlags: nonGreedy(input.baseFlags),
+        baseFlags: {...nonGreedy(input.baseFlags), ...ignoredYes},
       } as Interfaces.Input<F, B, A>,
       argv ?? this.argv,
     )
+    if (ignoredYes !== undefined) removeYes(parsed)
     settleFlags(parsed.flags, {...input.baseFlags, ...input.flags} as Interfaces.FlagInput)
     const flags = parsed.flags as unknown as GlobalFlags & TableFlags
     if (flags.json && flags.output !== undefined && flags.output !== 'json' && this.#flagWasTyped('output')) {

@@ -1,4 +1,4 @@
-import type {Interfaces} from '@oclif/core'
+import {Flags, type Interfaces} from '@oclif/core'
 
 /** Keeps oclif from reading arguments from stdin, which would consume the input of a `while read` loop around the command. */
 export function withoutStdin(args: Interfaces.ArgInput | undefined): Interfaces.ArgInput {
@@ -31,4 +31,27 @@ export function withoutRequired<T extends {readonly args?: object; readonly flag
 export function inTypedOrder<T extends Pick<Interfaces.ParserOutput, 'argv' | 'raw'>>(parsed: T): T {
   const argv = parsed.raw.filter(({type}) => type === 'arg').map(({input}) => input)
   return {...parsed, argv}
+}
+
+/**
+ * Returns a `--yes` flag for a command that has none, because scripts pass it to every command. Returns undefined if the
+ * flag may belong to another program, as in `vm exec web apt install -y nginx`, where ignoring it would hide a mistake.
+ */
+export function ignoredYesFlag(
+  commandId: string,
+  {baseFlags, flags}: {readonly baseFlags?: object; readonly flags?: object},
+  argv: readonly string[],
+): Interfaces.FlagInput | undefined {
+  const hasOwnFlag = 'yes' in {...baseFlags, ...flags}
+  const position = argv.findLastIndex((word) => word === '--yes' || /^-[a-z]*y/.test(word))
+  const wordsBefore = argv.slice(0, position + 1).filter((word) => !word.startsWith('-'))
+  // The first word is the guest, and a second one may be the program.
+  const isAmbiguous = /:(exec|ssh)$/.test(commandId) && !argv.includes('--') && wordsBefore.length > 1
+  return hasOwnFlag || isAmbiguous ? undefined : {yes: Flags.boolean({char: 'y'})}
+}
+
+/** Removes the flag of `ignoredYesFlag`, so that it cannot answer a prompt in shared code and is not forwarded. */
+export function removeYes(parsed: Pick<Interfaces.ParserOutput, 'flags' | 'raw'>): void {
+  delete parsed.flags['yes']
+  parsed.raw = parsed.raw.filter((token) => token.type !== 'flag' || token.flag !== 'yes')
 }

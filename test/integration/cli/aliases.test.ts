@@ -321,8 +321,8 @@ describe('commands from other tools', () => {
     it(`${typed} works`, async () => {
       const {exitCode, stderr} = await runCommand([...typed.split(' '), '--yes'])
       // Without a cluster it gets no further.
-      expect(stderr).to.match(/^error: (no cluster is configured|unknown flag --yes)$/m)
-      expect(exitCode).to.be.oneOf([2, 78])
+      expect(stderr).to.match(/^error: (no cluster is configured|a console needs a terminal|cannot read "debian)/m)
+      expect(exitCode).to.be.oneOf([2, 5, 78])
     })
 
   for (const typed of [

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
 
 import type {Column} from '../../../src/cli/output/columns.js'
-import {allCommands, commandConfig} from '../../helpers/run-command.js'
+import {allCommands, commandConfig, runCommand} from '../../helpers/run-command.js'
 
 const FLAGS = fileURLToPath(new URL('../../fixtures/command-flags.txt', import.meta.url))
 const COLUMNS = fileURLToPath(new URL('../../fixtures/command-columns.txt', import.meta.url))
@@ -122,7 +122,26 @@ describe('every command', () => {
     expect(nameless).to.deep.equal([])
   })
 
-  it('every destructive command accepts --yes', async () => {
+  it('every command accepts --yes and -y', async () => {
+    const commands = await allCommands()
+    const rejecting: string[] = []
+    for (const {id} of commands.filter(({aliases, flags, id}) => !('yes' in flags) && !aliases.includes(id))) {
+      // The unknown flag keeps the command from running.
+      const {exitCode, stderr} = await runCommand([...id.split(':'), '--yes', '-y', '--no-such-flag'])
+      if (exitCode === 0 || /unknown flag.*-y/.test(stderr)) rejecting.push(id)
+    }
+
+    expect(rejecting).to.deep.equal([])
+  })
+
+  it('exec and ssh do not swallow a -y that is meant for the program in the guest', async () => {
+    for (const command of ['vm exec', 'lxc exec', 'vm ssh', 'lxc ssh']) {
+      const {stderr} = await runCommand(`proxmox ${command} web apt install -y nginx`.split(' '))
+      expect(stderr, command).to.include('unknown flag -y')
+    }
+  })
+
+  it('every destructive command has its own --yes', async () => {
     const removing = (await allCommands()).filter(({id}) =>
       /:(?:clear|delete|logout|prune|remove|reset|restore|revert|rm|rollback)$/.test(id),
     )

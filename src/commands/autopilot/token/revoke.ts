@@ -1,7 +1,6 @@
 import {Args} from '@oclif/core'
 
 import {CredentialCommand} from '../../../autopilot/cli/credential-command.js'
-import {confirmFlags} from '../../../cli/flags.js'
 
 export default class AutopilotTokenRevoke extends CredentialCommand {
   static override summary = 'Revoke a token or the secret of a push check.'
@@ -14,9 +13,6 @@ export default class AutopilotTokenRevoke extends CredentialCommand {
     {description: 'Give a push check a new URL', command: '<%= config.bin %> <%= command.id %> push:nightly-sync'},
   ]
   static override args = {name: Args.string({description: 'Name of the token.', ignoreStdin: true, required: true})}
-  static override flags = {
-    yes: {...confirmFlags.yes, description: 'Has no effect, because revoking a token never asks for confirmation.'},
-  }
 
   async run(): Promise<object> {
     const {args} = await this.parse(AutopilotTokenRevoke)

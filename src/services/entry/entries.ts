@@ -44,7 +44,7 @@ export interface EntrySettings {
   readonly secrets?: Parameters
   /** Fields to unset, by their names in the API. */
   readonly unset?: readonly string[]
-  /** Fail with `already-exists` if a numbered entry has the same values. */
+  /** Fail with `already-exists` if a numbered entry has the same values, instead of warning. */
   readonly isUnique?: boolean
 }
 
@@ -94,6 +94,7 @@ export class EntryService extends Service {
     const request = this.entries.requestFor(kind, place, 'post', id, {...parameters, ...secrets})
     const checked = await this.releases.version().andThen((release) => this.entries.check(kind, id, request, release))
     if (checked.isErr()) return err(checked.error)
+    const plan = this.planFor(kind, 'post', id, request, parameters)
     if (kind.isNumbered !== true) {
       const all = await this.list(kind, place)
       if (all.isErr()) return err(all.error)
@@ -103,17 +104,18 @@ export class EntryService extends Service {
           hint: `To change it: homelab proxmox ${kind.topic} set ${shellWord(id)}`,
           details: {id},
         })
-    } else if (isUnique) {
-      const all = await this.entries.list(kind, place)
-      if (all.isErr()) return err(all.error)
-      const same = all.value.find(({row}) => isSameRule(row, request.parameters))
-      if (same !== undefined)
-        return fail('already-exists', `this ${kind.noun} already exists at position ${same.entry.id}`, {
-          isDefinite: true,
-        })
+      return ok(plan)
     }
 
-    return ok(this.planFor(kind, 'post', id, request, parameters))
+    const rules = await this.entries.list(kind, place)
+    // A login may be allowed to add rules but not to list them.
+    if (rules.isErr()) return rules.error.kind === 'permission' && !isUnique ? ok(plan) : err(rules.error)
+    const same = rules.value.find(({row}) => isSameRule(row, request.parameters))
+    if (same === undefined) return ok(plan)
+    const message = `this ${kind.noun} already exists`
+    if (isUnique) return fail('already-exists', `${message} at position ${same.entry.id}`, {isDefinite: true})
+    // The warning names no position, because the new rule shifts all others.
+    return ok({...plan, warnings: [`${message}; to avoid a duplicate, use --if-not-exists`]})
   }
 
   async planSet(

@@ -17,7 +17,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest, type GuestType} from '../../domain/guest.js'
 import {didYouMean} from '../../domain/text/suggest.js'
 import {JobRepository, type IncludedGuest} from '../../repositories/cluster/jobs.js'
-import {jobWarnings} from './warnings.js'
+import {duplicateWarnings, jobWarnings} from './warnings.js'
 import {jobAfterChange, badSchedule, checkComplete, optionsFrom, SCHEDULE_HINT, type JobRequest} from './request.js'
 import {jobRunPlan, type JobRunPlan} from './run.js'
 import {ReleaseGate} from '../access/release.js'
@@ -113,7 +113,7 @@ export class BackupJobService extends Service {
     return ResultAsync.combine([this.jobs.list(), this.cluster.current(namedIn(request))]).andThen(
       ([jobs, resources]) => {
         if (jobs.some((job) => job.id === named)) return errAsync(exists(named))
-        return this.plan(named, undefined, request, resources)
+        return this.plan(named, undefined, request, resources, id === undefined ? jobs : [])
       },
     )
   }
@@ -156,11 +156,13 @@ export class BackupJobService extends Service {
       })
   }
 
+  /** @param otherJobs the plan warns if one of them makes the same backups */
   private plan(
     id: string,
     before: BackupJob | undefined,
     request: JobRequest,
     resources: ClusterResources,
+    otherJobs: readonly BackupJob[] = [],
   ): ResultAsync<JobPlan, Failure> {
     return this.gate(request)
       .andThen(() => optionsFrom(request, before, resources))
@@ -179,7 +181,8 @@ export class BackupJobService extends Service {
         const job = jobAfterChange(before, settings, unset)
         const incomplete = checkComplete(job)
         if (incomplete.isErr()) return err(incomplete.error)
-        return jobWarnings(job, before, resources).map((warnings) => {
+        return jobWarnings(job, before, resources).map((problems) => {
+          const warnings = [...problems, ...duplicateWarnings(parameters, otherJobs)]
           const preview = {id, parameters, unset, changes, nextRuns, warnings}
           return makePlan({
             preview,

@@ -1,6 +1,6 @@
 import {nameOf} from '../../domain/guest.js'
 import {err, ok, type Result} from 'neverthrow'
-import {guestsOfJob, type JobOptions} from '../../domain/job/job.js'
+import {guestsOfJob, optionText, type BackupJob, type JobOptions, type JobParameters} from '../../domain/job/job.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {nodeNotFound} from '../../domain/node/node.js'
@@ -66,4 +66,19 @@ function noBackups(storage: string, known: boolean, {storages}: ClusterResources
       details: {field: 'storage', value: storage, reason: known ? 'storage-content' : 'storage-unknown'},
     },
   )
+}
+
+/** The API parameters that decide which guests a job backs up, when, and to which storage. */
+const IDENTIFYING_KEYS = ['all', 'exclude', 'node', 'pool', 'schedule', 'storage', 'vmid']
+
+/** Returns a warning if one of the jobs has the same guests, schedule and storage as the parameters of a new job. */
+export function duplicateWarnings(parameters: JobParameters, jobs: readonly BackupJob[]): string[] {
+  const sortedItems = (key: string, value: unknown) => optionText(key, value)?.split(',').sort().join(',')
+  const same = jobs.find(({options}) =>
+    IDENTIFYING_KEYS.every((key) => sortedItems(key, options[key]) === sortedItems(key, parameters[key])),
+  )
+  if (same === undefined) return []
+  return [
+    `backup job ${same.id} already has the same guests, schedule and storage; to avoid a duplicate, use --id with --if-not-exists`,
+  ]
 }

@@ -97,6 +97,25 @@ describe('--if-not-exists', () => {
       expect((await run(`${line} --if-not-exists`)).json(), line).to.include({changed})
   })
 
+  it('a duplicate firewall rule causes a warning in every scope', async () => {
+    await run('firewall group create web')
+    for (const scope of ['', ' --node pve1', ' --guest db', ' --guest dns', ' --group web']) {
+      const line = `firewall rule add --direction in --action ACCEPT --protocol tcp --port 81${scope}`
+      expect((await run(line)).stderr, line).not.to.include('duplicate')
+      const second = await run(line)
+      expect(second.stderr, line).to.include('warning: this firewall rule already exists')
+      expect(second.json(), line).to.include({changed: true})
+    }
+  })
+
+  it('a duplicate backup job without an ID causes a warning', async () => {
+    const create = (words: string) => run(`job create ${words} --storage nas`)
+    await create('db dns --schedule 02:00 --id nightly')
+    for (const other of ['db --schedule 02:00', 'db dns --schedule 03:00'])
+      expect((await create(`${other} --dry-run`)).json().warnings, other).to.deep.equal([])
+    expect((await create('dns db --schedule 02:00')).stderr).to.include('warning: backup job nightly already has')
+  })
+
   it('adds a mount point once', async () => {
     await twice('lxc disk add dns 1GiB --mount /srv/extra')
   })

@@ -10,7 +10,7 @@ import {playScene, readScenes, setStage, type Scene} from './transcript.js'
 const FOLDER = fileURLToPath(new URL('../integration/transcripts/', import.meta.url))
 
 /** Fixtures for scenes that need a different cluster. */
-const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {
+export const OTHER_CLUSTERS: Readonly<Record<string, SimulatorOptions>> = {
   // HA groups were replaced by rules in 9.0.
   'node.txt': {pveVersion: '8.4'},
   'single-node.txt': {fixture: 'empty'},

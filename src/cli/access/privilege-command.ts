@@ -23,7 +23,12 @@ export abstract class PrivilegeCommand<R extends object> extends BaseCommand<R> 
   private async rejectUnknownFlag({args, command}: CommandLine): Promise<void> {
     // The built manifest has no flags, so the command is loaded.
     const {baseFlags, flags} = await this.config.findCommand(command.replaceAll(' ', ':'), {must: true}).load()
-    const unknown = unknownFlag(args, {json: {type: 'boolean'}, ...baseFlags, ...flags})
+    const unknown = unknownFlag(args, {
+      json: {type: 'boolean'},
+      yes: {type: 'boolean', char: 'y'},
+      ...baseFlags,
+      ...flags,
+    })
     if (unknown === undefined) return
     this.fail('usage', `unknown flag ${unknown} for "${command}"`, {
       hint: `To list its flags: ${this.config.bin} ${command} --help`,

@@ -99,8 +99,8 @@ proxmox job set --bandwidth --comment --fleecing --no-protected --notes --repeat
 proxmox job set --compress --keep-last --mode --node --storage: / Sys.Audit, / Sys.Modify, /storage Datastore.Allocate, /storage Datastore.Audit
 proxmox job set --pool: / Sys.Audit, / Sys.Modify, /pool VM.Backup, /storage Datastore.Audit
 proxmox job show: / Sys.Audit, /vms VM.Audit
-proxmox lxc clone: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone
 proxmox lxc clone --start: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone, /vms VM.PowerMgmt
+proxmox lxc clone: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone
 proxmox lxc config diff --all-keys: /vms VM.Audit
 proxmox lxc config edit --yes: /vms VM.Audit, /vms VM.Config.CPU
 proxmox lxc config set cores= hostname=: /vms VM.Audit, /vms VM.Config.CPU, /vms VM.Config.Network
@@ -329,8 +329,8 @@ proxmox vm agent time: ?
 proxmox vm agent timezone: /vms VM.Audit, /vms VM.Monitor
 proxmox vm agent users: ?
 proxmox vm agent vcpus: /vms VM.Audit, /vms VM.Monitor
-proxmox vm clone --vmid: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone
 proxmox vm clone --start: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone, /vms VM.PowerMgmt
+proxmox vm clone: /sdn SDN.Use, /storage Datastore.AllocateSpace, /vms VM.Allocate, /vms VM.Audit, /vms VM.Clone
 proxmox vm cloudinit dump: /vms VM.Audit
 proxmox vm cloudinit regenerate: /vms VM.Audit, /vms VM.Config.Cloudinit
 proxmox vm cloudinit set --dns --gateway --ip --search --user: /vms VM.Audit, /vms VM.Config.Cloudinit

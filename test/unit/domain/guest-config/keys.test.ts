@@ -25,6 +25,7 @@ const facts = (of: object): string =>
           'noun',
           'plural',
           'sample',
+          'setSample',
           'title',
         ].includes(key),
     )

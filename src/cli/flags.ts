@@ -170,7 +170,7 @@ export const ifNotExistsFlag = {
   'if-not-exists': Flags.boolean({
     description:
       'Succeed if a guest with this name already exists. Finishes a partly created one, and still applies --start.',
-    exclusive: ['allow-duplicate', 'print-native'],
+    exclusive: ['print-native'],
   }),
 }
 

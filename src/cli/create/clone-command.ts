@@ -61,7 +61,8 @@ export abstract class GuestCloneCommand extends BaseCommand {
       !flags.start &&
       findGuestsByName([template], args.source).length === 0 &&
       template.vmid === (vmid ?? template.vmid)
-    const expected = {acceptsTemplate, name: args.name, start: false, waitFor: [], settings}
+    const allowDuplicate = flags['allow-duplicate']
+    const expected = {acceptsTemplate, allowDuplicate, name: args.name, vmid, start: false, waitFor: [], settings}
     const guests = await this.use(ExistingGuests)
     const orExisting = <Created>(created: ResultAsync<Created, Failure>) =>
       flags['if-not-exists'] ? guests.orExisting(created, this.guestType, expected, applyOptions(this, flags)) : created
@@ -71,7 +72,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
       )
       if (flags.start && existing?.changes) {
         const taken = await this.use(TakenCheck)
-        if (!flags['allow-duplicate']) await this.unwrap(taken.beforeStart(existing.preview, args.name))
+        if (!allowDuplicate) await this.unwrap(taken.beforeStart(existing.preview, args.name))
         return runChange<ExistingGuest, ExistingGuest>(this, existing, flags, {
           progress: `start ${args.name}`,
           planned: previewText,
@@ -89,7 +90,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
       ...args,
       linked,
       start: flags.start,
-      allowDuplicate: flags['allow-duplicate'],
+      allowDuplicate,
       overcommit,
       ...defined({description, format, pool, snapshot, storage, target, vmid}),
       ...newGuestPlacement(flags, await this.settings()),
@@ -104,7 +105,7 @@ export abstract class GuestCloneCommand extends BaseCommand {
         'source' in made
           ? (made.upid ?? `${cloneText(made)}, ${flags.start ? 'started ' : ''}in ${seconds}s`)
           : createdText(made, seconds),
-      ...(flags['allow-duplicate'] && {nameKey: 'vmid'}),
+      ...(allowDuplicate && {nameKey: 'vmid'}),
     })
   }
 }

@@ -31,7 +31,7 @@ export const importFlags = {
   'if-not-exists': Flags.boolean({
     dependsOn: ['name'],
     description: 'Succeed without importing if the VM of --name already exists.',
-    exclusive: ['allow-duplicate', 'print-native'],
+    exclusive: ['print-native'],
   }),
   start: Flags.boolean({description: 'Start the VM after its disks are verified.'}),
   checksum: textFlag('Expected checksum of a local or downloaded OVA file.', 'ALGORITHM:DIGEST', 'OVA'),

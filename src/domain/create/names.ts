@@ -1,6 +1,7 @@
 import {ok, Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../failure.js'
 import {guestLabel, type Guest} from '../guest.js'
+import {namelessWarnings} from '../guest/nameless.js'
 import {checkGuestName} from '../guest/name.js'
 
 /** The failure for a requested VMID that is in use; undefined if it is free. */
@@ -13,11 +14,11 @@ export function vmidTaken(vmid: number | undefined, guests: readonly Guest[]): F
   })
 }
 
-/** Warns that a guest's name is not unique. */
+/** Warns that a guest's name is not unique, or that an offline node makes this uncertain. */
 export function nameWarnings(name: string, guests: readonly Guest[]): string[] {
   const namesakes = guests.filter((guest) => guest.name === name)
   return namesakes.length === 0
-    ? []
+    ? namelessWarnings(name, guests)
     : [
         `another guest is already named "${name}" (${namesakes.map(({vmid}) => `VMID ${vmid}`).join(', ')}); use the VMID to tell them apart`,
       ]

@@ -12,9 +12,11 @@ import {
 } from '../../domain/backup/backup.js'
 import {isSafetyCopy} from '../../domain/backup/safety-copy.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {defined} from '../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {groupBy} from '../../domain/group-by.js'
 import {findGuestsByName, vmidIn, type Guest, type GuestType} from '../../domain/guest.js'
+import {isNameUnknown, namelessHint} from '../../domain/guest/nameless.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {guestsOfJob} from '../../domain/job/job.js'
 import {nodeNotFound} from '../../domain/node/node.js'
@@ -115,15 +117,26 @@ export class BackupInventoryService extends Service {
     )
   }
 
-  /** Finds guests by name or VMID, including VMIDs of deleted guests. */
-  owners(names: readonly string[]): ResultAsync<Owner[], Failure> {
-    return this.cluster.current({names}).andThen(({guests}) => {
+  /**
+   * Finds guests by name or VMID, including VMIDs of deleted guests. Fails with `not-found` or `ambiguous-name`.
+   * @param notesIn where to search the notes of backups for the name of a deleted or nameless guest. Notes can be
+   * outdated, so pruning does not use them
+   */
+  owners(names: readonly string[], notesIn?: BackupPlaces): ResultAsync<Owner[], Failure> {
+    return this.steps(async function* () {
+      const {guests} = yield* this.cluster.current({names})
       const owners: Owner[] = []
       for (const name of names) {
-        const owner = ownerCalled(guests, name)
-        if (owner.isErr()) return err(owner.error)
-        if (owner.value === undefined) return err(noGuest(name))
-        owners.push(owner.value)
+        const owner = yield* ownerCalled(guests, name)
+        if (owner !== undefined) {
+          owners.push(owner)
+          continue
+        }
+
+        const backups = notesIn === undefined ? [] : (yield* this.list(notesIn)).backups
+        const noted = ownersInNotes(backups, name, guests)
+        if (noted.length === 0) return err(noGuest(name, guests))
+        owners.push(...noted)
       }
 
       return ok(owners)
@@ -160,11 +173,11 @@ export class BackupInventoryService extends Service {
         const candidates = owner.value === undefined ? namedInNotes(backups, reference.guest) : backups
         const owned = sameOwner(candidates, reference.guest)
         if (owned.isErr()) return err(owned.error)
+        const nameless = owner.value === undefined ? namelessHint(resources.guests, undefined) : undefined
         if (candidates.length === 0 && unseen.length > 0)
-          return err(notFoundInListed(`a backup of ${reference.guest}`, unseen))
-        // Guests of an offline node may be listed without their names.
-        const mayBeNameless = owner.value === undefined && resources.guests.some(({name}) => name === undefined)
-        const isDefinite = unseen.length === 0 && !mayBeNameless
+          return err({...notFoundInListed(`a backup of ${reference.guest}`, unseen), ...defined({hint: nameless})})
+        if (candidates.length === 0 && nameless !== undefined) return err(noGuest(reference.guest, resources.guests))
+        const isDefinite = unseen.length === 0 && nameless === undefined
         const picked = pickBackup(candidates, reference).mapErr((failed) =>
           failed.kind === 'not-found' ? {...failed, isDefinite} : failed,
         )
@@ -387,9 +400,10 @@ function sameOwner(backups: readonly Backup[], name: string): Result<void, Failu
   })
 }
 
-function noGuest(name: string): Failure {
+function noGuest(name: string, guests: readonly Guest[]): Failure {
+  const useVmid = namelessHint(guests, undefined) ?? 'Use the VMID of a deleted guest'
   return failure('not-found', `guest "${name}" not found`, {
-    hint: 'Use the VMID of a deleted guest. To list all backups: homelab proxmox backup list',
+    hint: `${useVmid}. To list all backups: homelab proxmox backup list`,
     details: {name},
   })
 }
@@ -408,6 +422,13 @@ function notFoundInListed(what: string, unseen: readonly UnlistedStorage[]): Fai
     `${what} not found, but these storages could not be listed: ${unseen.map(({node, reason, storage}) => `${storage} on ${node} (${reason})`).join('; ')}`,
     {hint: 'To see the state of the nodes: homelab proxmox cluster status', details: {unseen}},
   )
+}
+
+/** The guests that have a name according to their backups, except those that are now listed under another name. */
+function ownersInNotes(backups: readonly Backup[], name: string, guests: readonly Guest[]): Owner[] {
+  return namedInNotes(backups, name)
+    .filter((backup) => !guests.some((guest) => isBackupOf(backup, guest) && !isNameUnknown(guest)))
+    .flatMap(({type, vmid}) => (vmid === undefined ? [] : defined({type, vmid})))
 }
 
 /** The backups whose notes start with a guest's name, as the default notes of a job do. */

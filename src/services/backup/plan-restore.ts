@@ -107,12 +107,14 @@ export class RestorePreparation extends Service {
         }),
         new Map(),
       )
+      // A test guest is temporary and only addressed by its VMID.
+      const namesakes = request.isIsolatedLater === true ? [] : nameWarnings(plan.name, resources.guests)
       return placed.map(({node, placement, warnings}) => ({
         ...base,
         node,
         placement,
         running: false,
-        warnings: [...plan.warnings, ...warnings, ...inherited, ...nameWarnings(plan.name, resources.guests)],
+        warnings: [...plan.warnings, ...warnings, ...inherited, ...namesakes],
       }))
     })
   }

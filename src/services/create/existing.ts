@@ -11,6 +11,7 @@ import {readConfigValue, sameConfigValue} from '../../domain/guest-config/config
 import type {GuestOptions} from '../../domain/guest-config/options.js'
 import {readOrigin, type Unfinished} from '../../domain/guest-config/origin.js'
 import {findGuestsByName, guestLabel, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
+import {checkNotNameless} from '../../domain/guest/nameless.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {until} from '../../domain/time/until.js'
@@ -35,8 +36,10 @@ type Config = Readonly<Record<string, unknown>>
 /** What a command with `--if-not-exists` expects of an existing guest. */
 export interface Expected extends Pick<
   GuestCreateRequest,
-  'firstBoot' | 'handover' | 'name' | 'ssh' | 'start' | 'waitFor'
+  'allowDuplicate' | 'firstBoot' | 'handover' | 'name' | 'ssh' | 'start' | 'waitFor'
 > {
+  /** The requested VMID. It tells whether a nameless guest of an offline node can be the expected one. */
+  readonly vmid?: number | undefined
   /** True if a template with the name can be the guest, converted after an earlier run. Default: it cannot. */
   readonly acceptsTemplate?: (template: Guest, resources: ClusterResources) => boolean
   /** Returns the reason why an unfinished guest must not get these root-only options, if there is one. */
@@ -66,7 +69,7 @@ export type ExistingPlan = Plan<ExistingGuest, ExistingGuest>
 
 /** What the request of `vm create` or `lxc create` expects of a guest that already has its name. */
 export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, request: R): Expected {
-  const {firstBoot, handover, layers, name, node, start, vmid, waitFor} = request
+  const {allowDuplicate = false, firstBoot, handover, layers, name, node, ssh, start, vmid, waitFor} = request
   // Compare without the defaults, which only apply to new guests. Also skip the disk size and storage of a machine
   // class, which do not apply to every source.
   const {diskBytes: _size, storage: _storage, ...ofClass} = layers.machineClass ?? {}
@@ -85,7 +88,20 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
     return !start && !isSource && handover === undefined && template.vmid === (vmid ?? template.vmid)
   }
   const refuseRoot = (keys: readonly string[]) => untrustedSource(request, keys)
-  return {acceptsTemplate, refuseRoot, firstBoot, handover, name, start, waitFor, settings, resume, ssh: request.ssh}
+  return {
+    acceptsTemplate,
+    refuseRoot,
+    allowDuplicate,
+    firstBoot,
+    handover,
+    name,
+    vmid,
+    start,
+    waitFor,
+    settings,
+    resume,
+    ssh,
+  }
 }
 
 /** Finds the existing guests of commands with `--if-not-exists`, and completes or starts them if necessary. */
@@ -97,7 +113,8 @@ export class ExistingGuests extends Service {
   /**
    * Plans the remaining steps of an unfinished guest. For a finished one, lists the differences and plans only the requested start
    * and wait. Undefined if no guest has this type and name.
-   * @returns `locked` if the task that created the guest was interrupted; `conflict` if this command cannot complete the guest
+   * @returns `locked` if the task that created the guest was interrupted; `conflict` if this command cannot complete the guest;
+   * `node-offline` if a nameless guest of an offline node may be the expected one
    */
   plan(type: GuestType, expected: Expected, options: WaitOptions): ResultAsync<ExistingPlan | undefined, Failure> {
     return new ResultAsync(this.find(type, expected, options)).andThen((listed) => {
@@ -242,7 +259,7 @@ export class ExistingGuests extends Service {
 
   private async find(
     type: GuestType,
-    {acceptsTemplate, name}: Expected,
+    {acceptsTemplate, allowDuplicate, name, vmid}: Expected,
     options: WaitOptions,
   ): Promise<Result<Guest | undefined, Failure>> {
     const what = 'a guest that is being created'
@@ -256,9 +273,13 @@ export class ExistingGuests extends Service {
           .find((guest) => acceptsTemplate?.(guest, current.value))
         const [guest = template, ...others] = guests.filter((candidate) => candidate.name === name)
         if (others.length > 0 && guest !== undefined) return err(ambiguousGuest(name, [guest, ...others], type))
-        if (!(await (guest === undefined ? this.isCloning(guests) : this.isCreating(guest)))) return ok(guest)
-        options.onStep?.({text: `waiting for ${what}`})
-        return undefined
+        if (await (guest === undefined ? this.isCloning(guests) : this.isCreating(guest))) {
+          options.onStep?.({text: `waiting for ${what}`})
+          return undefined
+        }
+
+        if (guest !== undefined || allowDuplicate === true) return ok(guest)
+        return checkNotNameless({name, type, vmid}, guests, 'add --vmid or --allow-duplicate').map(() => undefined)
       },
       pollingOptions(options, this.clock, pollDelay, what),
     )

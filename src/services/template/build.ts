@@ -29,6 +29,7 @@ import type {VmHardware} from '../../domain/create/vm-hardware.js'
 import {defined} from '../../domain/defined.js'
 import {staticAddresses} from '../../domain/guest-config/cloud-init.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {checkNotNameless, namelessWarnings} from '../../domain/guest/nameless.js'
 import {GIB} from '../../domain/units.js'
 import {TakenCheck} from '../create/taken.js'
 import {unfinishedBuilds, type UnfinishedBuild} from './unfinished-builds.js'
@@ -108,16 +109,21 @@ export class TemplateBuildService extends Service {
         })
       const kept = keptTemplates(request, requested, resources)
       const targets = requested?.filter(({serves}) => !kept.some(({node}) => serves.includes(node)))
-      if (kept.length > 0 && (targets ?? []).length === 0) return ok<ServingTemplate[]>([])
+      if (kept.length > 0 && (targets ?? []).length === 0) return ok({templates: [], warnings: []})
       const builds = await unfinishedBuilds(pve, name, builder, resources.guests)
       yield* checkNoActiveBuild(builds, targets)
       const guests = resources.guests.filter((guest) => !builds.some(({vm}) => vm === guest))
       yield* nameTaken(name, targets, guests)
+      // Templates for different nodes may share a name.
+      const rivals = guests.filter(({node}) => targets?.some(({serves}) => serves.includes(node)) ?? true)
+      if (request.keepExisting === true)
+        yield* checkNotNameless({name, type: 'qemu', vmid: request.vmid}, rivals, 'add --vmid or omit --if-not-exists')
       yield* await pve.service(TakenCheck).addresses(staticAddresses(boot?.network.cloudInit ?? {}), resources)
       const checksum = request.checksum ?? (yield* await checksums.of(image, signal))
-      return placeAll(request, checksum, targets, resources)
+      const templates = yield* await placeAll(request, checksum, targets, resources)
+      return ok({templates, warnings: namelessWarnings(name, rivals)})
     })
-    return placed.map((templates) => templates.map((template) => this.planOf(template, request)))
+    return placed.map(({templates, warnings}) => templates.map((template) => this.planOf(template, request, warnings)))
   }
 
   /** The templates that `plan` skips because of `keepExisting`. */
@@ -132,10 +138,14 @@ export class TemplateBuildService extends Service {
     })
   }
 
-  private planOf({serves, ...template}: ServingTemplate, {checksum, keepImage}: TemplateBuildRequest): TemplatePlan {
+  private planOf(
+    {serves, ...template}: ServingTemplate,
+    {checksum, keepImage}: TemplateBuildRequest,
+    nameWarnings: readonly string[],
+  ): TemplatePlan {
     const {order, storage, vm} = template
     const {node, parameters, placement, vmid} = previewOf(vm)
-    const warnings = [...(checksum === undefined ? checksumWarnings(order.image) : []), ...vm.warnings]
+    const warnings = [...(checksum === undefined ? checksumWarnings(order.image) : []), ...nameWarnings, ...vm.warnings]
     const image = imageOf(order)
     const builtAt = new Date(this.clock.now()).toISOString()
     const description = withProvenance(order.notes, {...image, image: image.name, vmid, builtAt})

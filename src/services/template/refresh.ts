@@ -3,6 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {bootDisk, readDisk, storageOf} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, findGuestsByName, type Guest} from '../../domain/guest.js'
+import {namelessHint} from '../../domain/guest/nameless.js'
 import {checkRebuildable} from '../../domain/template/carry-over.js'
 import {endOfLifeWarnings, imageNamed, type CloudImage} from '../../domain/template/image-catalogue.js'
 import {readProvenance, type Provenance} from '../../domain/template/provenance.js'
@@ -256,7 +257,7 @@ function choose(guests: readonly Guest[], names: readonly string[]): Result<Gues
     const called = findGuestsByName(templates, name)
     if (called.length === 0) {
       return fail('not-found', `VM template "${name}" not found`, {
-        hint: 'See: homelab proxmox template list',
+        hint: namelessHint(guests, 'qemu') ?? 'See: homelab proxmox template list',
         details: {template: name},
       })
     }

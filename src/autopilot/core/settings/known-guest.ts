@@ -3,6 +3,7 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {findGuestsByName, topicOf, type Guest} from '../../../domain/guest.js'
+import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {parseSelector} from '../../../domain/guest/choose.js'
 
 /** The guest properties that selectors such as `tag=test` can match. */
@@ -45,11 +46,6 @@ const TYPES = dictionary<string>({vm: 'qemu', lxc: 'lxc'})
 export function isListedAs({name, type, vmid}: ListedService, guest: Pick<Guest, 'name' | 'type' | 'vmid'>): boolean {
   if (TYPES[type] !== guest.type) return false
   return vmid === undefined ? findGuestsByName([guest], name).length > 0 : vmid === guest.vmid
-}
-
-/** True if a guest's name is missing because its node is offline, as opposed to a VM that has no name. */
-export function isNameUnknown({name, status}: Pick<Guest, 'name' | 'status'>): boolean {
-  return name === undefined && status === 'unknown'
 }
 
 /** A guest whose service name might not be assigned yet. */

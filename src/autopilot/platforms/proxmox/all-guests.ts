@@ -3,6 +3,7 @@ import {err, ok, type Result} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
 import {byVmid, type Guest} from '../../../domain/guest.js'
+import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {JobRepository} from '../../../repositories/cluster/jobs.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import type {Pve} from '../../../repositories/pve.js'
@@ -11,7 +12,7 @@ import {fanOut} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {identityOf} from '../../../domain/guest/identity.js'
 import {withoutTestGuests} from './test-guests.js'
-import {isNameUnknown, nextGuests, type KnownGuest, type SeenGuest} from '../../core/settings/known-guest.js'
+import {nextGuests, type KnownGuest, type SeenGuest} from '../../core/settings/known-guest.js'
 
 const READS = 8
 

@@ -2,9 +2,10 @@ import type {Result} from 'neverthrow'
 
 import type {Failure} from '../../../domain/failure.js'
 import type {Guest} from '../../../domain/guest.js'
+import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import {isListedAs, isNameUnknown} from '../../core/settings/known-guest.js'
+import {isListedAs} from '../../core/settings/known-guest.js'
 import {isInCluster} from '../../core/settings/target.js'
 import {withoutTestGuests} from './test-guests.js'
 

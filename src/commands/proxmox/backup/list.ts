@@ -43,7 +43,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
     const inventory = await this.use(BackupInventoryService)
     const guests = await this.use(GuestService)
     const selected = flags.selector === undefined ? [] : await this.unwrap(guests.list(undefined, flags.selector))
-    const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names))
+    const named = names.length === 0 ? [] : await this.unwrap(inventory.owners(names, backupPlaces(flags)))
     const owners = names.length === 0 && flags.selector === undefined ? undefined : [...named, ...selected]
     const {backups, unseen} = await this.unwrap(inventory.listWithHidden(backupPlaces(flags), owners, this.signal))
     for (const {node, reason, storage} of unseen)

@@ -63,7 +63,7 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
       dependsOn: ['as'],
       description: 'Succeed without restoring if the guest of --as already exists.',
       // An interrupted restore may not have disconnected the network yet, so an existing guest is never started.
-      exclusive: ['allow-duplicate', 'in-place', 'start'],
+      exclusive: ['in-place', 'start'],
     }),
     'poll-interval': waitFlags['poll-interval'],
     ...backupTimeoutFlag,
@@ -89,12 +89,15 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
     const settings = await this.settings()
     const request = this.unwrap(restoreRequest(args.backup, flags, settings))
     if (flags['if-not-exists'] && flags.as !== undefined) {
-      const expected = {name: flags.as, start: false, waitFor: []}
+      const {'allow-duplicate': allowDuplicate, as: name, vmid} = flags
+      const expected = {allowDuplicate, name, vmid, start: false, waitFor: []}
       const guests = await this.use(ExistingGuests)
-      for (const type of ['qemu', 'lxc'] as const) {
-        const existing = await this.unwrap(guests.plan(type, expected, applyOptions(this, flags)))
-        if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview, 0)})
-      }
+      const options = applyOptions(this, flags)
+      const vm = await guests.plan('qemu', expected, options)
+      // Nameless VMs of an offline node only matter if no container has the name either.
+      const existing =
+        vm.unwrapOr(undefined) ?? (await this.unwrap(guests.plan('lxc', expected, options))) ?? this.unwrap(vm)
+      if (existing !== undefined) return this.present(existing.preview, {text: createdText(existing.preview, 0)})
     }
 
     const ssh = await nodeShellOf(this)

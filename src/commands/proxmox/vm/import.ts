@@ -64,7 +64,8 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
       isUnique: flags.unique,
     }
     if (flags['if-not-exists'] && flags.name !== undefined) {
-      const expected = {name: flags.name, start: flags.start, waitFor: []}
+      const {'allow-duplicate': allowDuplicate, name, start, vmid} = flags
+      const expected = {allowDuplicate, name, vmid, start, waitFor: []}
       const guests = await this.use(ExistingGuests)
       const existing = await this.unwrap(guests.plan('qemu', expected, applyOptions(this, flags)))
       if (existing !== undefined) return runChange(this, existing, flags, {planned: previewText, done: createdText})

@@ -57,7 +57,7 @@ describe('vm create --user-data', () => {
   it('reports errors of cloud-init, also to a retry after a reboot', async () => {
     const {exitCode, json} = await server.run(CREATE, FAILING)
     expect(exitCode).to.equal(10)
-    expect(json().error.message).to.contain('scripts_user')
+    expect(json().error.message).to.contain('scripts-user')
     expect(json().error.hint).to.contain('cloud-init-output.log').and.not.contain('--if-not-exists')
     expect(server.files()).to.deep.equal([])
     await server.run('vm reboot web')

@@ -105,12 +105,13 @@ function applySeed(world: World, guest: GuestRecord, seed: Seed, isOnline: boole
   const installsAgent = !hadAgent && isOnline && (packages.includes(AGENT_PACKAGE) || anyScript(INSTALLS_AGENT))
   if (installsAgent) changeSystem(world, guest.vmid, {agent: 'unrestricted'})
 
+  // Errors name modules as the image's cloud.cfg spells them. Debian uses hyphens.
   const errors: string[] = []
   const messages: string[] = []
   if (!isOnline && packages.length > 0) {
     const names = packages.map((name) => `'${name}'`).join(', ')
     const message = `Failed to install the following packages: {${names}}. See associated package manager logs for more details.`
-    errors.push(`('package_update_upgrade_install', PackageInstallerError("${message}"))`)
+    errors.push(`('package-update-upgrade-install', PackageInstallerError("${message}"))`)
     messages.push(message)
   }
 
@@ -120,7 +121,7 @@ function applySeed(world: World, guest: GuestRecord, seed: Seed, isOnline: boole
   if (failed.length > 0) {
     const names = failed.map(({name}) => name).join(',')
     const message = `Runparts: ${failed.length} failures (${names}) in ${scripts.length} attempted commands`
-    errors.push(`('scripts_user', RuntimeError('${message}'))`)
+    errors.push(`('scripts-user', RuntimeError('${message}'))`)
     messages.push('cc_scripts_user.py[WARNING]: Failed to run module scripts_user')
   }
 

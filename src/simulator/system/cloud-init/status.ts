@@ -9,6 +9,8 @@ import type {World} from '../../kernel/world.js'
 export const DATA_SOURCE = 'DataSourceNoCloud [seed=/dev/sr0]'
 export const RESULT_PATH = '/run/cloud-init/result.json'
 export const STATUS_PATH = '/run/cloud-init/status.json'
+/** Proxmox VE writes `ciuser` in a deprecated form, so even a healthy VM is degraded. */
+const USER_DEPRECATION = "'user' of type string is deprecated in 22.2 and scheduled to be removed in 27.2."
 
 /** True if the VM has a cloud-init drive, or was started with a seed. */
 export function hasCloudInit({config, run}: GuestRecord): boolean {
@@ -60,6 +62,11 @@ export function cloudInitStatus(world: World, guest: GuestRecord): CommandResult
     `status: ${status}\nextended_status: ${extended}\ndetail: ${DATA_SOURCE}\n`
   if (isRunning(world, guest)) return success(`${header('running')}errors: []\n`)
   const errors = (guest.run?.cloudInit?.errors ?? []).map((error) => `\t- ${error}\n`)
+  if (errors.length === 0 && guest.run?.config?.['ciuser'] !== undefined) {
+    const details = `errors: []\nrecoverable_errors:\nDEPRECATED:\n\t- ${USER_DEPRECATION}\n`
+    return {...success(header('done', 'degraded done') + details), exitCode: 2}
+  }
+
   if (errors.length === 0) return success(`${header('done')}errors: []\n`)
   return {...success(`${header('error', 'error - done')}errors:\n${errors.join('')}`), exitCode: 1}
 }

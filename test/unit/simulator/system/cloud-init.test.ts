@@ -87,6 +87,16 @@ describe('cloud images and cloud-init in the simulator', () => {
     }
   })
 
+  it('a healthy VM with ciuser is degraded, which counts as done', async () => {
+    await create('debian-13', {ipconfig0: 'ip=dhcp', ciuser: 'ops'})
+    await attachSeed('#cloud-config\n')
+    await boot()
+    const answer = await exec('cloud-init', 'status', '--long')
+    expect(answer.exitcode).to.equal(2)
+    expect(answer['out-data']).to.contain('degraded done')
+    expect(await status()).to.equal('met')
+  })
+
   it('Debian has a small disk and no agent', async () => {
     await create()
     await boot()
@@ -198,7 +208,7 @@ describe('cloud images and cloud-init in the simulator', () => {
       await create()
       await attachSeed(text)
       await boot()
-      expect(String(await errors())).to.match(fails ? /scripts_user.*Runparts: 1 failures/ : /^$/)
+      expect(String(await errors())).to.match(fails ? /scripts-user.*Runparts: 1 failures/ : /^$/)
       expect(await status()).to.equal(fails ? 'impossible' : 'met')
       await boot()
       expect(await status()).to.equal('met')

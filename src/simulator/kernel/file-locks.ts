@@ -40,6 +40,10 @@ export class FileLocks {
     this.locks.clear()
   }
 
+  isHeld(machine: string, path: string): boolean {
+    return this.locks.has(`${machine} ${path}`)
+  }
+
   /**
    * Runs `body` while holding the lock of a file. Waiting callers get the lock in their order.
    * @param machine the node and its boot time, because file locks do not survive a reboot

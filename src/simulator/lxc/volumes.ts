@@ -1,7 +1,7 @@
 import {randomUUID} from 'node:crypto'
 
 import {KIB, MIB} from '../../domain/units.js'
-import {awaitStorageLock} from '../guest/storage-lock.js'
+import {awaitDiskRemoval} from '../guest/storage-lock.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestConfig, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {allocateVolume} from '../storage/allocate.js'
@@ -127,7 +127,7 @@ export async function destroyVolumes(world: World, guest: GuestRecord, task: Tas
   }
 
   for (const volid of volids) {
-    await awaitStorageLock(world, task, volid.split(':', 1)[0]!)
+    await awaitDiskRemoval(world, task, volid.split(':', 1)[0]!)
     destroyVolume(world, guest, volid)
   }
 }

@@ -1,5 +1,6 @@
 import {removeFromJobs} from '../backup/job-options.js'
 import {removeAccess} from '../guest/references.js'
+import {awaitDiskRemoval} from '../guest/storage-lock.js'
 import {die, errorText, paramError} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
 import {storageType} from '../storage/types.js'
@@ -41,9 +42,11 @@ export function destroyQemu(call: Call): string {
       for (const text of missingDisks(world, guest)) task.log(text)
       for (const volume of volumesToFree(world, guest, call.flag('destroy-unreferenced-disks') ?? false)) {
         try {
+          await awaitDiskRemoval(world, task, volume.storage)
           freeOwn(world, volume)
         } catch (error) {
-          task.warn(errorText(error))
+          if (task.signal.aborted) throw error
+          task.warn(`Could not remove disk '${volume.volid}', check manually: ${errorText(error)}`)
         }
       }
 
@@ -73,9 +76,7 @@ function checkBases(world: World, guest: GuestRecord): void {
 
 function freeOwn(world: World, volume: VolumeRecord): void {
   if (isBaseVolume(volume) && linkedClonesOf(world, volume).length > 0) {
-    die(
-      `Could not remove disk '${volume.volid}', check manually: base volume '${volume.volid}' is still in use by linked clones`,
-    )
+    die(`base volume '${volume.volid}' is still in use by linked clones`)
   }
 
   freeVolume(world, volumeKey(volume))

@@ -1,6 +1,7 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {defaultsCommand, type AccessDefaults} from '../../domain/create/access-defaults.js'
 import {allocatesVolume, finishHint, recreateHint} from '../../domain/create/unfinished.js'
+import {volumesToDelete} from '../../domain/device/deletion.js'
 import {bootDisk, proxmoxSize, readDisk} from '../../domain/device/disks.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {readOrigin, withOrigin, withoutOrigin, type CloneMigration} from '../../domain/guest-config/origin.js'
@@ -19,6 +20,7 @@ import {Service} from '../service.js'
 import {WaitService} from '../guest/wait.js'
 import {isTaskStillRunning, uninterruptible, type WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
+import {DeletionQueue} from '../guest/deletion-queue.js'
 import {SeedImages} from '../guest/seed-images.js'
 import type {FirstBoot} from './cloud-init-wait.js'
 import {attachSeed, completeFirstBoot} from './first-boot.js'
@@ -463,7 +465,8 @@ export class GuestFinishService extends Service {
     if (deleted.isErr()) return deleted
     // After a rejected setting, backup jobs that list this VMID must still cover the corrected guest.
     const purge = cause.kind !== 'invalid-parameter'
-    return this.follow(() => this.guests.delete(guest, {purge}), `removal of ${label}`, waitOptions)
+    const destroy = () => this.follow(() => this.guests.delete(guest, {purge}), `removal of ${label}`, waitOptions)
+    return this.pve.service(DeletionQueue).run(volumesToDelete(guest, config), waitOptions, destroy)
   }
 }
 

@@ -27,6 +27,7 @@ import {guestCommand, type NativeLine} from '../../domain/guest/native-command.j
 import {until} from '../../domain/time/until.js'
 import {hasGuestVolumes} from '../../domain/storage/content.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {DeletionQueue} from './deletion-queue.js'
 import {SeedImages} from './seed-images.js'
 
 const BACKUP_POLL_MS = 1000
@@ -105,7 +106,7 @@ export class DeleteService extends Service {
             warnings: [...deletionWarnings(facts, options), ...exclusive.value],
             commands: nativeLines(guest, options, seeds),
             apply: (waitOptions) =>
-              new ResultAsync(this.delete(guest, options, waitOptions)).andThrough(() =>
+              new ResultAsync(this.delete(guest, volumes, options, waitOptions)).andThrough(() =>
                 this.seeds.delete(guest.node, seeds, waitOptions).mapErr((failed) => ({
                   ...failed,
                   message: `${guestLabel(guest)} was deleted, but ${failed.message}`,
@@ -120,6 +121,7 @@ export class DeleteService extends Service {
 
   private async delete(
     guest: Guest,
+    volumes: readonly DeletedVolume[],
     options: DeletionOptions,
     waitOptions: ApplyOptions,
   ): Promise<Result<GuestChange, Failure>> {
@@ -128,6 +130,16 @@ export class DeleteService extends Service {
       if (waited.isErr()) return err(waited.error)
     }
 
+    return this.pve
+      .service(DeletionQueue)
+      .run(volumes, waitOptions, () => this.stopAndDestroy(guest, options, waitOptions))
+  }
+
+  private async stopAndDestroy(
+    guest: Guest,
+    options: DeletionOptions,
+    waitOptions: ApplyOptions,
+  ): Promise<Result<GuestChange, Failure>> {
     const other = await this.otherGuest(guest)
     if (other !== undefined) return err(other)
     if (options.stopFirst) {

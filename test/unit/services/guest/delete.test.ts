@@ -1,11 +1,13 @@
 import {expect} from 'chai'
-import {errAsync, okAsync} from 'neverthrow'
+import {errAsync, okAsync, ResultAsync} from 'neverthrow'
+import {setImmediate} from 'node:timers/promises'
 
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import type {VolumeFile} from '../../../../src/domain/file/file.js'
 import {ConfigRepository} from '../../../../src/repositories/guest/config.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
+import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {VolumeFileRepository} from '../../../../src/repositories/storage/files.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {VolumeFileService} from '../../../../src/services/file/files.js'
@@ -156,5 +158,50 @@ describe('deleting a file', () => {
         ),
       ).to.equal(end)
     }
+  })
+
+  describe('together with another guest on its storage', () => {
+    async function deleteTwo({shared = true, detach = false, interrupts = false}): Promise<string[]> {
+      const pve = new StubPve()
+      const events: string[] = []
+      const interruption = new AbortController()
+      const storages = [{storage: 'x', node: 'a', shared} as never]
+      pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [], storages}))
+      const guests = pve.stub(GuestRepository)
+      guests.config.callsFake(({vmid}) => okAsync({scsi0: `x:vm-${vmid}-disk-0`}))
+      guests.status.callsFake(() => okAsync('stopped'))
+      guests.delete.callsFake(() => {
+        events.push('start')
+        return okAsync(UPID)
+      })
+      pve.stub(TaskRepository).status.callsFake(() =>
+        ResultAsync.fromSafePromise(setImmediate()).map(() => {
+          events.push('end')
+          if (interrupts) interruption.abort()
+          return {running: false, exitStatus: 'OK', startedAt: new Date(0)}
+        }),
+      )
+      const deletions = [101, 102].map((vmid) =>
+        pve
+          .service(DeleteService)
+          .plan({...db, vmid}, OPTIONS, {backups: [], replications: []})
+          .andThen((plan) => plan.apply({deadline: 60_000, detach, signal: interruption.signal})),
+      )
+      expect((await ResultAsync.combine(deletions)).isErr()).to.equal(interrupts)
+      return events
+    }
+
+    it('deletions take turns only on a shared storage', async () => {
+      expect(await deleteTwo({})).to.deep.equal(['start', 'end', 'start', 'end'])
+      expect(await deleteTwo({shared: false})).to.deep.equal(['start', 'start', 'end', 'end'])
+    })
+
+    it('--no-wait leaves only the last deletion running', async () => {
+      expect(await deleteTwo({detach: true})).to.deep.equal(['start', 'end', 'start'])
+    })
+
+    it('a queued deletion does not start after an interrupt', async () => {
+      expect(await deleteTwo({interrupts: true})).to.deep.equal(['start', 'end'])
+    })
   })
 })

@@ -52,6 +52,15 @@ export function restoreErrorIn(log: readonly string[]): string | undefined {
   return log.find((text) => READER_ERROR.test(text) && !READER_REMARK.test(text))?.trim()
 }
 
+/**
+ * Returns the reason in the log of a failed migration, without its timestamp. The first error is the cause. Later ones
+ * come from the cleanup, or only say that the migration failed.
+ */
+export function migrationErrorIn(log: readonly string[]): string | undefined {
+  const line = log.find((text) => /^[\d :-]*(?:ERROR: |can't migrate)/.test(text))
+  return line?.replace(/^[\d :-]*(?:ERROR: )?(?:migration aborted \(duration [\d:]+\): )?/, '')
+}
+
 export function warningsIn(log: readonly string[]): string[] {
   return relevantLogLines(log, false).flatMap(({text}) => /^WARN(?:ING)?: +([^]*)/i.exec(text)?.[1] ?? [])
 }

@@ -37,14 +37,6 @@ export class MigrateRepository extends GuestApi {
   }
 }
 
-/** Adds the reason from the log, because the exit status of a migration only says that it was aborted. */
-export function withCause(failed: Failure): Failure {
-  const cause = failed.taskLog?.findLast((line) => /(?<!TASK )ERROR: |can't migrate/.test(line))
-  return cause === undefined
-    ? failed
-    : {...failed, message: `${failed.message}: ${cause.replace(/^[\d :-]*(?:ERROR: )?/, '')}`}
-}
-
 /**
  * Parses the migration preconditions. Keys use underscores for VMs and hyphens for containers. Allowed nodes are listed
  * with an empty entry.

@@ -11,7 +11,7 @@ import {migrationRoute} from '../../domain/create/clone-route.js'
 import type {CloneRoute, CloneRoutes} from '../../domain/placement/placement.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {AccessRepository} from '../../repositories/access/access.js'
-import {MigrateRepository, withCause} from '../../repositories/guest/migrate.js'
+import {MigrateRepository} from '../../repositories/guest/migrate.js'
 import type {Pve} from '../../repositories/pve.js'
 import {startTask} from '../operation/repeat.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -77,8 +77,16 @@ export function migrateClone(
   return safeTry(async function* () {
     const upid = yield* await startTask(pve, task, send, options)
     options.onStep?.({text: what})
-    return pve.service(TaskService).waitOk(upid, what, options).mapErr(withCause)
+    return pve.service(TaskService).waitOk(upid, what, options)
   })
+}
+
+/** Says how to avoid a clone's migration, which on LVM-thin also sends unused blocks. Only VM templates can be built. */
+export function migrationNotes(type: GuestType, migration?: CloneMigration): string[] {
+  if (migration === undefined || type !== 'qemu') return []
+  return [
+    `Migrating a clone from ${migration.from} can take minutes. To avoid it, put the template on every node with "template build --nodes all"`,
+  ]
 }
 
 /** The `qm` or `pct` command that migrates a clone; none without a migration. */

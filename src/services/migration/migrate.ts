@@ -17,7 +17,7 @@ import {
 } from '../../domain/migration/preconditions.js'
 import type {MoveMode} from '../../domain/migration/plan.js'
 import type {TaskReport} from '../../domain/task/task.js'
-import {MigrateRepository, withCause} from '../../repositories/guest/migrate.js'
+import {MigrateRepository} from '../../repositories/guest/migrate.js'
 import {checkNode} from '../lookup/node.js'
 import {changeOf, orUnknown, type GuestChange} from '../lookup/guests.js'
 import {retryIfLocked, startTask} from '../operation/repeat.js'
@@ -182,7 +182,7 @@ export class MigrateService extends Service {
       return ok({...changeOf(guest, stateOf(candidate), true), from: guest.node, manner: mode, upid: sent.value})
     waitOptions.onStep?.({text: what})
     const ended = await this.tasks.waitOk(sent.value, what, waitOptions)
-    if (ended.isErr()) return err(withCause(ended.error))
+    if (ended.isErr()) return err(ended.error)
     const arrived =
       sent.value.split(':')[5] === 'hamigrate'
         ? await this.arrival(candidate, target, what, sent.value, waitOptions)

@@ -2,7 +2,14 @@ import {failure, type Failure, type FailureKind} from '../../domain/failure.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {causeOf, type TaskCause} from '../../domain/task/cause.js'
-import {guestOfLine, relevantLogLines, restoreErrorIn, warningsIn, type LogLine} from '../../domain/task/log.js'
+import {
+  guestOfLine,
+  migrationErrorIn,
+  relevantLogLines,
+  restoreErrorIn,
+  warningsIn,
+  type LogLine,
+} from '../../domain/task/log.js'
 import type {TaskReport, TaskSummary} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {classifyTaskExit} from '../../repositories/failure-from-request.js'
@@ -15,6 +22,7 @@ const LOG_LINES_ON_FAILURE = 10
  */
 const VAGUE: ReadonlySet<string> = new Set(['program-failed', 'qemu-start-failed'])
 const GENERIC_REASONS: ReadonlySet<string> = new Set([...VAGUE, 'see-log', 'task-failed'])
+const MIGRATION_TASKS: ReadonlySet<string> = new Set(['hamigrate', 'qmigrate', 'vzmigrate'])
 const RESTORE_TASKS: ReadonlySet<string> = new Set(['qmrestore', 'vzrestore'])
 
 /** The current state of the guest of a task. */
@@ -41,7 +49,8 @@ export function taskFailure(
     : undefined
   const {details, kind} = inLog ?? exit
   const cause = inLog && causeOf({reason: details.reason, details, upid, node, taskType})?.cause
-  const summary = cause === undefined ? said : `${asClause(cause)} (${said})`
+  const reason = (MIGRATION_TASKS.has(taskType) ? migrationErrorIn(log) : undefined) ?? said
+  const summary = cause === undefined ? reason : `${asClause(cause)} (${reason})`
   // The exit status of a restore often has only a long command line and its exit code.
   const isVague = GENERIC_REASONS.has(exit.details.reason) || exit.details.reason === 'archive-unreadable'
   const quoted = RESTORE_TASKS.has(taskType) && isVague ? restoreErrorIn(log) : undefined

@@ -9,6 +9,16 @@ const failureOf = (exitStatus: string, ...log: string[]) => {
 }
 
 describe('the failure of a task', () => {
+  it('a failed migration reports its first error, even before a long cleanup', () => {
+    const failed = failureOf(
+      'migration problems',
+      '2026-11-21 10:46:58 ERROR: online migrate failure - broken pipe',
+      ...Array.from({length: 12}, (_, index) => `drive-scsi${index}: Cancelling block job`),
+      '2026-11-21 10:46:59 ERROR: migration finished with problems (duration 00:00:50)',
+    )
+    expect(failed.message).to.equal('migration of web failed: online migrate failure - broken pipe')
+  })
+
   it('a task failure uses the exit status if that names the cause', () => {
     const failed = failureOf('VM is locked (backup)', 'qemu-img: error while writing: No space left on device')
     expect(failed).to.include({kind: 'locked', message: 'migration of web failed: VM is locked (backup)'})
@@ -18,7 +28,7 @@ describe('the failure of a task', () => {
   it('a task failure uses the cause from the log if the exit status is generic', () => {
     const failed = failureOf('migration aborted', "can't migrate local disk 'local:iso/x.iso': local cdrom image")
     expect(failed.message).to.equal(
-      'migration of web failed: the VM uses an ISO image on a local storage (migration aborted)',
+      "migration of web failed: the VM uses an ISO image on a local storage (can't migrate local disk 'local:iso/x.iso': local cdrom image)",
     )
     expect(failed.kind).to.equal('task-failed')
     expect(failed.details).to.include({reason: 'local-cdrom', exitStatus: 'migration aborted'})

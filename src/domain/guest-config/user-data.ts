@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {REDACTED} from '../text/redact.js'
 import {Secret} from '../text/secret.js'
+import {isRecord} from '../unknown-value.js'
 import {
   CLOUD_CONFIG_HEADER,
   JINJA_HEADER,
@@ -90,15 +91,28 @@ async function yamlProblem(text: string): Promise<string | undefined> {
 
 /** A run of characters that quoting and escaping leave intact, and that is long enough to be a secret. */
 const WORD = /[^\s"'(),:;=[\\\]{}]{4,}/g
+/** How cloud-init, APT and DNF report a package that they cannot install. */
+const PACKAGE_ERROR = /package.update.upgrade.install|Failed to install|Unable to locate package|No match for argument/
+/** A package name with an optional version. URLs do not match, because they can contain credentials. */
+const PACKAGE = /^[\w+.-]+(?:=[\w*+.:~-]+)?$/
+
+/** The names and versions in `packages`, whose items are names, `[name, version]` or `{apt: [...]}`. */
+function packageWords(value: unknown): string[] {
+  if (Array.isArray(value)) return value.flatMap((item) => packageWords(item))
+  if (isRecord(value)) return packageWords([value['apt'], value['snap']])
+  return typeof value === 'string' && PACKAGE.test(value) ? value.split(/[:=]/) : []
+}
 
 /**
  * Masks the words of the user's file in text from the guest, because cloud-init quotes the commands and values that it
- * rejects. Comments and top-level keys stay readable: the keys are also the names of cloud-init's modules.
+ * rejects. Comments and top-level keys stay readable: the keys are also the names of cloud-init's modules. Package
+ * names stay readable only in errors about packages, because the same word may be a password elsewhere.
  */
 export function redactUserData(text: string, userData: UserData | undefined): string {
   const values = userData?.text.reveal().replaceAll(/^(?:#.*|\w+:)/gm, '')
   const words = [...new Set(values?.match(WORD))]
   // A shell can join a value with other text, as in `-p$PASSWORD`. Short words would match almost anything.
   const isFromFile = (shown: string) => words.some((word) => (word.length < 6 ? shown === word : shown.includes(word)))
-  return text.replaceAll(WORD, (shown) => (isFromFile(shown) ? REDACTED : shown))
+  const packages = PACKAGE_ERROR.test(text) ? packageWords(userData?.settings()['packages']) : []
+  return text.replaceAll(WORD, (shown) => (isFromFile(shown) && !packages.includes(shown) ? REDACTED : shown))
 }

@@ -55,6 +55,17 @@ describe('user data', () => {
     expect(redactUserData('+ mysql -ptskey-123', userData)).not.to.contain('tskey')
   })
 
+  it('names a package that cannot be installed, but no URL or password', async () => {
+    const url = 'https://ann:hunter2@example.com/a.rpm'
+    const userData = await parse(
+      `#cloud-config\npackages: [ngnix, [redis, 7.0.1], {apt: [htopp=3.2.2]}, "${url}"]\nruncmd: [login redis, ngnix]\n`,
+    )
+    const error = "Failed to install the following packages: {'ngnix', 'redis=7.0.1', 'htopp=3.2.2'}"
+    expect(redactUserData(error, userData)).to.equal(error)
+    expect(redactUserData(`Failed to install ${url}`, userData)).not.to.contain('hunter2')
+    expect(redactUserData('+ login redis', userData)).not.to.contain('redis')
+  })
+
   it("puts the user's file before the generated data, and keeps the instance ID", async () => {
     const text = `#cloud-config\nfinal_message: ${'ü'.repeat(3000)}\n`
     const image = seedImage({userData: await parse(text), installsAgent: false, isTemplate: false}, GENERATED)

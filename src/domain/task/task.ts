@@ -48,6 +48,12 @@ export function progressInLog(line: string): number | undefined {
   return match === null ? undefined : Math.min(1, Number(match[1]) / 100)
 }
 
+/** The bytes of the current disk that an offline migration has sent, from `1073741824 bytes (1.1 GB, 1.0 GiB) copied, …`. */
+export function copiedBytesInLog(line: string): number | undefined {
+  const match = /\b(\d{1,16}) bytes \([^()]*\) copied/.exec(line)
+  return match === null ? undefined : Number(match[1])
+}
+
 /** The time between two polls, in ms: short at first, because many operations take only a second. */
 export function pollDelay(attempt: number): number {
   return Math.min(2000, 250 * 1.4 ** attempt)

@@ -34,7 +34,7 @@ import {ReachCheck, type ReachNeeds} from '../placement/reach.js'
 import {findTemplate} from './find-template.js'
 import type {SetupSteps} from './finish.js'
 import type {CloneSettings, CreationSource, PlacedGuest, TemplateClone, UnfinishedGuest} from './kind.js'
-import {migrationRoutes, nativeMigration} from './migrate-clone.js'
+import {migrationNotes, migrationRoutes, nativeMigration} from './migrate-clone.js'
 import {nativeOptions, nativeResize} from './native.js'
 import {placementReport, withClassReason} from './placement.js'
 import {memoryFor, requirementsOf, type GuestCreateRequest, type NamedGuest} from './request.js'
@@ -292,7 +292,7 @@ function placedClone(
       parameters: allOptions,
       rootOptions: rootOptionsIn(type, parameters, config),
       warnings: access.warnings,
-      notes: [...storageNotes, ...access.notes],
+      notes: [...storageNotes, ...migrationNotes(type, migration), ...access.notes],
       native,
     })
   })

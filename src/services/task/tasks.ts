@@ -2,6 +2,7 @@ import {err, ok, okAsync, type ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {
+  copiedBytesInLog,
   outcomeOf,
   progressInLog,
   taskPollDelay,
@@ -10,6 +11,7 @@ import {
   type TaskSummary,
 } from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
+import {formatSize} from '../../domain/text/size.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -200,7 +202,14 @@ export class TaskService extends Service {
   }
 }
 
+/** The newest progress in a log: a percentage, or else a byte count. */
 function stepFrom(text: string, lines: readonly string[]): Step | undefined {
-  const fraction = progressInLog(lines.findLast((line) => progressInLog(line) !== undefined) ?? '')
-  return fraction === undefined ? undefined : {text, fraction}
+  for (const line of lines.toReversed()) {
+    const fraction = progressInLog(line)
+    if (fraction !== undefined) return {text, fraction}
+    const bytes = copiedBytesInLog(line)
+    if (bytes !== undefined) return {text, detail: `${formatSize(bytes)} copied`}
+  }
+
+  return undefined
 }

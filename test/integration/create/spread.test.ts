@@ -162,4 +162,13 @@ describe('creating guests from a template on local storage', () => {
       expect(nodes()).to.deep.equal([])
     }
   })
+
+  it('a clone that needs a migration says how to avoid it', async () => {
+    const output = async (node: string) => {
+      const {stderr, stdout} = await cluster.run(['proxmox', 'vm', 'create', `on-${node}`, 'base', '--node', node])
+      return stdout + stderr
+    }
+    expect(await output('pve2')).to.contain('template build --nodes all')
+    expect(await output('pve1')).not.to.contain('template build')
+  })
 })

@@ -300,4 +300,23 @@ describe('wait options', () => {
     reportAnswer({...waitOptions, signal: AbortSignal.abort()}, '', ok(1))
     expect(heard).to.deep.equal([undefined, undefined, 'unreachable'])
   })
+
+  it('an offline migration shows its newest byte count', async () => {
+    const pve = new StubPve()
+    const tasks = pve.stub(TaskRepository)
+    tasks.status.onFirstCall().returns(okAsync({running: true, startedAt: new Date(0)}))
+    tasks.log.returns(
+      okAsync([
+        '2026-11-21 10:46:58 1073741824 bytes (1.1 GB, 1.0 GiB) copied, 15 s, 68.3 MB/s',
+        '2026-11-21 10:49:20 10737418240 bytes (11 GB, 10 GiB) copied, 157.115 s, 68.3 MB/s',
+      ]),
+    )
+    const details: unknown[] = []
+    const upid = 'UPID:a:00000001:00000001:6B017633:qmigrate:101:root@pam:'
+    const ended = await pve
+      .service(TaskService)
+      .wait(upid, 'move', {deadline: 60_000, onStep: ({detail}) => details.push(detail)})
+    expect(ended.isOk()).to.equal(true)
+    expect(details).to.deep.equal(['10 GiB copied'])
+  })
 })

@@ -59,8 +59,13 @@ export function noSnapshots(
 ): Failure {
   const {unfit, why} = unfitDisks(guest, config, rules)
   const tool = topicOf(guest.type)
+  const bind = disksInSnapshot(guest.type, config).find(({kind}) => kind === 'bind')
+  const hint =
+    bind === undefined
+      ? `Move the disk to a storage with snapshots (LVM-thin, ZFS, Btrfs, Ceph${guest.type === 'qemu' ? ', or a qcow2 file' : ''}): homelab proxmox ${tool} disk move ${guest.vmid} ${unfit[0]?.disk ?? 'DISK'} STORAGE`
+      : `Snapshots are impossible while ${bind.key} is attached. Back up the guest's volumes instead: homelab proxmox backup run ${guest.vmid}`
   return failure('not-supported', `${guestLabel(guest)} cannot have snapshots: ${why}`, {
-    hint: `Move the disk to a storage with snapshots (LVM-thin, ZFS, Btrfs, Ceph${guest.type === 'qemu' ? ', or a qcow2 file' : ''}): homelab proxmox ${tool} disk move ${guest.vmid} ${unfit[0]?.disk ?? 'DISK'} STORAGE`,
+    hint,
     details: {reason: 'storage-feature', vmid: guest.vmid, node: guest.node, disks: unfit},
   })
 }

@@ -232,6 +232,7 @@ describe('snapshots', () => {
     await open()
     guests().update(200, {config: {...guest(200).config, mp0: '/srv/media,mp=/media'}})
     expect((await refused(8, 'create', 'dns', 'x1')).message).to.contain('mp0 is a directory or device of the node')
+    expect((await refused(8, 'create', 'dns', 'x1')).hint).to.match(/mp0 is attached.*backup run 200$/)
     expect((await refused(8, 'create', 'dns', 'x1')).details.disks).to.have.length(1)
   })
 

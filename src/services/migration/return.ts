@@ -173,7 +173,7 @@ export class ReturnService extends Service {
       if (done.isErr()) return err(done.error)
       if (done.value !== undefined && done.value !== node) return err(elsewhere(move, done.value))
       moved.push({...guestRef(move), from: move.from})
-      const all = plan.moves.length
+      const all = back.length + plan.moves.length
       waitOptions.onStep?.({text: `return to ${node}: ${moved.length} of ${all}`, fraction: moved.length / all})
       if (plan.starts.some(({vmid}) => vmid === move.vmid)) return ok(undefined)
       return keeper.change((current) => withoutStep(current, move.vmid))

@@ -108,6 +108,11 @@ for (const pveVersion of RELEASES) {
         .filter(({method, path: to}) => method === 'POST' && to.endsWith('/migrate'))
         .map((request) => request.path)
 
+    it("a return's total includes the guests that HA moved back", async () => {
+      await node('drain', 'pve2')
+      expect((await node('return', 'pve2', '--verbose')).stderr).to.contain('return to pve2: 2 of 2')
+    })
+
     it('a drain uses maintenance mode to let HA migrate its guests and return them', async () => {
       const planned = await node('drain', 'pve2', '--dry-run')
       expect(planned.json(), planned.stdout).to.deep.include({maintenance: true, possible: true})

@@ -203,3 +203,20 @@ export function parseSelector(texts: readonly string[], {allowsEmptyPattern = fa
 export function selectorOf(texts: readonly string[], {allowsEmptyPattern = false} = {}): Result<Selector, Failure> {
   return texts.length === 0 ? ok(() => true) : parseSelector(texts, {allowsEmptyPattern})
 }
+
+/** Fails with `usage` if a `node!=` term matches none of the cluster's nodes, because it would exclude no guest. */
+export function checkExcludedNodes(
+  texts: readonly string[],
+  nodes: readonly {readonly node: string}[],
+): Result<void, Failure> {
+  const names = nodes.map(({node}) => node)
+  for (const term of texts.flatMap((text) => text.split(','))) {
+    const excluded = /^node!=([a-z\d*-]+)$/i.exec(term.trim())?.[1]
+    if (excluded === undefined) continue
+    const pattern = wildcardPattern('node', excluded)
+    if (!names.some((name) => pattern.test(name)))
+      return refuse(term, `unknown node "${excluded}"`, `Nodes: ${names.join(', ')}`)
+  }
+
+  return ok()
+}

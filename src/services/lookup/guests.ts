@@ -14,6 +14,7 @@ import {
 } from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {
+  checkExcludedNodes,
   checkSingleSelection,
   parseSelector,
   selectorOf,
@@ -74,10 +75,12 @@ export class GuestService extends Service {
     {allowsEmptyPattern = false} = {},
   ): ResultAsync<{readonly guests: Guest[]; readonly all: readonly Guest[]}, Failure> {
     return selectorOf(selectors, {allowsEmptyPattern}).asyncAndThen((matches) =>
-      (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({})).map(({guests: all}) => ({
-        guests: all.filter((guest) => isOf(guest, type) && matches(guest)).sort(byVmid),
-        all,
-      })),
+      (selectors.length === 0 ? this.cluster.resources('vm') : this.cluster.current({}))
+        .andThrough(({nodes}) => (allowsEmptyPattern ? ok() : checkExcludedNodes(selectors, nodes)))
+        .map(({guests: all}) => ({
+          guests: all.filter((guest) => isOf(guest, type) && matches(guest)).sort(byVmid),
+          all,
+        })),
     )
   }
 
@@ -107,6 +110,7 @@ export class GuestService extends Service {
 
     return checkSingleSelection(targets)
       .asyncAndThen(({names}) => this.cluster.current({type, ...(names.length > 0 && {names})}))
+      .andThrough(({nodes}) => checkExcludedNodes(targets.selectors, nodes))
       .andThen(({guests}) =>
         choose(guests, type, targets)
           .asyncMap((chosen) => Promise.resolve(chosen))

@@ -44,6 +44,19 @@ for (const pveVersion of RELEASES) {
       expect(stores().of('replication').has('201-0')).to.equal(false)
     })
 
+    it('refuses a selector that excludes an unknown node', async () => {
+      for (const command of [
+        ['vm', 'delete'],
+        ['backup', 'prune', '--keep-last', '1'],
+      ]) {
+        const {result} = await run(...command, '-l', 'status=stopped,node!=pve9', '--yes')
+        expect(result.error.message).to.contain('unknown node "pve9"')
+      }
+
+      expect(onlyGets()).to.equal(true)
+      expect((await run('vm', 'delete', '-l', 'name=scratch,node!=*1', '--yes')).exitCode).to.equal(0)
+    })
+
     it('refuses a guest under HA without --purge, and takes it out of HA with it', async () => {
       await run('api', 'post', '/cluster/ha/resources', '-d', 'sid=vm:103', '-d', 'state=stopped')
       const before = cluster.requests.length

@@ -1,6 +1,7 @@
 import {MIB} from '../../domain/units.js'
 import {die} from '../kernel/pve-error.js'
 import {volumeKey, type GuestRecord, type VolumeRecord} from '../kernel/state.js'
+import {missingVolume} from '../qemu/disk/disks.js'
 import {
   drivesOf,
   isCdrom,
@@ -109,7 +110,7 @@ function obstacle(
 ): string | undefined {
   const drive = drivesOf(guest.config).find(([, {file: other}]) => other === file)?.[1]
   if (drive && isPlainCdrom(drive)) return 'local cdrom image'
-  if (!volume) return `volume '${file}' does not exist`
+  if (!volume) return missingVolume(storageConfig(world, file.slice(0, file.indexOf(':'))), file)
   if (volume.vmid !== vmid) return `owned by other VM (owner = VM ${volume.vmid})`
   if (live && reference === 'attached' && !withLocalDisks) {
     return "can't live migrate attached local disks without with-local-disks option"

@@ -266,7 +266,7 @@ async function copyDrive(
   made: VolumeRecord[],
 ): Promise<Drive> {
   const id = splitVolid(drive.file)!.storage
-  const volume = findVolume(world, drive.file, node) ?? die(missingVolume(storageConfig(world, id).type, drive.file))
+  const volume = findVolume(world, drive.file, node) ?? die(missingVolume(storageConfig(world, id), drive.file))
   if (!full) {
     task.log(`create linked clone of drive ${key} (${drive.file})`)
     const clone = allocateVolume(world, {

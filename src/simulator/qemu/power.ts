@@ -118,7 +118,7 @@ function checkVolumes(world: World, {config, node}: GuestRecord): void {
     const volid = splitVolid(drive.file)
     if (!volid) continue
     const storage = storageOnNode(world, volid.storage, node)
-    if (!findVolume(world, drive.file, node)) die(missingVolume(storage.type, drive.file))
+    if (!findVolume(world, drive.file, node)) die(missingVolume(storage, drive.file))
   }
 }
 

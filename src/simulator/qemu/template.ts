@@ -43,7 +43,7 @@ export async function toBaseImages(world: World, node: string, vmid: number, tas
     const volid = splitVolid(drive.file)
     if (isCdrom(drive) || !volid || (only !== undefined && only !== key)) continue
     const volume =
-      findVolume(world, drive.file, node) ?? die(missingVolume(storageConfig(world, volid.storage).type, drive.file))
+      findVolume(world, drive.file, node) ?? die(missingVolume(storageConfig(world, volid.storage), drive.file))
     if (isBaseVolume(volume)) continue
     if (!volumeSupports(world, volume, 'template')) die(`volume '${drive.file}' does not support template/clone`)
     await task.sleep(CONVERT_SECONDS)

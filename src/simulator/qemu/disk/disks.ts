@@ -2,7 +2,7 @@ import {dictionary} from '../../../domain/dictionary.js'
 import {GIB, KIB, MIB} from '../../../domain/units.js'
 import {foreignDisk} from '../../import/sources.js'
 import {die} from '../../kernel/pve-error.js'
-import {volumeKey, type GuestConfig, type VolumeRecord} from '../../kernel/state.js'
+import {volumeKey, type GuestConfig, type StorageRecord, type VolumeRecord} from '../../kernel/state.js'
 import {allocateVolume} from '../../storage/allocate.js'
 import {imageIn} from '../../storage/cloud-images.js'
 import {createdLogLines} from '../../storage/volume-path.js'
@@ -104,15 +104,16 @@ async function createDisk(
   const volid = splitVolid(drive.file)
   if (!volid) return drive
   const storage = storageOnNode(world, volid.storage, request.node)
-  const volume = findVolume(world, drive.file, request.node) ?? die(missingVolume(storage.type, drive.file))
+  const volume = findVolume(world, drive.file, request.node) ?? die(missingVolume(storage, drive.file))
   return withProperties(drive, {size: isCloudInit(drive) ? null : formatDiskSize(guestSize(volume))})
 }
 
 /** The storage's message about a missing volume. */
-export function missingVolume(type: string, volid: string): string {
+export function missingVolume({config, type}: StorageRecord, volid: string): string {
+  const group = config['vgname'] === undefined ? '' : `${config['vgname']}/`
   return storageType(type).layout === 'file'
     ? `volume '${volid}' does not exist`
-    : `no such logical volume ${volid.slice(volid.indexOf(':') + 1)}`
+    : `no such logical volume ${group}${volid.slice(volid.indexOf(':') + 1)}`
 }
 
 async function createCloudInit(
@@ -201,7 +202,7 @@ async function importSource(
   if (foreign !== undefined) return {...foreign, format: 'vmdk'}
   const volid = splitVolid(source) ?? die(`importing from '${source}' failed: No such file or directory`)
   const storage = storageOnNode(world, volid.storage, node)
-  const volume = findVolume(world, source, node) ?? die(missingVolume(storage.type, source))
+  const volume = findVolume(world, source, node) ?? die(missingVolume(storage, source))
   return {
     format: parseVolumeName(storage, volume.volid.slice(volume.storage.length + 1)).format,
     size: imageIn(volume)?.diskBytes ?? volume.size,

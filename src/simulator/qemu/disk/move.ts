@@ -74,7 +74,7 @@ function moveToStorage(call: Call, storage: string): string {
       if (inSnapshot) task.log('moving disk with snapshots, snapshots will not be moved!')
       const volume =
         findVolume(world, drive.file, node) ??
-        die(missingVolume(storageOnNode(world, splitVolid(drive.file)!.storage, node).type, drive.file))
+        die(missingVolume(storageOnNode(world, splitVolid(drive.file)!.storage, node), drive.file))
       const copy = await copyTo(call, task, {key, drive, volume, storage, format, isRunning: guest.run !== undefined})
       const moved = withProperties(drive, {format: null, size: formatDiskSize(copy.size)}, copy.volid)
       finishMove(world, call, task, {key, drive, moved, copy, isDeleting})

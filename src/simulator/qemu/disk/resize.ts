@@ -39,7 +39,7 @@ export async function resizeQemu(call: Call): Promise<string | null> {
       if (isCdrom(drive) || !volid) die("you can't resize a cdrom")
       call.check(`/storage/${volid.storage}`, 'Datastore.AllocateSpace')
       const storage = storageOnNode(world, volid.storage, node)
-      const volume = findVolume(world, drive.file, node) ?? die(missingVolume(storage.type, drive.file))
+      const volume = findVolume(world, drive.file, node) ?? die(missingVolume(storage, drive.file))
       const bytes = newSize(volume, size)
       checkFormat(world, volume, Object.keys(guest.snapshots ?? {}).length > 0)
       if (bytes !== volume.size) await grow(world, task, volume, bytes, guest.run !== undefined)

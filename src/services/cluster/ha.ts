@@ -111,8 +111,10 @@ export class HaService extends Service {
       state = seen.value.services.find(({id}) => id.endsWith(`:${guest.vmid}`))?.state
       if (state === wanted || wanted === 'ignored' || (wanted === 'enabled' && state === 'started'))
         return ok(undefined)
-      return state === 'error'
-        ? fail('task-failed', `HA cannot bring ${guestLabel(guest)} into the state "${wanted ?? 'removed'}"`, {
+      // Disabling or removing a guest clears its error, but only in the manager's next round.
+      const clearsError = wanted === 'disabled' || wanted === undefined
+      return state === 'error' && !clearsError
+        ? fail('task-failed', `HA cannot bring ${guestLabel(guest)} into the state "${wanted}"`, {
             hint: `Fix the cause, then run: homelab proxmox ha set ${guest.vmid} --state disabled, and repeat it with --state started`,
           })
         : undefined

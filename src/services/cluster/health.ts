@@ -69,6 +69,14 @@ function votesText(votes: number): string {
   return votes === 1 ? 'vote is' : `${votes} votes are`
 }
 
+/** Without quorum, HA cannot renew a node's watchdog, which expires after 60 s (ha-manager(1), "Fencing"). */
+function noQuorumRemark(ha: HaStatus | undefined): string {
+  const isArmed = ha !== undefined && ha.fencing !== 'disarmed' && ha.services.some(({state}) => state !== 'ignored')
+  return isArmed
+    ? 'no quorum: changes are not possible, and a node with HA guests resets itself after about a minute, which stops all its guests; start another node'
+    : 'no quorum: guests keep running, but changes are not possible; start another node'
+}
+
 export function remarksOn(
   {nodes, quorate, quorumDevice, standalone, votes}: ClusterOverview,
   ha: HaStatus | undefined,
@@ -76,8 +84,7 @@ export function remarksOn(
   offsets: Readonly<Record<string, number>>,
 ): string[] {
   const remarks: string[] = []
-  if (!standalone && !quorate)
-    remarks.push('no quorum: guests keep running, but changes are not possible; start another node')
+  if (!standalone && !quorate) remarks.push(noQuorumRemark(ha))
   if (!standalone && quorate && votes !== undefined) {
     const largest = Math.max(0, ...nodes.filter(({status}) => status !== 'offline').map((node) => node.votes ?? 0))
     const lost = [

@@ -33,7 +33,9 @@ describe('cluster health notes', () => {
       nodes: [...three.nodes.slice(0, 2), node('c', '8.4.1', 'offline')],
     }
     expect(remarksOn(two, undefined, undefined, {})).to.deep.equal(['losing one more node would end the quorum'])
-    expect(remarksOn({...two, quorate: false}, undefined, undefined, {})[0]).to.match(/^no quorum/)
+    expect(remarksOn({...two, quorate: false}, undefined, undefined, {})[0]).to.match(/^no quorum: guests keep running/)
+    const ha = {quorate: false, services: [{id: 'vm:100', node: 'pve1', state: 'started'}]}
+    expect(remarksOn({...two, quorate: false}, ha, undefined, {})[0]).to.contain('resets itself')
   })
 
   it('the notes count a quorum device', () => {

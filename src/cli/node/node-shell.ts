@@ -1,7 +1,7 @@
 import {Readable} from 'node:stream'
 import {ok} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
-import {rootLine, sshLabel, type SshSettings} from '../../domain/shell/ssh-command.js'
+import {nodeSshHint, rootLine, SSH_FAILED, sshLabel, type SshSettings} from '../../domain/shell/ssh-command.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {NodeShell} from '../../services/node/node-shell.js'
@@ -26,7 +26,8 @@ export function nodeShell(runtime: Runtime, pve: Pve, settings: SshSettings | un
         .andThen(({exitCode, stderr, stdout}) => {
           if (exitCode === 0) return ok(Buffer.from(stdout).toString())
           const said = trimmedLines(Buffer.from(stderr).toString()).slice(-3).join('; ')
-          return fail('task-failed', `${sshLabel(target)}: ${said || `exit code ${exitCode}`}`)
+          const help = exitCode === SSH_FAILED ? {hint: nodeSshHint(node, target)} : {}
+          return fail('task-failed', `${sshLabel(target)}: ${said || `exit code ${exitCode}`}`, help)
         }),
     )
 }

@@ -2,12 +2,9 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {containerNotRunning} from '../../domain/shell/container-not-running.js'
-import {containerLine, sshLabel, type SshTarget} from '../../domain/shell/ssh-command.js'
+import {containerLine, nodeSshHint, SSH_FAILED, sshLabel, type SshTarget} from '../../domain/shell/ssh-command.js'
 import type {ProcessEnd, ProcessPlan} from '../process/run.js'
 import type {Ssh} from './ssh.js'
-
-/** Exit code of `ssh` if the connection fails. */
-const SSH_FAILED = 255
 
 export interface ContainerRun extends Pick<ProcessPlan, 'signal' | 'stderr' | 'stdin' | 'stdout'> {
   readonly command: readonly string[]
@@ -48,7 +45,7 @@ function sshFailed(container: Guest, target: SshTarget, {stderr}: ProcessEnd): F
     'unreachable',
     `ssh to ${sshLabel(target)} (${container.node}) ended with 255: it could not connect or log in, or the connection was lost${said === '' ? '' : `: ${said}`}`,
     {
-      hint: `Try it: ssh ${sshLabel(target)} true. To use another address, user, port or key, add it to the context: ssh: {user: root, identityFile: …, hosts: {${container.node}: ADDRESS}}`,
+      hint: nodeSshHint(container.node, target),
       details: {reason: 'ssh', node: container.node, host: target.host, user: target.user},
     },
   )

@@ -105,6 +105,17 @@ export function sshLabel({host, user}: SshTarget): string {
   return user === undefined ? host : `${user}@${host}`
 }
 
+/** Exit code of `ssh` if the connection fails. */
+export const SSH_FAILED = 255
+
+/** The hint for a failed connection to a node. Its command lets OpenSSH ask about an unknown host key. */
+export function nodeSshHint(node: string, target: SshTarget): string {
+  const port = target.port === undefined ? [] : ['-p', String(target.port)]
+  const key = target.identityFile === undefined ? [] : ['-i', target.identityFile]
+  const test = shellLine(['ssh', ...port, ...key, sshLabel(target), 'true'])
+  return `Try it: ${test}. To use another address, user, port or key, add it to the context: ssh: {user: root, identityFile: …, hosts: {${node}: ADDRESS}}`
+}
+
 /**
  * The command line for the node's shell that runs a command in a container. Quoted so that the arguments arrive unchanged. Only
  * root may call `pct`, so other users need sudo.

@@ -26,7 +26,9 @@ import {
   setArgv,
   shellObstacle,
   wordOf,
+  withSshHint,
   type NodeShell,
+  type ShellObstacle,
 } from '../node/node-shell.js'
 
 type Parameters = Readonly<Record<string, boolean | number | string>>
@@ -133,13 +135,17 @@ export function settingsNeedingRoot(pve: Pve, lines: readonly string[]): ResultA
 }
 
 /** Returns why a restore cannot run as root on a node, or undefined if it can. Opens one SSH connection. */
-export async function rootObstacle(pve: Pve, node: string, ssh: NodeShell | undefined): Promise<string | undefined> {
-  if (ssh === undefined) return 'SSH is not used for this restore'
+export async function rootObstacle(
+  pve: Pve,
+  node: string,
+  ssh: NodeShell | undefined,
+): Promise<ShellObstacle | undefined> {
+  if (ssh === undefined) return {reason: 'SSH is not used for this restore'}
   const obstacle = await shellObstacle(node, ssh)
   if (obstacle !== undefined) return obstacle
   const permissions = await pve.repository(AccessRepository).permissions(`/nodes/${node}`)
   const seesTasks = permissions.isErr() || hasOnNode(permissions.value, node, 'Sys.Audit')
-  return seesTasks ? undefined : `the login needs Sys.Audit on /nodes/${node} to follow a restore over SSH`
+  return seesTasks ? undefined : {reason: `the login needs Sys.Audit on /nodes/${node} to follow a restore over SSH`}
 }
 
 /** Returns the values without some keys. `lxc` stands for all raw LXC options. */
@@ -157,9 +163,12 @@ export function restoreArgv(type: GuestType, volume: string, vmid: number | stri
     : ['qm', 'create', id, '--archive', volume, ...options]
 }
 
-function rootOnly({command, needs}: RootRestore, node: string, obstacle: string): Failure {
-  return failure('permission', `only root@pam can restore ${settingNames(needs)}, and ${obstacle}`, {
-    hint: `Allow SSH as root to ${node}, or log in as root@pam with a password. Or run on ${node}, while the guest is stopped: ${command}`,
+function rootOnly({command, needs}: RootRestore, node: string, obstacle: ShellObstacle): Failure {
+  return failure('permission', `only root@pam can restore ${settingNames(needs)}, and ${obstacle.reason}`, {
+    hint: withSshHint(
+      obstacle.hint,
+      `Allow SSH as root to ${node}, or log in as root@pam with a password. Or run on ${node}, while the guest is stopped: ${command}`,
+    ),
     details: {reason: 'root-only', node, settings: needs, command},
   })
 }

@@ -9,7 +9,7 @@ import {shellWord} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../lookup/inventory.js'
-import {shellObstacle, type NodeShell} from '../node/node-shell.js'
+import {shellObstacle, withSshHint, type NodeShell} from '../node/node-shell.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 
 interface SnippetRequest {
@@ -29,6 +29,8 @@ export interface SnippetUpload extends TaskResult {
   readonly volume: string
   /** The nodes to which the file is sent; empty if they all have it. */
   readonly nodes: readonly string[]
+  /** The nodes that get no copy, because they are offline or their storage is unavailable. */
+  readonly skipped: readonly {readonly node: string; readonly reason: string}[]
   readonly executable: boolean
   readonly changed: boolean
 }
@@ -37,7 +39,8 @@ const PLAIN_NAME = /^\w[\w.-]*$/
 
 /**
  * Plans to copy a snippet over SSH, because the API cannot upload one. Fails with `usage` for an invalid name, with
- * `refused` without a storage, with `permission` without the privilege or SSH, and with `already-exists`.
+ * `refused` without a storage, with `permission` without the privilege or SSH, with `node-offline` if no node of the
+ * storage is online, and with `already-exists`.
  */
 export function planSnippetUpload(
   pve: Pve,
@@ -55,7 +58,10 @@ export function planSnippetUpload(
         hint: 'Use --name with letters, digits, ".", "-" and "_"',
       })
     const {storages} = yield* pve.repository(Inventory).resources('storage')
-    const {storage, targets, warnings} = yield* chooseTargets(storages, request)
+    // The storages of a node are still listed as available for minutes after it went offline.
+    const {members} = yield* pve.repository(Inventory).status()
+    const offline = new Set(members.filter(({online}) => !online).map(({node}) => node))
+    const {skipped, storage, targets} = yield* chooseTargets(storages, offline, request)
     const volume = `${storage}:snippets/${name}`
     const path = `/storage/${storage}`
     const permissions = yield* pve.repository(AccessRepository).permissions(path)
@@ -66,8 +72,11 @@ export function planSnippetUpload(
     for (const node of targets) {
       const obstacle = await shellObstacle(node, ssh)
       if (obstacle !== undefined) {
-        return fail('permission', `the API cannot upload snippets, and ${obstacle}`, {
-          hint: `Copy the file to ${node}, and run on that node: install -m ${mode} ${name} "$(pvesm path ${shellWord(volume)})"`,
+        return fail('permission', `the API cannot upload snippets, and ${obstacle.reason}`, {
+          hint: withSshHint(
+            obstacle.hint,
+            `Copy the file to ${node}, and run on that node: install -m ${mode} ${name} "$(pvesm path ${shellWord(volume)})"`,
+          ),
         })
       }
 
@@ -82,29 +91,36 @@ export function planSnippetUpload(
       if (existing !== checksum || (executable && !/^executable$/m.test(found))) nodes.push(node)
     }
 
-    const preview: SnippetUpload = {volume, nodes, executable, changed: nodes.length > 0}
+    const preview: SnippetUpload = {volume, nodes, skipped, executable, changed: nodes.length > 0}
     const apply = () =>
       safeTry(async function* () {
         for (const node of nodes)
           yield* await ssh(node, nodeCommand('writeSnippet', volume, mode, checksum), Buffer.from(text))
         return ok(preview)
       })
-    return ok(makePlan({preview, changes: preview.changed, warnings, apply}))
+    return ok(makePlan({preview, changes: preview.changed, apply}))
   })
 }
 
 /** Prefers a shared storage, because the guests that use the snippet can then migrate. */
 function chooseTargets(
   storages: readonly NodeStorage[],
+  offline: ReadonlySet<string>,
   request: SnippetRequest,
-): Result<{storage: string; targets: string[]; warnings: string[]}, Failure> {
+): Result<{storage: string; targets: string[]; skipped: SnippetUpload['skipped']}, Failure> {
   const named = storages
     .filter(({node, storage}) => node === (request.node ?? node) && storage === (request.storage ?? storage))
     .toSorted((a, b) => a.storage.localeCompare(b.storage))
   if (named.length === 0)
     return fail('not-found', 'no such storage or node', {hint: 'See: homelab proxmox storage list'})
+  const nodes = [...new Set(named.map(({node}) => node))]
+  if (nodes.every((node) => offline.has(node)))
+    return fail('node-offline', `cannot upload to an offline node: ${nodes.join(', ')}`, {
+      hint: 'See: homelab proxmox cluster status',
+    })
+  const isReachable = ({available, node}: NodeStorage) => available && !offline.has(node)
   const usable = named.filter(
-    (entry) => entry.available && holdsFiles(entry, 'snippets') && PLAIN_NAME.test(entry.storage),
+    (entry) => isReachable(entry) && holdsFiles(entry, 'snippets') && PLAIN_NAME.test(entry.storage),
   )
   const chosen = usable.find(({shared}) => shared) ?? usable[0]
   if (chosen === undefined)
@@ -113,9 +129,9 @@ function chooseTargets(
   const copies = chosen.shared ? [chosen] : named.filter((entry) => entry.storage === storage)
   return ok({
     storage,
-    targets: copies.filter(({available}) => available).map(({node}) => node),
-    warnings: copies
-      .filter(({available}) => !available)
-      .map(({node}) => `${node} gets no copy, because ${storage} is not available on it`),
+    targets: copies.filter(isReachable).map(({node}) => node),
+    skipped: copies
+      .filter((entry) => !isReachable(entry))
+      .map(({node}) => ({node, reason: offline.has(node) ? 'it is offline' : `${storage} is not available on it`})),
   })
 }

@@ -8,7 +8,7 @@ import {nodeCommand} from '../../domain/shell/node-commands.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {AccessRepository} from '../../repositories/access/access.js'
 import type {Pve} from '../../repositories/pve.js'
-import {missingPath, setArgv, shellObstacle, type NodeShell} from '../node/node-shell.js'
+import {missingPath, setArgv, shellObstacle, withSshHint, type NodeShell} from '../node/node-shell.js'
 
 /** A change of options that Proxmox VE reserves for root@pam with a password. */
 export interface RootChange {
@@ -30,12 +30,15 @@ export function rootNote(change: RootChange): string {
 }
 
 /** The `permission` failure for a change that cannot use SSH. Its hint has the command for the node. */
-export function rootRefusal(change: RootChange, obstacle: string): Failure {
+export function rootRefusal(change: RootChange, obstacle: string, sshHint?: string): Failure {
   const {node} = change.guest
   const keys = rootKeys(change)
   const native = shellLine(commandFor(change))
   return failure('permission', `only root@pam can set ${keys.join(', ')}, and ${obstacle}`, {
-    hint: `Log in as root@pam with a password, or omit the option and run this on ${node}: ${native}`,
+    hint: withSshHint(
+      sshHint,
+      `Log in as root@pam with a password, or omit the option and run this on ${node}: ${native}`,
+    ),
     details: {node, rootOnly: keys, native},
   })
 }
@@ -69,7 +72,7 @@ export function checkAsRoot(pve: Pve, ssh: NodeShell, change: RootChange): Resul
       if (/\p{Cc}/u.test(value)) return fail('usage', `${key} contains a control character`, {details: {field: key}})
     yield* checkPrivileges(pve, change)
     const obstacle = await shellObstacle(node, ssh)
-    if (obstacle !== undefined) return err(rootRefusal(change, obstacle))
+    if (obstacle !== undefined) return err(rootRefusal(change, obstacle.reason, obstacle.hint))
     for (const [key, value] of Object.entries(change.set)) {
       const path = /^mp\d+$/.test(key) ? nodePathIn(value) : undefined
       if (path !== undefined && (await ssh(node, nodeCommand('testPath', path))).isErr())

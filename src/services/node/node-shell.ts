@@ -26,15 +26,26 @@ export async function isRootLogin(pve: Pve): Promise<boolean> {
   return login?.kind === 'password' && login.name === 'root@pam'
 }
 
+export interface ShellObstacle {
+  readonly reason: string
+  /** How to repair the connection. */
+  readonly hint?: string | undefined
+}
+
+/** Joins the hint for repairing SSH, if there is one, and the alternatives. */
+export function withSshHint(sshHint: string | undefined, alternative: string): string {
+  return sshHint === undefined ? alternative : `${sshHint}\n${alternative}`
+}
+
 /** Returns why SSH gives no root shell on a node, or undefined if it does. Opens one SSH connection. */
-export async function shellObstacle(node: string, ssh: NodeShell): Promise<string | undefined> {
+export async function shellObstacle(node: string, ssh: NodeShell): Promise<ShellObstacle | undefined> {
   const answer = await ssh(node, nodeCommand('identify'))
-  if (answer.isErr()) return `SSH to ${node} failed: ${answer.error.message}`
-  if (answer.value.trim() === '') return SSH_UNCONFIRMED
+  if (answer.isErr()) return {reason: `SSH to ${node} failed: ${answer.error.message}`, hint: answer.error.hint}
+  if (answer.value.trim() === '') return {reason: SSH_UNCONFIRMED}
   // A wrong address in the SSH settings must not lead to a change on another machine.
   const [user, host = ''] = answer.value.trim().split(/\r?\n/).slice(-2)
   if (user !== 'root' || host.split('.')[0]?.toLowerCase() !== node.toLowerCase())
-    return `SSH does not reach a root shell on ${node}`
+    return {reason: `SSH does not reach a root shell on ${node}`}
   return undefined
 }
 

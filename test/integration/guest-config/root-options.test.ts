@@ -113,7 +113,9 @@ describe('root-only options and snippets', () => {
     it(`needs both SSH and the privilege: ${line}`, async () => {
       const before = structuredClone(config(202))
       for (const flag of ['', ' --dry-run'])
-        expect(await run(line + flag, 4, brokenSsh.env)).to.match(/pct set|install -m/)
+        expect(await run(line + flag, 4, brokenSsh.env))
+          .to.match(/pct set|install -m/)
+          .and.to.match(/Try it: ssh root@\S+ true/)
       expect(await run(line, 4, AUDITOR)).to.match(/needs (?:VM.Config|Datastore)/)
       expect([config(202), config(700)]).to.deep.equal([before, undefined])
     })
@@ -206,6 +208,21 @@ describe('root-only options and snippets', () => {
     await run('snippet upload hook.sh --force')
     expect(await run('vm set 103 hookscript=nas:snippets/hook.sh', 8)).to.contain('not executable')
   })
+
+  for (const seconds of [20, 600]) {
+    it(`uploads a snippet to the other nodes ${seconds} s after one went offline`, async () => {
+      await cluster.simulator.powerOff('pve3')
+      await cluster.simulator.advance(seconds)
+      const upload = 'snippet upload hook.sh --storage local'
+      expect(await run(`${upload} --dry-run`)).to.contain('pve3 is skipped')
+      expect(await run(upload, 9))
+        .to.contain('to pve1, pve2')
+        .and.to.contain('pve3 is skipped, because it is offline')
+      expect(await run(upload, 9)).to.contain('up to date')
+      expect(await run(`${upload} --node pve3`, 8)).to.contain('offline node: pve3')
+      await run('snippet upload hook.sh --storage nas')
+    })
+  }
 
   it('explains how to enable snippets', async () => {
     for (const storage of ['local', 'nas']) await run(`storage set ${storage} --content iso`)

@@ -142,7 +142,7 @@ export async function sshObstacle(pve: Pve, node: string, ssh: NodeShell): Promi
   const obstacle = await rootObstacle(pve, node, ssh)
   if (obstacle === undefined) return undefined
   return {
-    message: `cannot send the backup to ${node}: ${obstacle}`,
+    message: `cannot send the backup to ${node}: ${obstacle.reason}`,
     hint: `A guest comes back from a copy only over SSH. Allow SSH as root to ${node}: ssh-copy-id root@ADDRESS`,
   }
 }

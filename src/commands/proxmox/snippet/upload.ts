@@ -11,7 +11,7 @@ import {planSnippetUpload} from '../../../services/file/snippets.js'
 export default class SnippetUpload extends BaseCommand {
   static override summary = 'Upload a hook script or another snippet over SSH.'
   static override description =
-    'The API cannot upload snippets, so this needs SSH as root to the nodes. A file that starts with #! becomes executable. An unchanged file is not sent again.'
+    'The API cannot upload snippets, so this needs SSH as root to the nodes. A file that starts with #! becomes executable. An unchanged file is not sent again. If a node that needs its own copy is offline, the other nodes get the file, and the exit code is 9.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> hook.sh',
     '<%= config.bin %> <%= command.id %> config.ign --storage local --node pve1 --jq .volume',
@@ -36,14 +36,18 @@ export default class SnippetUpload extends BaseCommand {
     await offerContent(this, 'snippets', flags, storage)
     const request = {force, name, node, storage, text, keepsExisting: flags['if-not-exists']}
     const plan = await this.unwrap(planSnippetUpload(await this.pve(), await nodeShellOf(this), request))
-    const {changed, nodes, volume} = plan.preview
+    const {changed, nodes, skipped, volume} = plan.preview
+    const problems = skipped.map(
+      (skip) => `${skip.node} is skipped, because ${skip.reason}. Repeat the upload when it is back`,
+    )
     const unchanged = request.keepsExisting ? 'already exists' : 'is up to date'
     const sentence = (verb: string) =>
       changed ? `${verb} ${volume} as root over SSH to ${nodes.join(', ')}` : `${volume} ${unchanged}`
     return runChange(this, plan, flags, {
       progress: `upload ${name}`,
-      planned: () => sentence('would upload'),
+      planned: () => [sentence('would upload'), ...problems].join('\n'),
       done: () => sentence('uploaded'),
+      problems: () => problems,
     })
   }
 }

@@ -10,7 +10,7 @@ type DoctorCode =
   | `certificate-${'expired' | 'expiring'}`
   | 'clock-wrong'
   | `disk-${'failing' | 'hot' | 'orphaned' | 'unused' | 'worn'}`
-  | `ha-${'disarmed' | 'failed' | 'maintenance' | 'waiting'}`
+  | `ha-${'disarmed' | 'failed' | 'local-disk' | 'maintenance' | 'waiting'}`
   | `node-${'outdated' | 'silent'}`
   | 'permissions-missing'
   | `pool-${'degraded' | 'failed' | 'metadata-full'}`

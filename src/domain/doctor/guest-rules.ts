@@ -3,6 +3,7 @@ import type {ClusterResources} from '../cluster/resources.js'
 import {guestLabel, topicOf, guestArgumentFor, type Guest} from '../guest.js'
 import {guestCommand} from '../guest/native-command.js'
 import {readHaResources} from '../placement/ha-rules.js'
+import {STRANDING_ADVICE} from '../placement/ha-stranding.js'
 import type {Snapshot} from '../snapshot/snapshot.js'
 import {lockMeaning} from '../task/locks.js'
 import {formatSize} from '../text/size.js'
@@ -134,6 +135,23 @@ export function haFindings(
     fix: proxmox('api', 'get', '/cluster/ha/status/current'),
   }
   return [...failed, ...(isDisarmed ? [disarmed] : []), ...empty]
+}
+
+/** Guests that HA could move away from their disks. `risk` comes from `strandingRisk`. */
+export function strandingFindings(
+  risks: readonly {readonly guest: Guest; readonly risk: string | undefined}[],
+  guests: readonly Guest[],
+): Diagnosis[] {
+  return risks
+    .filter(({risk}) => risk !== undefined)
+    .map(({guest, risk}) => ({
+      code: 'ha-local-disk',
+      severity: 'warning',
+      subject: guestArgumentFor(guest, guests),
+      message: 'HA can move it away from its disk',
+      evidence: `${risk}. ${STRANDING_ADVICE}`,
+      fix: proxmox('ha', 'remove', guestArgumentFor(guest, guests)),
+    }))
 }
 
 /** A disk whose guest does not exist, or is hidden from the login. */

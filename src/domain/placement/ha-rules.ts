@@ -71,7 +71,8 @@ export function unknownRuleOf(vmid: number, {unknown = []}: HaRules): string | u
   return unknown.find(({vmids}) => vmids.has(vmid))?.name
 }
 
-function nodeAffinityOf(vmid: number, {nodeAffinities}: HaRules): NodeAffinity | undefined {
+/** The node affinity of a guest. Proxmox VE allows at most one. */
+export function nodeAffinityOf(vmid: number, {nodeAffinities}: HaRules): NodeAffinity | undefined {
   return nodeAffinities.find(({vmids}) => vmids.has(vmid))
 }
 

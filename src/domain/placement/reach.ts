@@ -100,8 +100,8 @@ function mayCopy({kind, storage}: DiskNeed, {localDisks, storageMap = {}}: Place
 const SENDS_SNAPSHOTS: ReadonlySet<string> = new Set(['btrfs', 'zfspool'])
 
 /** True if a disk is replicated to the node `to`, or to any node if that is undefined. */
-function isReplicated(
-  {node, replicaNodes = []}: PlacementGuest,
+export function isReplicated(
+  {node, replicaNodes = []}: Pick<PlacementGuest, 'node' | 'replicaNodes'>,
   disk: DiskNeed,
   index: PlaceIndex,
   to?: string,

@@ -1,5 +1,7 @@
 import {errAsync, ok, okAsync, ResultAsync} from 'neverthrow'
 import type {AuditCode} from '../../domain/audit/codes.js'
+import type {HaStatus} from '../../domain/cluster/health.js'
+import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {auditFindings, type AuditCheck} from '../../domain/doctor/audit-rules.js'
 import {notChecked, type Diagnosis} from '../../domain/doctor/finding.js'
 import {
@@ -8,6 +10,7 @@ import {
   lockFindings,
   orphanedDisks,
   snapshotFindings,
+  strandingFindings,
   unusedDiskFindings,
 } from '../../domain/doctor/guest-rules.js'
 import {cephFindings, physicalDiskFindings, poolFindings} from '../../domain/doctor/hardware-rules.js'
@@ -30,6 +33,8 @@ import {tokenFindings} from '../../domain/doctor/token-rules.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {nameOf} from '../../domain/guest.js'
 import type {PhysicalDisk} from '../../domain/node/physical-disk.js'
+import {readHaResources} from '../../domain/placement/ha-rules.js'
+import {isRecoveredByHa} from '../../domain/placement/ha-stranding.js'
 import {GrantRepository} from '../../repositories/access/grants.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
@@ -41,6 +46,7 @@ import {UnlockService} from '../guest/unlock.js'
 import {Inventory} from '../lookup/inventory.js'
 import {NodeInfoService} from '../node/info.js'
 import type {TargetResult} from '../operation/fan-out.js'
+import {HaStrandingService} from '../placement/ha-stranding.js'
 import {SnapshotService} from '../snapshot/snapshots.js'
 import {SEVERAL_REQUESTS, type Facts} from './facts.js'
 import {isEnterprise} from '../../domain/node/package-sources.js'
@@ -77,7 +83,9 @@ export const CHECKS = {
     ResultAsync.combine([
       facts.within(facts.pve.repository(ClusterInfoRepository).ha(), SEVERAL_REQUESTS),
       facts.resources(),
-    ] as const).map(([ha, resources]) => haFindings(ha, resources)),
+    ] as const).andThen(([ha, resources]) =>
+      haDisks(facts, ha, resources).map((found) => [...haFindings(ha, resources), ...found]),
+    ),
 
   locks: (facts) =>
     ResultAsync.combine([facts.guests(), facts.resources(), facts.nodes(), facts.onNode()] as const).andThen(
@@ -300,6 +308,21 @@ function withContents(facts: Facts): ResultAsync<readonly StorageOnNode[], Failu
         ? facts.storages()
         : failAsync('permission', 'Datastore.Allocate on /storage is required to see all disks'),
     )
+}
+
+function haDisks(facts: Facts, {services}: HaStatus, resources: ClusterResources): ResultAsync<Diagnosis[], Failure> {
+  // A guest in the state `error` has its own finding, and may already be on the wrong node.
+  const active = services.filter(({state}) => isRecoveredByHa(state) && state !== 'error')
+  if (active.length === 0) return okAsync([])
+  const vmids = readHaResources(active.map(({id}) => id).join(','))
+  const stranding = facts.pve.service(HaStrandingService)
+  return ResultAsync.combine([facts.guests(), facts.within(stranding.facts(resources), SEVERAL_REQUESTS)] as const)
+    .andThen(([guests, placement]) => {
+      const managed = guests.filter(({vmid}) => vmids.has(vmid))
+      return facts.ofEach(managed, (guest) => stranding.riskOf(guest, placement).map((risk) => ({guest, risk})), nameOf)
+    })
+    .map((results) => evaluateResults('ha', results, (risks) => strandingFindings(risks, resources.guests)))
+    .orElse((failed) => ok([notChecked('ha', failed, 'the disks of HA guests')]))
 }
 
 function tokenExpiry(facts: Facts): ResultAsync<Diagnosis[], Failure> {

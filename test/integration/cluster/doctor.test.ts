@@ -172,7 +172,7 @@ describe('doctor and HA fencing', () => {
 
   it('doctor warns while fencing is disarmed and HA has resources', async () => {
     expect(await codesAfter('status/disarm-ha -d resource-mode=freeze')).to.deep.equal([])
-    expect(await codesAfter('resources -d sid=ct:200')).to.deep.equal(['ha-disarmed'])
+    expect(await codesAfter('resources -d sid=vm:101')).to.deep.equal(['ha-disarmed'])
     expect(await codesAfter('status/arm-ha')).to.deep.equal([])
   })
 })

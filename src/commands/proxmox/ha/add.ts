@@ -4,8 +4,10 @@ import {GuestActionCommand, guestActionFlags, type GuestActionFlags} from '../..
 import type {FlagValues} from '../../../cli/list-command.js'
 import {defined} from '../../../domain/defined.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {isRecoveredByHa} from '../../../domain/placement/ha-stranding.js'
 import {HaService, type HaPreview} from '../../../services/cluster/ha.js'
 import type {GuestChange} from '../../../services/lookup/guests.js'
+import {HaStrandingService} from '../../../services/placement/ha-stranding.js'
 
 const haFlags = {
   state: Flags.string({
@@ -29,7 +31,7 @@ export default class HaAdd extends GuestActionCommand<HaFlags, GuestChange, HaPr
   static override hiddenAliases = ['proxmox:ha:set']
   static override summary = 'Add guests to HA or change their HA settings.'
   static override description =
-    'High availability (HA) starts the guests and keeps them running. If a node fails, HA restarts its guests on another node. The disks of HA guests must be on shared or replicated storage.'
+    'High availability (HA) starts the guests and keeps them running. If a node fails, HA restarts its guests on another node. The disks of HA guests must be on shared or replicated storage, and the command warns if they are not.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web db --max-restart 3',
@@ -48,7 +50,10 @@ export default class HaAdd extends GuestActionCommand<HaFlags, GuestChange, HaPr
       maxRestart: flags['max-restart'],
       maxRelocate: flags['max-relocate'],
     })
-    return (await this.use(HaService)).planAdd(guest, settings)
+    const planned = (await this.use(HaService)).planAdd(guest, settings)
+    if (!isRecoveredByHa(state ?? guest.haState)) return planned
+    const stranding = await this.use(HaStrandingService)
+    return planned.andThen((plan) => stranding.warnings(guest.vmid).map((warnings) => ({...plan, warnings})))
   }
 
   protected override planned(guest: Guest, {changed}: HaPreview): string {

@@ -2,11 +2,15 @@ import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 
 import type {EntryKind} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'
+import {readNodePriorities} from '../../../domain/placement/ha-rules.js'
+import {isRecoveredByHa} from '../../../domain/placement/ha-stranding.js'
 import {textWhere} from '../../../domain/resource/fields.js'
 import type {Change} from '../../../domain/resource/resource.js'
 import {splitList} from '../../../domain/resource/settings.js'
+import {asFlag} from '../../../repositories/reply.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
 import {compareReleases} from '../../access/release.js'
+import {HaStrandingService} from '../../placement/ha-stranding.js'
 import type {Assessment, PlanContext, ResourceKind, Stage} from '../kind.js'
 import {combined, GUEST_DELETION, guestRow, named, plannedFor, refuse, refuseIfUsed, stillUses} from './checks.js'
 import {ConfigResource, without} from './config-resource.js'
@@ -104,11 +108,47 @@ const HA_GROUP_KIND = new HaGroupResource(HA_GROUP, {
   assess: assessGroup,
 })
 
-function assessResource({action, id, keys, settings}: Change, {reader}: PlanContext) {
+/** Warns if HA could strand the guest, given the groups, rules and replication jobs of the same plan. */
+function assessDisks({id, settings}: Change, context: PlanContext): ResultAsync<Assessment, Failure> {
+  const {changes, reader} = context
+  const vmid = Number(id.slice(3))
+  const written = changes.filter(({action}) => action !== 'delete')
+  const jobs = written.filter((change) => change.kind === 'replication' && change.id.startsWith(`${vmid}-`))
+  const replicaNodes = jobs.flatMap((job) => splitList(job.settings['target']))
+  const plannedRules = written
+    .filter(({kind}) => kind === 'ha-rule')
+    .map((rule) => rule.settings)
+    .filter(({disable, resources}) => disable !== '1' && splitList(resources).includes(id))
+  return safeTry(async function* () {
+    const group = String(settings['group'] ?? '')
+    const groups = group === '' ? [] : await reader.rows(HA_GROUP.path).unwrapOr([])
+    const ownGroup = {
+      ...groups.find((row) => row['group'] === group),
+      ...plannedFor(context, 'ha-group', group)?.settings,
+    }
+    const affinities = [...plannedRules, ownGroup]
+      .filter((rule) => rule['nodes'] !== undefined)
+      .map((rule) => ({
+        name: id,
+        vmids: new Set([vmid]),
+        nodes: readNodePriorities(String(rule['nodes'])),
+        strict: asFlag(rule['strict'] ?? rule['restricted']),
+        isNegative: rule['affinity'] === 'negative',
+      }))
+    const warnings = yield* reader.pve.service(HaStrandingService).warnings(vmid, {affinities, replicaNodes})
+    return ok({warnings})
+  })
+}
+
+function assessResource(change: Change, context: PlanContext) {
+  const {action, id, keys, settings} = change
+  const {reader} = context
   if (action === 'delete') return {}
   const [prefix, vmid = ''] = id.split(':')
   const state = action === 'create' || keys.includes('state') ? (settings['state'] ?? 'started') : undefined
   const hasRules = compareReleases(reader.api.release, '9.0') >= 0
+  const mayStrand =
+    (state !== undefined || keys.includes('group')) && isRecoveredByHa(String(settings['state'] ?? 'started'))
   return guestRow(reader, vmid)
     .orElse(() => okAsync(undefined))
     .map((guest) => {
@@ -124,6 +164,9 @@ function assessResource({action, id, keys, settings}: Change, {reader}: PlanCont
           refuse('Proxmox VE 9 has replaced HA groups with rules', 'Define an ha-rule instead', 'group'),
       ])
     })
+    .andThen((assessment) =>
+      mayStrand ? assessDisks(change, context).map((disks) => combined([assessment, disks])) : ok(assessment),
+    )
 }
 
 const HA_RESOURCE_KIND = new ConfigResource(HA_RESOURCE, {

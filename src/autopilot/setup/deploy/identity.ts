@@ -6,6 +6,7 @@ import {defined} from '../../../domain/defined.js'
 import {GROUP} from '../../../domain/entry/access.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
+import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {GrantRepository} from '../../../repositories/access/grants.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
@@ -36,7 +37,7 @@ export const groupOf = (name: string): string => `homelab-autopilot-${name}`
 
 /**
  * Finds the container that `deploy` created under the given name. Fails with `refused` if a container has that name but
- * was not created by `deploy`.
+ * was not created by `deploy`, and with `node-offline` if an offline node hides the container's name.
  */
 export function deployedContainer(pve: Pve, name: string): ResultAsync<Guest | undefined, Failure> {
   return safeTry(async function* () {
@@ -163,6 +164,14 @@ function findContainer(pve: Pve, selector: string): ResultAsync<Guest | undefine
 
 function checkName(guest: Guest, name: string): Result<Guest, Failure> {
   if (guest.name === name) return ok(guest)
+  if (isNameUnknown(guest)) {
+    const {node, vmid} = guest
+    return fail('node-offline', `the autopilot's container ${vmid} is on ${node}, which is offline`, {
+      hint: 'Try again when the node is back',
+      details: {node, vmid},
+    })
+  }
+
   return fail('refused', `${guestLabel(guest)} must be named "${name}" to match the name of the autopilot deployment`, {
     hint: `To rename the container: homelab proxmox lxc config set ${guest.vmid} ${shellWord(`hostname=${name}`)}`,
   })

@@ -309,17 +309,26 @@ export function targetsOnSameDevice({catalog, settings}: Autopilot): BackupTarge
 function reviewDisks(autopilot: Autopilot): void {
   const {catalog, settings} = autopilot
   const devices = new Map<string, number>()
+  const unseen = new Set<string>()
   for (const target of settings.services.flatMap((service) => targetsOf(settings, service))) {
-    const {device} = catalog.scan(target) ?? {}
-    if (device !== undefined) devices.set(target.destination.isPrimary ? '' : target.destination.name, device)
+    const name = target.destination.isPrimary ? '' : target.destination.name
+    const scan = catalog.scan(target)
+    if (scan?.device !== undefined) devices.set(name, scan.device)
+    if (target.service.backup && (scan === undefined || scan.failure !== undefined)) unseen.add(name)
   }
 
   const disks = new Map([[fs.statSync('/').dev, 'the system disk']])
   const primary = devices.get('')
   if (primary !== undefined) disks.set(primary, 'the same disk as the backups')
   for (const {name} of settings.copies) {
+    const scope: FindingScope = {service: ALL_SERVICES, destination: name, codes: ['shared-disk']}
     const device = devices.get(name)
-    if (device === undefined) continue
+    if (device === undefined) {
+      // A destination that was listed without a device is on a server.
+      if (!unseen.has(name)) reportFindings(autopilot, scope, [])
+      continue
+    }
+
     const sharedDisk = disks.get(device)
     if (sharedDisk === undefined) disks.set(device, `the same disk as ${name}`)
     const draft: FindingDraft = {
@@ -329,7 +338,6 @@ function reviewDisks(autopilot: Autopilot): void {
       message: `the copies in ${name} are on ${sharedDisk}, and would be lost if that disk fails`,
       advice: `If ${name} has its own disk, mount it and run: homelab autopilot backup adopt ${name}`,
     }
-    const scope: FindingScope = {service: ALL_SERVICES, destination: name, codes: ['shared-disk']}
     reportFindings(autopilot, scope, sharedDisk === undefined ? [] : [draft])
   }
 }

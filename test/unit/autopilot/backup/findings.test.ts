@@ -89,6 +89,18 @@ describe('findings and alerts', () => {
       expect(await kindsAfter(() => {})).to.deep.equal(['shared-disk'])
     })
 
+    it('a shared disk is reported while it is offline, but not after the copies have moved to a server', async () => {
+      lab.addCopies()
+      lab.primary.device = lab.usb.device = -1
+      await lab.scan()
+      lab.autopilot.catalog.recordScan(lab.target('db@usb'), {message: 'it is unplugged', isOffline: true})
+      await refreshTargets(lab.autopilot, [])
+      expect(lab.findingKinds()).to.deep.equal(['shared-disk'])
+      lab.usb.device = undefined
+      await lab.scan()
+      expect(lab.findingKinds()).to.deep.equal([])
+    })
+
     it('lost files hold the backup from before, until they are back', async () => {
       storePhotos(100)
       const held = (await lab.night()).run

@@ -13,7 +13,15 @@ import {assess} from './catalog/verdict.js'
 import {Transfers} from '../core/runs/transfers.js'
 import type {BackupTarget} from '../core/settings/target.js'
 import {formerAddressHint} from './lookup.js'
-import {repairHint, reviewAll, reviewTarget, storeCommand, targetsOnSameDevice} from './findings.js'
+import {
+  repairHint,
+  reportFindings,
+  reviewAll,
+  reviewTarget,
+  scopeOf,
+  storeCommand,
+  targetsOnSameDevice,
+} from './findings.js'
 import {probeTargets} from './immutability.js'
 import {ScanBatch, scanTarget} from './scan.js'
 import {StoredValue} from '../core/state/stored-value.js'
@@ -121,8 +129,12 @@ export function scrubTarget(
     // Damage in a repository can affect several backups. Rescan the destination to record all affected ones.
     if (hasDamage) yield* scanTarget(autopilot, target)
     // Holds are otherwise set and released after a backup run, which such a guest does not get.
-    if (hasJob && budgetBytes === Infinity && !autopilot.state.isTemporary)
+    if (hasJob && budgetBytes === Infinity && !autopilot.state.isTemporary) {
       yield* protectHeld(autopilot, target, destination)
+      // The job prunes now, so no later run would close this warning.
+      reportFindings(autopilot, scopeOf(target, ['prune-failed']), [])
+    }
+
     return ok()
   })
 }

@@ -139,6 +139,12 @@ describe('the backups of a Proxmox job in the catalog', () => {
     expect(findings()).to.deep.equal([])
     await backUp()
     expect([backups().length, findings()]).to.deep.equal([32, ['prune-failed']])
+
+    await scanAfter(60)
+    expect(findings()).to.deep.equal(['prune-failed'])
+    store().of('backupJobs').update('nightly', {storage: 'pbs'})
+    await scanAfter(60)
+    expect(findings(), 'after a job has taken over').not.to.include('prune-failed')
   })
 
   it("judges the age by the job's schedule, and still finds the backups when the job is gone", async () => {

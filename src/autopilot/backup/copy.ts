@@ -22,6 +22,7 @@ import type {ServiceResult} from './backup.js'
 import {openBackup} from './lookup.js'
 import {ensureBundle, refreshBundle} from './recovery-bundle.js'
 import {reviewTarget} from './findings.js'
+import {reviewSpace} from './forecast.js'
 import {probeTargets} from './immutability.js'
 import {maintainPools, maintainUnlessPooled, type Maintenance} from './prune.js'
 import {ScanBatch, scanTarget} from './scan.js'
@@ -190,6 +191,8 @@ export class CopyRuns extends Runs<BackupTarget, 'copy', StoreOptions> {
     }
 
     await probeTargets(autopilot, targets)
+    // If Proxmox jobs make all backups, there is no backup run that could close a warning about space.
+    await reviewSpace(autopilot, false)
     return {run, results: completed}
   }
 

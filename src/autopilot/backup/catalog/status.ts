@@ -381,9 +381,12 @@ function findingsAbout(
 
 function concernsService(
   {destination, code, service, subject}: StoredFinding,
-  {name}: ServiceSettings,
+  settings: ServiceSettings,
   copies: readonly BackupTarget[],
 ): boolean {
+  const {name} = settings
+  // Proxmox guests are not stored in the backup folder.
+  if (code === 'low-space' && destination === undefined) return !isInCluster(settings)
   // A permission problem lists the affected services in `subject`, one per line. An empty list means that all services
   // are affected.
   if (code === 'not-restorable' || (code === 'access-missing' && subject !== ''))

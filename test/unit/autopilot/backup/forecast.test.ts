@@ -6,7 +6,7 @@ import sinon from 'sinon'
 import {downloadLines, forecastDestinations} from '../../../../src/autopilot/backup/forecast.js'
 import {StorageEstimates} from '../../../../src/autopilot/destinations/estimate/storage.js'
 import {RepositoryFolder} from '../../../../src/autopilot/destinations/restic/folder.js'
-import {JobLab, MIB, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
+import {JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 
 describe('the forecast for destinations', () => {
   let lab: JobLab
@@ -38,6 +38,27 @@ describe('the forecast for destinations', () => {
     freeBytes = 0
     await lab.night()
     expect(findings()).to.deep.equal([])
+  })
+
+  it('a copy run resolves the warning about its destination, but only once the copies will fit', async () => {
+    lab.usb.traits = {folder: os.tmpdir()}
+    lab.addCopies()
+    await lab.scan()
+    await lab.night()
+    const isReportedAfterCopy = async () => {
+      await lab.copies.start([lab.target('photos@usb')], RUN_OPTIONS)
+      return findings().some(({destination}) => destination === 'usb')
+    }
+    expect(await isReportedAfterCopy()).to.equal(true)
+    freeBytes = 5000 * MIB
+    expect(await isReportedAfterCopy()).to.equal(false)
+  })
+
+  it('the warning about the backup folder does not concern Proxmox guests', async () => {
+    lab.configure({services: [...lab.settings.services, serviceNamed('db')]})
+    await lab.night()
+    expect(lab.status('photos').findings).to.have.length(1)
+    expect(lab.status('db').findings).to.equal(undefined)
   })
 
   it('opens no notice if the backups share their data', async () => {

@@ -138,7 +138,7 @@ export function serviceStatus(
       interruptedRestore(state, name),
       health?.state === 'maintenance' ? undefined : health?.problem,
       stepProblem(failedStep(state, service, isOwn ? 0 : savedAt)),
-      isTestFailed ? testProblem(current) : undefined,
+      isTestFailed ? testProblem(name, current) : undefined,
       backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
       findings.find(countsAsProblem)?.message,
       // The findings are only a cache. They may be newer than the newest backup that still exists.
@@ -285,11 +285,12 @@ function missedBackup(state: AutopilotState, service: ServiceSettings, savedAt =
   return `the last backup was missed: ${stepProblem(step)}`
 }
 
-function testProblem({backup, reason}: ServiceTest): string {
-  if (backup === undefined) return reason
+function testProblem(service: string, {backup, reason}: ServiceTest): string {
+  const command = `homelab autopilot backup test ${service}`
+  if (backup === undefined) return `${reason}. ${repairAdvice(false)}: ${command}`
   const advice = repairAdvice(parseBackupVolume(backup.volume)?.server === true)
   const outcome = isFailedRestore({reason}) ? 'cannot be read' : 'failed its test'
-  return `the backup of ${utcText(backup.time)} ${outcome}: ${reason}. ${advice}`
+  return `the backup of ${utcText(backup.time)} ${outcome}: ${reason}. ${advice}: ${command}`
 }
 
 function testStatus(current: ServiceTest | undefined, latest: ServiceTest | undefined): Partial<ServiceStatus> {

@@ -6,6 +6,7 @@ import type {Wiring} from './core/autopilot.js'
 import {Outbox} from './notifications/outbox.js'
 import {BuiltInDrivers} from './destinations/drivers.js'
 import {isDeployed} from './platforms/proxmox/deployed.js'
+import {readActivity} from './platforms/activity.js'
 import {kindOf} from './platforms/check-kinds.js'
 import {Updaters} from './platforms/updaters.js'
 
@@ -14,6 +15,7 @@ export const WIRING: Wiring = {
   outbox: Outbox,
   updaters: Updaters,
   checkKind: kindOf,
+  readActivity,
   async missingGrants(autopilot) {
     if (!(await isDeployed(autopilot))) return undefined
     const {missingGrants} = await import('./setup/deploy/try-access.js')

@@ -29,6 +29,7 @@ export class StubAutopilot extends Autopilot {
       outbox: WIRING.outbox,
       updaters: WIRING.updaters,
       checkKind: WIRING.checkKind,
+      readActivity: async () => undefined,
       settings,
       timing,
       signal: new AbortController().signal,

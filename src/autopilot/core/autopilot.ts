@@ -17,6 +17,7 @@ import type {HealthRecords} from './state/health-records.js'
 import type {AutopilotState} from './state/state.js'
 import type {Alert} from './alert.js'
 import type {CheckKind} from './drivers/check.js'
+import type {Activity} from './drivers/hypervisor.js'
 import type {HealthCheck} from './settings/health-check.js'
 import type {Updater} from './settings/update.js'
 
@@ -30,6 +31,7 @@ export interface Wiring {
   readonly outbox: new (autopilot: Autopilot) => AlertQueue
   readonly updaters: new (autopilot: Autopilot) => UpdaterSource
   readonly checkKind: (check: HealthCheck) => CheckKind
+  readonly readActivity: (service: ServiceSettings, autopilot: Autopilot) => Promise<Activity | undefined>
   /**
    * Reports each Proxmox privilege that the deployed autopilot needs but lacks. Returns undefined if the autopilot is
    * not deployed or the cluster is unreachable.

@@ -23,6 +23,7 @@ const ORDER: readonly HealthRow['state'][] = [
   'unknown',
   'warning',
   'maintenance',
+  'stopped',
   'up',
 ]
 

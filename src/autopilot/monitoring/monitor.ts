@@ -22,6 +22,7 @@ import {ClusterWatch, type ClusterFacts} from './cluster-health.js'
 import {API, clusterObservations, isGone} from './cluster-observations.js'
 import {hasComponents, observeComponents} from './components.js'
 import {LateResults} from './late-results.js'
+import {hasDeclaredStop, reviewStop} from './stops.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {Checker} from './checks/checker.js'
 import {isExternal} from './checks/probe.js'
@@ -60,6 +61,7 @@ export class Monitor {
   private readonly results = new LateResults<Observation>()
   private readonly outside = new LateResults<Observation>()
   private readonly components = new LateResults<Observation[]>()
+  private readonly stops = new LateResults<boolean>()
   private readonly uplink: Cache<string | undefined>
   private readonly cluster: Cache<Result<ClusterFacts, Failure>>
 
@@ -159,7 +161,8 @@ export class Monitor {
   /** Checks a service once, without recording or reporting the result. Returns the problem, or undefined. */
   async checkOnce(service: ServiceChecks): Promise<string | undefined> {
     const observed = await this.observeNow([service], byName([monitored('service', service.name)]))
-    return observed.find(({name}) => name === service.name)?.problem
+    const result = observed.find(({name}) => name === service.name)
+    return result?.isStopped ? `${service.name} is stopped` : result?.problem
   }
 
   private rules(): HealthRules {
@@ -185,6 +188,12 @@ export class Monitor {
     services: readonly ServiceChecks[],
     {only, ...options}: ObserveOptions & {readonly only: Selection | undefined},
   ): Promise<Observation[]> {
+    // A service without health checks must not be shown as stopped forever either.
+    const unchecked = services.filter(
+      (service) => !isChecked(service) && hasDeclaredStop(this.autopilot.state, service.name),
+    )
+    if (unchecked.length > 0)
+      await this.stops.of(unchecked, ({name}) => reviewStop(this.autopilot, name), options.waitMs)
     const observed = await this.observeNow(services, only, options)
     if (options.maxAgeMs === 0) return observed
     // When a service starts failing, the cause may be a dependency that still looks healthy in the cache. So recheck
@@ -281,7 +290,22 @@ export class Monitor {
       : [{...subject, event, dependsOn: [], at: timing.now(), ...(problem !== '' && {problem})}]
   }
 
-  private async service({checks, dependsOn, guest, name}: ServiceChecks, context: CheckContext): Promise<Observation> {
+  private async service(service: ServiceChecks, context: CheckContext): Promise<Observation> {
+    const isStopped = await reviewStop(this.autopilot, service.name, async () => {
+      const {at, problem} = await this.probeService(service, context)
+      return problem === undefined ? at : undefined
+    })
+    return isStopped ? this.stopped(monitored('service', service.name)) : this.probeService(service, context)
+  }
+
+  private stopped(subject: Monitored): Observation {
+    return {...subject, event: DOWN, dependsOn: [], at: this.autopilot.timing.now(), isStopped: true}
+  }
+
+  private async probeService(
+    {checks, dependsOn, guest, name}: ServiceChecks,
+    context: CheckContext,
+  ): Promise<Observation> {
     const guestHealth = guest && context.cluster && guestState(guest, name, context.cluster)
     const needed = [
       ...dependsOn.map((dependency) => monitored('service', dependency)),
@@ -297,6 +321,7 @@ export class Monitor {
   }
 
   private async external({external, name}: ServiceChecks, context: CheckContext): Promise<Observation> {
+    if (hasDeclaredStop(this.autopilot.state, name)) return this.stopped(monitored('external', name))
     const checks = external === undefined ? [] : [external]
     return {
       ...monitored('external', name),

@@ -22,6 +22,8 @@ export interface Observation extends Monitored {
   readonly problem?: string
   /** True if the problem is part of normal operation, and so counts as maintenance. */
   readonly isExpected?: boolean
+  /** Set if the service is stopped on purpose. There is no `problem` then. */
+  readonly isStopped?: true
   readonly responseMs?: number
   /** Set if a storage is so full that backups to it fail. */
   readonly isFull?: true
@@ -66,6 +68,7 @@ export function evaluateHealth(
   const results = new Map(observed.map((observation) => [observation.name, observation]))
   const fails = ({name}: Monitored): boolean => {
     const result = results.get(name)
+    if (result?.isStopped) return true
     if (result !== undefined) return result.problem !== undefined && !isUnchecked(result)
     const {state = 'up'} = before.get(name) ?? {}
     return state !== 'up' && state !== 'unknown'
@@ -151,6 +154,7 @@ function next(
   rules: HealthRules,
 ): Pick<Health, 'count' | 'state'> {
   const {name, problem} = observation
+  if (observation.isStopped) return {state: 'stopped', count: 0}
   if (last?.state === 'down') {
     const count = problem === undefined ? last.count + 1 : 0
     return count >= rules.successThreshold ? {state: 'up', count: 0} : {state: 'down', count}

@@ -6,6 +6,7 @@ import {kindOf} from './service-kinds.js'
 import {inDependencyOrder} from '../core/settings/drill.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {ServiceRuns, type RunOptions, type RunResult} from '../core/runs/service-runs.js'
+import {declareStop, endStop} from '../monitoring/stops.js'
 
 export interface PowerResult {
   readonly service: string
@@ -42,12 +43,14 @@ abstract class PowerRuns extends ServiceRuns<PowerChange, RunOptions> {
   protected async work(_run: string, service: ServiceSettings): Promise<Result<PowerResult, Failure>> {
     const {kind} = this
     const {name, type} = service
-    const {messages} = this.autopilot.state
+    const {state} = this.autopilot
     const changed: Result<unknown, Failure> = await (kindOf(service).power?.(kind, service, this.autopilot) ??
       fail('not-supported', `cannot ${kind} ${name}: services of type ${type} cannot be started or stopped`))
+    // Even after a start that failed, the service is meant to run.
+    if (kind === 'start') endStop(state, name)
+    else if (changed.isOk()) await declareStop(this.autopilot, name)
     return changed.map(() => {
-      if (kind === 'start') messages.unmute(name)
-      else messages.mute(name, undefined)
+      if (kind === 'start') state.messages.unmute(name)
       return {service: name, status: kind === 'start' ? 'running' : 'stopped'}
     })
   }
@@ -57,7 +60,7 @@ export class StartRuns extends PowerRuns {
   protected readonly kind = 'start'
 }
 
-/** Stops services and mutes their alerts until they are healthy again. */
+/** Stops services on purpose, so that they do not count as down until they have run again. */
 export class StopRuns extends PowerRuns {
   protected readonly kind = 'stop'
 }

@@ -2,7 +2,7 @@ import type {Result, ResultAsync} from 'neverthrow'
 import type * as z from 'zod/mini'
 import type {Failure} from '../../domain/failure.js'
 import type {Autopilot} from '../core/autopilot.js'
-import type {Hypervisor, PowerChange} from '../core/drivers/hypervisor.js'
+import type {Activity, Hypervisor, PowerChange} from '../core/drivers/hypervisor.js'
 import type {Source} from '../core/drivers/source.js'
 import type {Programs, RemoteHost} from '../core/programs/program.js'
 import type {Limitation} from '../core/settings/limitation.js'
@@ -98,6 +98,11 @@ export interface ServiceKind {
    * stopped.
    */
   power?(change: PowerChange, service: ServiceSettings, autopilot: Autopilot): PromiseLike<Result<unknown, Failure>>
+  /**
+   * Reads whether a service runs or has run. By default, its built-in health check decides.
+   * @param programs runs programs with a time limit
+   */
+  activity?(service: ServiceSettings, programs: Programs, autopilot: Autopilot): ResultAsync<Activity, Failure>
   /** Returns the updater for a service. By default, updates run on the service's host, without snapshots. */
   updater?(service: ServiceSettings, update: ProgramUpdate, autopilot: Autopilot): PromiseLike<Result<Updater, Failure>>
 }

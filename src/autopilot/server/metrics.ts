@@ -24,7 +24,7 @@ export const GAUGES = [
   {
     name: 'service_up',
     labelNames: ['service'],
-    help: '1 if the latest health check of the service passed and is recent, otherwise 0.',
+    help: '1 if the latest health check of the service passed and is recent, otherwise 0. Absent after `autopilot stop`.',
   },
   {
     name: 'service_uptime_ratio',
@@ -153,7 +153,7 @@ export class Metrics {
     return {
       service_up: services.map(({health, labels}) => [
         labels,
-        health === undefined ? undefined : Number(health === 'up'),
+        health === undefined || health === 'stopped' ? undefined : Number(health === 'up'),
       ]),
       service_uptime_ratio: services.map(({labels, uptime}) => [labels, uptime]),
       service_response_seconds: services.map(({labels, responseMs}) => [labels, scaled(responseMs, 1 / 1000)]),

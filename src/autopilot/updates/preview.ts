@@ -4,6 +4,7 @@ import type {Autopilot} from '../core/autopilot.js'
 import {BackupRuns} from '../backup/backup.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {minAgeOf, type AvailableUpdate} from '../core/settings/update.js'
+import {hasDeclaredStop} from '../monitoring/stops.js'
 import {isBackedUpFirst, needsBackup} from './update-backups.js'
 
 /** What an update of a service would do, for `--dry-run`. */
@@ -12,6 +13,8 @@ export interface UpdatePreview {
   readonly strategy?: string
   /** The destination of the pre-update backup. `false` for a Compose project that is updated without a backup. */
   readonly backupTo?: string | false
+  /** Set if the update would be skipped because of `autopilot stop`. */
+  readonly isStopped?: true
   readonly minAgeSeconds: number
   /**
    * The available updates, as last recorded. A dry run does not refresh this list, because that would download images
@@ -36,6 +39,7 @@ export function previewUpdate(
     minAgeSeconds: ignoresAge ? 0 : Math.ceil(minAgeOf(update, autopilot.settings.updates) / 1000),
     updates: autopilot.state.updates().get(name) ?? [],
   }
+  if (hasDeclaredStop(autopilot.state, name)) return okAsync({...preview, isStopped: true})
   if (!isBackedUpFirst(service)) return okAsync(needsBackup(service) ? {...preview, backupTo: false} : preview)
   return autopilot
     .part(BackupRuns)

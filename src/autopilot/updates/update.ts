@@ -20,6 +20,7 @@ import {isInstallable, skippedUpdateWarnings, unreachableSourcesFailure} from '.
 import {HELPER_COMMAND} from './helper-script.js'
 import {counted} from '../../domain/text/lines.js'
 import {type Notice, type RunOptions} from '../core/runs/service-runs.js'
+import {reviewStop} from '../monitoring/stops.js'
 import {findUpdates, forgetSightings} from './min-age.js'
 import {CheckedChanges, type RollbackProgress} from './rollback.js'
 import {cannotUndo, notInstalled, notUndone, rolledBack, tooLateToRollBack} from './failures.js'
@@ -95,6 +96,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       })
     }
 
+    if (await reviewStop(this.autopilot, name)) return ok([{name, state: 'not checked', reason: 'it is stopped'}])
     if (lacksUpdateCheck(update))
       return ok([
         {
@@ -279,9 +281,8 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     const {name} = service
     const backups = autopilot.part(UpdateBackups)
     await backups.finishInterrupted(run, service, options)
-    // Skipping counts as a success, so it would resolve the alert about an earlier update that failed.
-    if (!autopilot.state.messages.isOpen('update', name) && (await updater.isStopped?.()) === true)
-      return ok({service: name, run, updates: [], warnings: [`${name} was skipped, because it is stopped`]})
+    if ((await reviewStop(autopilot, name)) || (await updater.isStopped?.()) === true)
+      return this.skipStopped(run, name)
 
     onPhase?.(`${name}: check for updates`)
     const available = await findUpdates(autopilot, service, updater, ignoresAge)
@@ -352,6 +353,17 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
       last.result.kind === 'rolled-back' ||
       steps.some((step) => step.run > last.run && step.result?.wayBack !== undefined)
     )
+  }
+
+  private skipStopped(run: string, name: string): Result<UpdateResult, Failure> {
+    // Skipping counts as a success, so it would resolve the alert about an earlier update that failed.
+    if (this.autopilot.state.messages.isOpen('update', name)) {
+      return fail('refused', `${name} is not running, so its failed update cannot be repeated`, {
+        hint: `To start it: homelab autopilot start ${name}`,
+      })
+    }
+
+    return ok({service: name, run, updates: [], warnings: [`${name} was skipped, because it is stopped`]})
   }
 
   /** Deletes expired rollback points. A failure only causes a warning, because it does not affect the update. */

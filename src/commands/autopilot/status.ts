@@ -7,6 +7,7 @@ import {reviewRestoreAccess} from '../../autopilot/backup/restore-access.js'
 import {INTERACTIVE_BYTES, refreshTargets} from '../../autopilot/backup/verify.js'
 import {Survival} from '../../autopilot/restore/survival/survival.js'
 import {currentHealth} from '../../autopilot/monitoring/current-health.js'
+import {reviewStop} from '../../autopilot/monitoring/stops.js'
 import {typeLabel} from '../../autopilot/core/settings/settings.js'
 import {bundleTargets, copyTargets, primaryTarget} from '../../autopilot/core/settings/target.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
@@ -55,6 +56,7 @@ export default class AutopilotStatus extends AutopilotCommand {
     const primaries = stored.map((service) => primaryTarget(settings, service))
     await refreshTargets(autopilot, [...primaries, ...copies, ...bundleTargets(settings)], INTERACTIVE_BYTES)
     await reviewRestoreAccess(autopilot)
+    await Promise.all(asked.map(({name}) => reviewStop(autopilot, name)))
     if (flags.lost === undefined) await auditIfDue(autopilot, {isAsked: true})
     this.progress.stop()
     // Unapproved config changes are a problem: a newly added service gets no backups, and without the daemon no alert

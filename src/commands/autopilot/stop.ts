@@ -8,7 +8,7 @@ export default class AutopilotStop extends AutopilotCommand {
   static override summary = 'Stop services.'
   static override description = [
     'Stops VMs, containers, Compose projects, Docker containers and systemd units. If you name several services, each stops before the services that it depends on.',
-    'Alerts for a stopped service are muted until the service is healthy again.',
+    'Until it runs again, the service is shown as stopped instead of down, and is not updated. Its backups and their alerts continue.',
   ].join('\n\n')
   static override examples = ['<%= config.bin %> <%= command.id %> db nextcloud']
   static override args = {service: Args.string({description: 'Services to stop.', ignoreStdin: true, required: true})}

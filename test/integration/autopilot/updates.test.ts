@@ -140,6 +140,18 @@ esac
       expect(exitCode).to.equal(0)
       expect(result.results[0].warnings).to.deep.equal([`${guest.name} was skipped, because it is stopped`])
     })
+
+    it(`a ${guest.type} is not down after autopilot stop, unless it has run since`, async () => {
+      lab.configure(GOOD, {}, guest)
+      const health = async () => (await lab.run('check', guest.name)).result[0].state
+      await lab.run('stop', guest.name)
+      const backup = await lab.cluster.run(['proxmox', 'backup', 'run', guest.name, '--storage', 'local'])
+      expect(backup.exitCode, backup.stderr).to.equal(0)
+      expect(await health()).to.equal('stopped')
+      await lab.cluster.run(['proxmox', guest.type, 'start', guest.name])
+      await lab.cluster.run(['proxmox', guest.type, 'stop', guest.name, '--yes'])
+      expect(await health()).to.equal('down')
+    })
   }
 
   it('stopping a guest does not resolve its failed update', async () => {

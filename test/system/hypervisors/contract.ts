@@ -105,8 +105,8 @@ export function hypervisorContract(title: string, start: StartFixture): void {
       folder.write('homelab-autopilot.yaml', JSON.stringify(config))
     }
 
-    async function health(exitCode: number): Promise<string> {
-      return (await run(['check', guest], exitCode)).json()[0].state
+    async function health(exitCode: number, ...flags: string[]): Promise<string> {
+      return (await run(['check', guest, ...flags], exitCode)).json()[0].state
     }
 
     async function expectGuests(...added: readonly string[]): Promise<void> {
@@ -120,10 +120,12 @@ export function hypervisorContract(title: string, start: StartFixture): void {
       await run(['validate'])
     })
 
-    it('stop shuts the guest down, and its health check fails', async () => {
+    it('stop shuts the guest down, which is an outage only for another installation', async () => {
       await run(['stop', guest])
       expect(await fixture.isRunning(guest)).to.equal(false)
-      expect(await health(10)).to.equal('down')
+      expect(await health(0)).to.equal('stopped')
+      fs.copyFileSync(at('homelab-autopilot.yaml'), at('other.yaml'))
+      expect(await health(10, '--file', at('other.yaml'))).to.equal('down')
     })
 
     it('start starts the guest, and its health check passes', async () => {

@@ -15,6 +15,7 @@ import {untestedDumps} from './load-history.js'
 import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
 import {problemOf} from './verdict.js'
 import {hasPassed, testHistory, type ServiceTest, type ServiceTestResult, type TestView} from './test-outcome.js'
+import {hasDeclaredStop} from '../../monitoring/stops.js'
 import type {HealthState, Health} from '../../core/settings/health.js'
 import {auditedGuest, makesBackups, type AuditedGuest} from './audited.js'
 
@@ -126,9 +127,7 @@ export function serviceStatus(
     const savedAt = isOwn ? stored.newest?.time : Math.max(stored.newest?.time ?? 0, audited.savedAt ?? 0) || undefined
     const unsaved = service.backup ? addedPaths(service, stored.newest) : []
     const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
-    // Health checks from before a guest was deleted no longer matter.
-    const outside = service.isGone ? undefined : checked.get(monitored('external', name).name)
-    const health = service.isGone ? undefined : checked.get(name)
+    const {health, healthState, outside} = healthOf(state, service, checked)
     const {current, latest} = testHistory(view, service, recorded)
     const isTestFailed = current?.result === 'failed' && !service.isGone && !isIgnoredTest(current, audited)
     const isDatedAhead =
@@ -178,7 +177,7 @@ export function serviceStatus(
         sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
         updates: updates.get(name)?.filter((update) => update.state === undefined).length,
         notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
-        health: health?.state,
+        health: healthState,
         checkedAt: health && iso(health.checkedAt),
         guest: service.guestName,
         problem: problems[0] ?? doubt,
@@ -187,6 +186,20 @@ export function serviceStatus(
       }),
     }
   })
+}
+
+/** Returns the results that still count for a service and its external URL, and the health state to show. */
+function healthOf(
+  state: AutopilotState,
+  {isGone, name}: ServiceSettings,
+  checked: ReadonlyMap<string, Health>,
+): {health?: Health | undefined; healthState?: HealthState | undefined; outside?: Health | undefined} {
+  // Health checks from before a service was deleted, stopped or started no longer matter.
+  if (isGone) return {}
+  if (hasDeclaredStop(state, name)) return {healthState: 'stopped'}
+  const health = checked.get(name)
+  if (health?.state === 'stopped') return {healthState: 'unknown'}
+  return {health, healthState: health?.state, outside: checked.get(monitored('external', name).name)}
 }
 
 export function needsAttention({state}: Pick<ServiceStatus, 'state'>): boolean {

@@ -108,7 +108,9 @@ export function testPreviewText({backup, place, service}: TestPreview): string {
 }
 
 /** Describes a planned update for `update --dry-run`. */
-export function updatePreviewText({backupTo, minAgeSeconds, service, strategy, updates}: UpdatePreview): string {
+export function updatePreviewText(preview: UpdatePreview): string {
+  const {backupTo, isStopped, minAgeSeconds, service, strategy, updates} = preview
+  if (isStopped) return `would skip ${service} while it is stopped`
   const minAgeClause = minAgeSeconds === 0 ? '' : ` that are at least ${formatDuration(minAgeSeconds)} old`
   const lines = [
     `would install the updates of ${service}${minAgeClause}, and roll back if the service is unhealthy afterwards`,

@@ -5,6 +5,14 @@ import type {Source} from './source.js'
 
 export type PowerChange = 'start' | 'stop'
 
+/** What a platform knows about whether a service runs, or has run. */
+export interface Activity {
+  /** True if any part of the service runs, healthy or not. */
+  readonly isRunning: boolean
+  /** An ID for each start that the platform still remembers. A new ID proves a start that no health check saw. */
+  readonly starts: readonly string[]
+}
+
 /** The driver for one guest on a hypervisor. It can back up, restore, start, stop and update the guest. */
 export interface Hypervisor extends Source {
   /** Starts the guest or shuts it down, and waits until that is done. */

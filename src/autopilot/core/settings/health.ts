@@ -3,8 +3,9 @@ import type {Monitored} from './monitored.js'
 /**
  * The health of a monitored item. `failing`: checks fail, but not yet often enough to count as down. `unreachable`: a
  * dependency has failed. `maintenance`: checks fail during a maintenance window. `unknown`: the check could not run.
+ * `stopped`: `autopilot stop` has stopped the service, and it has not run since.
  */
-export type HealthState = 'down' | 'failing' | 'maintenance' | 'unknown' | 'unreachable' | 'up'
+export type HealthState = 'down' | 'failing' | 'maintenance' | 'stopped' | 'unknown' | 'unreachable' | 'up'
 
 /** The state of a service, a node, a storage or a connection after its last check. */
 export interface Health extends Monitored {

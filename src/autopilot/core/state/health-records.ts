@@ -175,11 +175,11 @@ export class HealthRecords {
   }
 
   /**
-   * Adds a check result to the uptime history. Results are skipped during maintenance, if the check could not run, or
-   * if a dependency is down.
+   * Adds a check result to the uptime history. Results are skipped during planned downtime, if the check could not
+   * run, or if a dependency is down.
    */
   #saveHistory({health: {key, kind, responseMs, state}, time}: CheckResult): void {
-    if (state === 'maintenance' || state === 'unknown' || state === 'unreachable') return
+    if (state === 'maintenance' || state === 'stopped' || state === 'unknown' || state === 'unreachable') return
     const row = this.database.get('select id from health where kind = ? and key = ?', kind, key)
     if (row === undefined) return
     const id = Number(row['id'])

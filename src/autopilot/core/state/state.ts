@@ -371,7 +371,7 @@ export class AutopilotState implements ValueStore {
   }
 
   /**
-   * Returns the services that may be down on purpose, because of a running update, rollback, upgrade or in-place
+   * Returns the services that may be down on purpose, because of a running stop, update, rollback, upgrade or in-place
    * restore, or because their backup has just paused them.
    * @param interruptible the services that may also be down during their backup
    */
@@ -379,7 +379,7 @@ export class AutopilotState implements ValueStore {
     const rows = this.database.all(
       `select locks.service, holder from locks join runs on locks.run = id
         left join steps on steps.run = id and steps.service = locks.service
-        where kind in ('rollback', 'update', 'upgrade') or (kind = 'restore' and iif(json_valid(result), result, '{}') ->> 'inPlace')
+        where kind in ('rollback', 'stop', 'update', 'upgrade') or (kind = 'restore' and iif(json_valid(result), result, '{}') ->> 'inPlace')
           or (kind = 'backup' and locks.service in (select value from json_each(?)))
           or exists (select 1 from json_each(iif(json_valid(phases), phases, '[]'))
             where value ->> 'text' = ? and value ->> 'time' > ?)`,

@@ -1,5 +1,6 @@
 import {ok, ResultAsync, safeTry} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
+import type {Activity} from '../../core/drivers/hypervisor.js'
 import type {Programs} from '../../core/programs/program.js'
 import {readApplication, type Application, type DockerService} from './application.js'
 import {loadProjectMemory, saveProjectMemory} from './compose/memory.js'
@@ -58,6 +59,14 @@ export function startApplication(service: DockerService, programs: Programs): Re
     if (project !== undefined) saveProjectMemory(project, {stopped: []}, programs)
     return ok()
   })
+}
+
+/** Reads whether any container of a Docker service runs, and when each last started. Fails like `readApplication`. */
+export function applicationActivity(service: DockerService, programs: Programs): ResultAsync<Activity, Failure> {
+  return new ResultAsync(readApplication(service, programs)).map(({containers}) => ({
+    isRunning: containers.some((container) => isRunning(container)),
+    starts: containers.filter(({status}) => status !== 'created').map(({startedAt}) => startedAt),
+  }))
 }
 
 function docker(

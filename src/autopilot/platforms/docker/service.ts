@@ -6,7 +6,7 @@ import {containerCheck} from './container-check.js'
 import {readApplication} from './application.js'
 import {applicationPaths} from './compose/files.js'
 import {discoverApplications, hasData, type DiscoveredApplication} from './discovery.js'
-import {startApplication, stopApplication} from './power.js'
+import {applicationActivity, startApplication, stopApplication} from './power.js'
 import {optional} from '../../../domain/described.js'
 import {path} from '../../core/settings/fields.js'
 import {localImages} from './backup/describe.js'
@@ -67,6 +67,7 @@ export const compose: ServiceKind = {
   },
   power: async (change, service, {programs}) =>
     (change === 'start' ? startApplication : stopApplication)(service, programs),
+  activity: applicationActivity,
   ...fromFiles({
     paths: async (service, programs) =>
       new ResultAsync(readApplication(service, programs))

@@ -1,6 +1,7 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
-import type {Failure} from '../../../domain/failure.js'
+import {fail, type Failure} from '../../../domain/failure.js'
 import {unitCheck} from '../../monitoring/checks/systemd.js'
+import type {Activity} from '../../core/drivers/hypervisor.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {RestoreSteps} from './kind.js'
@@ -22,6 +23,17 @@ export const systemd: ServiceKind = {
   ...fromFiles({...listedFiles, stop: stopUnit}),
   power: (change, {host, unit}: UnitService, {programs}) =>
     programs.run({command: 'systemctl', args: [change, '--', unit], host}),
+  activity: unitActivity,
+}
+
+/** systemd gives each start of a unit a new invocation ID, and keeps it after a crash. */
+function unitActivity({host, unit}: UnitService, programs: Programs): ResultAsync<Activity, Failure> {
+  const args = ['show', '--property=ActiveState,InvocationID', '--', unit]
+  return new ResultAsync(programs.run({command: 'systemctl', args, host})).andThen((output) => {
+    const state = /^ActiveState=(.+)$/m.exec(output)?.[1]
+    if (state === undefined) return fail('unexpected', `systemctl did not print the state of ${unit}`)
+    return ok({isRunning: state !== 'inactive' && state !== 'failed', starts: output.match(/^InvocationID=.+$/m) ?? []})
+  })
 }
 
 /**

@@ -1,8 +1,11 @@
-import {ok, safeTry} from 'neverthrow'
+import {ok, safeTry, type ResultAsync} from 'neverthrow'
+import type {Failure} from '../../../domain/failure.js'
+import {GuestRepository} from '../../../repositories/guest/guests.js'
+import {TaskRepository} from '../../../repositories/node/tasks.js'
 import {PowerService} from '../../../services/guest/power.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import type {Autopilot} from '../../core/autopilot.js'
-import type {Hypervisor} from '../../core/drivers/hypervisor.js'
+import type {Activity, Hypervisor} from '../../core/drivers/hypervisor.js'
 import {guestAccess} from '../../core/programs/guest-programs.js'
 import {guestSelector, type ServiceSettings} from '../../core/settings/settings.js'
 import {GuestUpdates} from './updates.js'
@@ -31,4 +34,17 @@ export function proxmoxGuest(service: ServiceSettings, autopilot: Autopilot): Hy
         return ok(new GuestUpdates(pve, {...(await guestAccess(autopilot)), service, update}))
       }),
   }
+}
+
+/** Reads whether a guest runs, and its start tasks among the cluster's recent tasks. Passes on API failures. */
+export function guestActivity(service: ServiceSettings, autopilot: Autopilot): ResultAsync<Activity, Failure> {
+  return safeTry(async function* () {
+    const pve = yield* await autopilot.cluster()
+    const guest = yield* pve.service(GuestService).find(...guestSelector(service))
+    const {lock, status} = yield* pve.repository(GuestRepository).current(guest)
+    const tasks = yield* pve.repository(TaskRepository).recent()
+    const starts = tasks.filter(({type, vmid}) => vmid === guest.vmid && (type === 'qmstart' || type === 'vzstart'))
+    // vzdump runs QEMU to read the disks of a stopped VM, without booting it.
+    return ok({isRunning: status === 'running' && lock !== 'backup', starts: starts.map(({upid}) => upid)})
+  })
 }

@@ -1,7 +1,7 @@
 import * as z from 'zod/mini'
 import {defined} from '../../../domain/defined.js'
 import {optional} from '../../../domain/described.js'
-import {proxmoxGuest} from './hypervisor.js'
+import {guestActivity, proxmoxGuest} from './hypervisor.js'
 import {text} from '../../core/settings/fields.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {fromHypervisor, type ServiceKind} from '../service-kind.js'
@@ -25,6 +25,7 @@ export const vm: ServiceKind = {
   withoutFiles: 'to back up files, add a second service of type generic',
   read: ({storage, vmid}: Pick<ServiceSettings, 'storage' | 'vmid'>) => defined({storage, vmid}),
   ...fromHypervisor(proxmoxGuest),
+  activity: (service, _programs, autopilot) => guestActivity(service, autopilot),
 }
 
 /** The service type for a Proxmox VE container. */

@@ -1,7 +1,8 @@
 import type {Autopilot} from '../../core/autopilot.js'
 import {sendRequest} from '../../notifications/channels/post.js'
 import {isPublic} from '../../core/settings/health-check.js'
-import {monitored} from '../../core/settings/monitored.js'
+import {monitored, serviceInName} from '../../core/settings/monitored.js'
+import {hasDeclaredStop} from '../../monitoring/stops.js'
 
 /**
  * Requests the `heartbeat` URL after each round of health checks, so that an external monitor notices when the daemon
@@ -41,9 +42,10 @@ export class Heartbeat {
   }
 
   private isHealthy(): boolean {
-    const {messages} = this.autopilot.state
-    const muted = messages.mutes()
-    return messages.open('health').every(({name}) => muted.has(name) || name === monitored('heartbeat').name)
+    const {state} = this.autopilot
+    const muted = state.messages.mutes()
+    const outages = state.messages.open('health').filter(({name}) => name !== monitored('heartbeat').name)
+    return outages.every(({name}) => muted.has(name) || hasDeclaredStop(state, serviceInName(name) ?? name))
   }
 }
 

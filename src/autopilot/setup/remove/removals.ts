@@ -15,6 +15,7 @@ import {serviceInName} from '../../core/settings/monitored.js'
 import {storedName, type Channel, type DestinationSettings, type ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {Monitor} from '../../monitoring/monitor.js'
+import {endStop} from '../../monitoring/stops.js'
 import {Outbox} from '../../notifications/outbox.js'
 import type {Fields} from '../../platforms/service-kind.js'
 
@@ -64,6 +65,7 @@ export function serviceRemoval(autopilot: Autopilot, service: ListedService): Re
       autopilot.part(Outbox).dismissAll((subject) => serviceInName(subject.name)?.split('@')[0] === name)
       for (const pattern of [name, `${name}@*`]) state.closeRemoved(pattern)
       state.messages.unmute(name)
+      endStop(state, name)
       if (stored !== name) state.renameService(name, stored)
     },
   }))

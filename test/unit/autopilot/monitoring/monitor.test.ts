@@ -18,6 +18,7 @@ import {ClusterWatch, type ClusterFacts} from '../../../../src/autopilot/monitor
 import {fileService} from '../../../helpers/file-capture.js'
 import {upgradeTarget} from '../../../../src/autopilot/updates/nodes/runs.js'
 import {Monitor} from '../../../../src/autopilot/monitoring/monitor.js'
+import {declareStop} from '../../../../src/autopilot/monitoring/stops.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import type {Alert} from '../../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
@@ -486,5 +487,34 @@ describe('monitoring of this machine', () => {
       `${name} dismissed`,
     ])
     expect(lab.health.last().size).to.equal(0)
+  })
+})
+
+describe('a service that was stopped on purpose, on a platform that cannot tell whether it runs', () => {
+  const db = service('db', {external: ping('db')})
+  let lab: Lab
+
+  beforeEach(async () => {
+    lab = await Lab.open()
+    lab.broken.add('db')
+    await declareStop(new StubAutopilot({state: lab.state, timing: lab.timing, settings: DEFAULTS}), 'db')
+  })
+
+  it('sends no alert, also for its external URL and its dependents', async () => {
+    lab.broken.add('web')
+    const states = await lab.check(db, service('web', {dependsOn: ['db']}))
+    expect(states).to.include({db: 'stopped', 'db (external URL)': 'stopped', web: 'db'})
+    expect(lab.reported).to.deep.equal([])
+  })
+
+  it('does not pass the check after a restore or update', async () => {
+    expect(await lab.monitor().checkOnce(db)).to.equal('db is stopped')
+  })
+
+  it('is down if it fails after a check has passed', async () => {
+    lab.broken.clear()
+    expect(await lab.check(db)).to.include({db: 'up'})
+    lab.broken.add('db')
+    expect(await lab.check(db)).to.include({db: 'down'})
   })
 })

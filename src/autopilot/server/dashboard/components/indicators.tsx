@@ -18,6 +18,7 @@ const HEALTH_TONES: Readonly<Record<HealthState | 'warning', Tone>> = {
   unknown: 'warn',
   warning: 'warn',
   maintenance: 'idle',
+  stopped: 'stopped',
 }
 
 export const toneOfHealth = (state: HealthState | 'warning' | undefined): Tone =>

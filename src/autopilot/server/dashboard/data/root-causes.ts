@@ -66,7 +66,7 @@ function outageTitle(name: string, state: string | undefined): string {
   // infrastructure names contain a space.
   const subject = name.includes(' ') ? name.charAt(0).toUpperCase() + name.slice(1) : name
   if (state === 'up') return `${subject} has just recovered`
-  return `${subject} is ${state === 'down' ? 'down' : 'failing'}`
+  return `${subject} is ${state === 'down' || state === 'stopped' ? state : 'failing'}`
 }
 
 /**

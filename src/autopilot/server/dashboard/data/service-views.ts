@@ -121,7 +121,7 @@ function findGuest(service: ServiceSettings, guests: readonly Guest[], known?: K
 
 /**
  * Returns whether a service is running or stopped. Uses the most recent of three sources: the cluster's guest list, a
- * passed health check, and the last start or stop command.
+ * passed health check, and the last start command. A stop with `autopilot stop` overrides them until it ends.
  */
 function powerOf(
   {state}: Autopilot,
@@ -129,6 +129,7 @@ function powerOf(
   guest: Guest | undefined,
   clusterReadAt: number,
 ): ServiceContext['power'] {
+  if (health === 'stopped') return 'stopped'
   const evidence: {readonly power: ServiceContext['power']; readonly at: number}[] = []
   if (guest !== undefined) {
     const power = guest.status === 'running' || guest.status === 'stopped' ? guest.status : undefined
@@ -137,10 +138,8 @@ function powerOf(
     evidence.push({power: 'running', at: Date.parse(checkedAt)})
   }
 
-  for (const kind of ['start', 'stop'] as const) {
-    const {endedAt = 0, outcome} = state.lastStep(name, kind) ?? {}
-    if (outcome === 'ok') evidence.push({power: kind === 'start' ? 'running' : 'stopped', at: endedAt})
-  }
+  const {endedAt = 0, outcome} = state.lastStep(name, 'start') ?? {}
+  if (outcome === 'ok') evidence.push({power: 'running', at: endedAt})
 
   const power = evidence.sort((a, b) => b.at - a.at)[0]?.power
   // Do not show a service as running if its health checks fail and the cluster cannot confirm its state. It may have

@@ -18,6 +18,7 @@ import {copyTargets, primaryTarget, targetsOf} from '../../../../../src/autopilo
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../../src/autopilot/core/state/health-records.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
+import {declareStop} from '../../../../../src/autopilot/monitoring/stops.js'
 import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
 import {MemoryCredentials} from '../../../../helpers/autopilot/memory-credentials.js'
 import {FakeClock} from '../../../../helpers/fake-clock.js'
@@ -235,7 +236,7 @@ describe('pages of the dashboard', () => {
 
   it('a service page offers Start right after a stop, although the cached guest list is older', async () => {
     await get('/')
-    recordRun('stop', NOW)
+    await declareStop(autopilot, 'db')
     expect(await buttonsOf('db'))
       .to.include('primary Start')
       .and.not.include('danger Stop')

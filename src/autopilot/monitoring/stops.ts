@@ -1,0 +1,54 @@
+import type {Autopilot} from '../core/autopilot.js'
+import type {Activity} from '../core/drivers/hypervisor.js'
+import {StoredValue, type ValueStore} from '../core/state/stored-value.js'
+
+interface DeclaredStop extends Pick<Activity, 'starts'> {
+  /** When the service had stopped, in ms since 1970. */
+  readonly at: number
+}
+
+/** The services that `autopilot stop` has stopped, by name. If a record is lost, its service counts as down. */
+const STOP = new StoredValue<DeclaredStop>('declared-stop')
+
+/** True if `autopilot stop` has stopped a service, and no start has been noticed since. Sends no requests. */
+export function hasDeclaredStop(state: ValueStore, service: string): boolean {
+  return STOP.get(state, service) !== undefined
+}
+
+/** Records that a service has just been stopped on purpose. */
+export async function declareStop(autopilot: Autopilot, service: string): Promise<void> {
+  const activity = await readActivity(autopilot, service)
+  STOP.set(autopilot.state, service, {at: autopilot.timing.now(), starts: activity?.starts ?? []})
+}
+
+export function endStop(state: ValueStore, service: string): void {
+  STOP.delete(state, service)
+}
+
+/**
+ * Returns whether a service is still stopped on purpose. Any start ends that, even if the service has crashed since.
+ * @param passedAt runs the health checks, if the platform cannot tell. It returns when they passed, in ms since 1970,
+ * or undefined if they failed. The platform comes first, because a push check also passes for a stopped service.
+ */
+export async function reviewStop(
+  autopilot: Autopilot,
+  service: string,
+  passedAt?: () => Promise<number | undefined>,
+): Promise<boolean> {
+  const {state} = autopilot
+  const stop = STOP.get(state, service)
+  if (stop === undefined) return false
+  const activity = await readActivity(autopilot, service)
+  const hasRun =
+    activity === undefined
+      ? ((await passedAt?.()) ?? -Infinity) >= stop.at
+      : activity.isRunning || activity.starts.some((start) => !stop.starts.includes(start))
+  // Another process may have stopped the service again in the meantime.
+  if (hasRun && STOP.get(state, service)?.at === stop.at) endStop(state, service)
+  return hasDeclaredStop(state, service)
+}
+
+async function readActivity(autopilot: Autopilot, name: string): Promise<Activity | undefined> {
+  const service = autopilot.settings.services.find((candidate) => candidate.name === name)
+  return service && autopilot.installation.readActivity(service, autopilot)
+}

@@ -51,6 +51,7 @@ const EVENT_MEANINGS = {
   check_failed: 'A health check could not run, for example because a program is missing.',
   service_recovered: 'A service passes its health checks again.',
   external_access_failed: 'The `external_url` of a service is unreachable.',
+  certificate_expiring: 'A certificate expires within the `certificate_days` of its health check.',
   disk_space_warning: 'A storage or a backup folder is almost full.',
   quorum_lost: 'The cluster lost quorum.',
   node_down: 'A node is offline.',

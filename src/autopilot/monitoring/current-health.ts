@@ -2,6 +2,7 @@ import {isChecked} from '../core/settings/health-check.js'
 import {CLUSTER, monitored, serviceOf} from '../core/settings/monitored.js'
 import type {MonitoringSettings} from '../core/settings/settings.js'
 import type {Health} from '../core/settings/health.js'
+import {watchedCertificates} from './certificates.js'
 
 /** A health check result expires after this number of missed checks, but no sooner than `MIN_LIFETIME_MS`. */
 const MISSED_CHECKS = 3
@@ -19,11 +20,13 @@ export function currentHealth(
 ): Map<string, Health> {
   const all = new Map([...recorded].map((health) => [health.name, health]))
   const checked = new Map(services.filter((service) => isChecked(service)).map(({checks, name}) => [name, checks]))
+  const certificates = watchedCertificates(services)
   const api = all.get(monitored('api').name)
 
   const current = [...all.values()].flatMap((health): Health[] => {
     const {checkedAt, key, kind, name, state} = health
     if (kind === 'component' && !checked.has(serviceOf(health)!)) return []
+    if (kind === 'certificate' && !certificates.has(name)) return []
     if (state !== 'up') return [health]
     const unknown = {kind, key, name, checkedAt, since: checkedAt, state: 'unknown', count: 0} as const
     const timeoutMs = Math.max(0, ...(checked.get(name) ?? []).map((check) => check.timeoutMs))

@@ -5,7 +5,7 @@ import type {HealthState, Health} from '../core/settings/health.js'
 
 export interface HealthRow {
   readonly name: string
-  /** The health state. `warning` means that a storage, folder or node is running out of space. */
+  /** The health state. `warning` means that space is running out, or that a certificate expires soon. */
   readonly state: HealthState | 'warning'
   readonly problem?: string
   /** The name of the failing dependency that makes this health check fail. */
@@ -32,7 +32,7 @@ export function healthRows(checked: readonly Health[], uptime: ReadonlyMap<strin
   return checked
     .map(({cause, kind, name, problem, responseMs, since, state}): HealthRow => ({
       name,
-      state: SPACE.has(kind) && state !== 'up' && state !== 'unknown' ? 'warning' : state,
+      state: (SPACE.has(kind) || kind === 'certificate') && state !== 'up' && state !== 'unknown' ? 'warning' : state,
       since: new Date(since).toISOString(),
       ...defined({problem, cause: cause?.name, responseMs, uptime: uptime.get(name)}),
     }))

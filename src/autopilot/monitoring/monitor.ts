@@ -20,6 +20,7 @@ import type {Clock} from '../../domain/time/clock.js'
 import {resolveGuest} from '../../services/lookup/guests.js'
 import {ClusterWatch, type ClusterFacts} from './cluster-health.js'
 import {API, clusterObservations, isGone} from './cluster-observations.js'
+import {dropUnwatchedCertificates, observeCertificates, type CheckOutcome} from './certificates.js'
 import {hasComponents, observeComponents} from './components.js'
 import {LateResults} from './late-results.js'
 import {hasDeclaredStop, reviewStop} from './stops.js'
@@ -58,7 +59,7 @@ interface CheckContext {
 
 /** Runs the health checks of services and their dependencies, and queues alerts for outages and recoveries. */
 export class Monitor {
-  private readonly results = new LateResults<Observation>()
+  private readonly results = new LateResults<Observation[]>()
   private readonly outside = new LateResults<Observation>()
   private readonly components = new LateResults<Observation[]>()
   private readonly stops = new LateResults<boolean>()
@@ -131,6 +132,7 @@ export class Monitor {
       (result) => !isOlder(result.checkedAt, recorded.get(result.name), timing.now()),
     )
     records.add(fresh, timing.now(), {mayWait})
+    dropUnwatchedCertificates(this.autopilot, recorded.values())
     const outbox = this.autopilot.part(Outbox)
     for (const change of changes) {
       const result = fresh.find(({name}) => name === change.name)
@@ -240,7 +242,7 @@ export class Monitor {
     const offline = uplinkFound?.value
     const context = defined({offline, cluster: clusterFound?.value, clusterAt: clusterFound?.at})
     const observed = [
-      ...(await this.results.of(due, (service) => this.service(service, context), waitMs)),
+      ...(await this.results.of(due, (service) => this.service(service, context), waitMs)).flat(),
       ...(await this.outside.of(outside, (service) => this.external(service, context), waitMs)),
       ...(await this.components.of(composite, (service) => observeComponents(this.autopilot, service), waitMs)).flat(),
     ]
@@ -290,22 +292,23 @@ export class Monitor {
       : [{...subject, event, dependsOn: [], at: timing.now(), ...(problem !== '' && {problem})}]
   }
 
-  private async service(service: ServiceChecks, context: CheckContext): Promise<Observation> {
+  private async service(service: ServiceChecks, context: CheckContext): Promise<Observation[]> {
     const isStopped = await reviewStop(this.autopilot, service.name, async () => {
-      const {at, problem} = await this.probeService(service, context)
+      const [{at, problem}] = await this.probeService(service, context)
       return problem === undefined ? at : undefined
     })
-    return isStopped ? this.stopped(monitored('service', service.name)) : this.probeService(service, context)
+    return isStopped ? [this.stopped(monitored('service', service.name))] : this.probeService(service, context)
   }
 
   private stopped(subject: Monitored): Observation {
     return {...subject, event: DOWN, dependsOn: [], at: this.autopilot.timing.now(), isStopped: true}
   }
 
+  /** Returns the result of a service, followed by those of its certificates. */
   private async probeService(
     {checks, dependsOn, guest, name}: ServiceChecks,
     context: CheckContext,
-  ): Promise<Observation> {
+  ): Promise<[Observation, ...Observation[]]> {
     const guestHealth = guest && context.cluster && guestState(guest, name, context.cluster)
     const needed = [
       ...dependsOn.map((dependency) => monitored('service', dependency)),
@@ -315,9 +318,10 @@ export class Monitor {
     // If the cluster is unreachable, the guest's state is unknown, so rely on the service's other health checks.
     const isKnown = context.cluster?.isOk() === true || checks.length === 0
     const {clusterAt: at = this.autopilot.timing.now()} = context
-    if (guestHealth?.problem !== undefined && isKnown) return {...service, ...guestHealth, dependsOn: needed, at}
-    const probed = await this.probeAll(checks, needed, context)
-    return {...service, ...probed, ...(checks.length === 0 && {at})}
+    if (guestHealth?.problem !== undefined && isKnown) return [{...service, ...guestHealth, dependsOn: needed, at}]
+    const {outcomes, verdict} = await this.probeAll(checks, needed, context)
+    const certificates = observeCertificates(this.autopilot, name, outcomes)
+    return [{...service, ...verdict, ...(checks.length === 0 && {at})}, ...certificates]
   }
 
   private async external({external, name}: ServiceChecks, context: CheckContext): Promise<Observation> {
@@ -326,7 +330,7 @@ export class Monitor {
     return {
       ...monitored('external', name),
       event: 'external_access_failed',
-      ...(await this.probeAll(checks, [monitored('service', name), UPLINK], context)),
+      ...(await this.probeAll(checks, [monitored('service', name), UPLINK], context)).verdict,
     }
   }
 
@@ -334,29 +338,30 @@ export class Monitor {
     checks: readonly HealthCheck[],
     dependsOn: readonly Monitored[],
     {offline}: CheckContext,
-  ): Promise<Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>> {
+  ): Promise<{outcomes: CheckOutcome[]; verdict: Pick<Observation, 'at' | 'dependsOn' | 'problem' | 'responseMs'>}> {
     const {timing} = this.autopilot
     const checker = this.autopilot.part(Checker)
     const started = timing.now()
     // Skip the checks of public URLs while the internet connection is down, because each would only wait for its
     // timeout.
-    const problems = await Promise.all(
-      checks.map(async (check) =>
-        offline !== undefined && this.isExternal(check) ? `no ${UPLINK.name}` : checker.probe(check),
-      ),
+    const outcomes = await Promise.all(
+      checks.map(async (check) => {
+        const certificates: (string | undefined)[] = []
+        const isCutOff = offline !== undefined && this.isExternal(check)
+        const problem = isCutOff
+          ? `no ${UPLINK.name}`
+          : await checker.probe(check, (warning) => certificates.push(warning))
+        return {check, problem, certificates}
+      }),
     )
-    const failed = checks.filter((_, at) => problems[at] !== undefined)
+    const failed = outcomes.filter(({problem}) => problem !== undefined)
     // If several checks of a service failed, report one on the local network first, because an internet outage cannot
     // explain that failure.
-    const certain = failed.filter((check) => problems[checks.indexOf(check)]?.startsWith(CANNOT_CHECK) !== true)
-    const first = certain.find((check) => !this.isExternal(check)) ?? certain[0] ?? failed[0]
-    if (first === undefined)
-      return {dependsOn, at: started, ...(checks.length > 0 && {responseMs: Math.round(timing.now() - started)})}
-    return {
-      at: started,
-      dependsOn: this.isExternal(first) ? [...dependsOn, UPLINK] : dependsOn,
-      ...defined({problem: problems[checks.indexOf(first)]}),
-    }
+    const certain = failed.filter(({problem}) => problem?.startsWith(CANNOT_CHECK) !== true)
+    const first = certain.find(({check}) => !this.isExternal(check)) ?? certain[0] ?? failed[0]
+    const responseMs = first === undefined && checks.length > 0 ? Math.round(timing.now() - started) : undefined
+    const needed = first !== undefined && this.isExternal(first.check) ? [...dependsOn, UPLINK] : dependsOn
+    return {outcomes, verdict: {at: started, dependsOn: needed, ...defined({problem: first?.problem, responseMs})}}
   }
 
   /**

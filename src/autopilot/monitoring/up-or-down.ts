@@ -124,7 +124,8 @@ function changeOf(
   if (current === undefined || current.state === last?.state) return []
   if (current.state === 'up' && last?.state === 'down') {
     const duration = formatDuration((current.since - last.since) / 1000)
-    const text = `${SPACE.has(current.kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
+    const outage = `${SPACE.has(current.kind) ? 'lasted' : 'was down for'} ${duration}: ${last.problem}`
+    const text = current.kind === 'certificate' ? 'the certificate no longer expires soon' : outage
     return [{event: 'service_recovered', name: current.name, since: current.since, text}]
   }
 
@@ -154,6 +155,8 @@ function next(
   rules: HealthRules,
 ): Pick<Health, 'count' | 'state'> {
   const {name, problem} = observation
+  // Neither a retry nor maintenance changes the date of a certificate.
+  if (observation.kind === 'certificate') return {state: problem === undefined ? 'up' : 'down', count: 0}
   if (observation.isStopped) return {state: 'stopped', count: 0}
   if (last?.state === 'down') {
     const count = problem === undefined ? last.count + 1 : 0

@@ -5,7 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {utcText} from '../../../domain/time/zone.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
-import {monitored} from '../../core/settings/monitored.js'
+import {monitored, serviceOf} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
 import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
@@ -66,6 +66,8 @@ export interface ServiceStatus {
   /** Result of the last health check. */
   readonly health?: HealthState
   readonly checkedAt?: string
+  /** The certificates that expire within their `certificate_days`. They do not affect `state`. */
+  readonly certificateWarnings?: readonly string[]
   /** The most urgent reason why the service's state is not `ok`. */
   readonly problem?: string
   /** Why the backup is unverified. Set only if `problem` already holds a more urgent message. */
@@ -112,6 +114,7 @@ export function serviceStatus(
   const updates = state.updates()
   const allFindings = catalog.openFindings()
   const recorded = view.testRecord?.list()
+  const certificates = [...checked.values()].filter(({kind}) => kind === 'certificate')
   return settings.services.map((service) => {
     const {name, type} = service
     const isBackedUp = service.backup || service.isGone === true
@@ -128,6 +131,7 @@ export function serviceStatus(
     const unsaved = service.backup ? addedPaths(service, stored.newest) : []
     const excluded = stored.newest?.components?.filter(({isIntended, leftOut}) => leftOut && !isIntended) ?? []
     const {health, healthState, outside} = healthOf(state, service, checked)
+    const ownCertificates = certificates.filter((certificate) => serviceOf(certificate) === name)
     const {current, latest} = testHistory(view, service, recorded)
     const isTestFailed = current?.result === 'failed' && !service.isGone && !isIgnoredTest(current, audited)
     const isDatedAhead =
@@ -179,6 +183,7 @@ export function serviceStatus(
         notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
         health: healthState,
         checkedAt: health && iso(health.checkedAt),
+        certificateWarnings: nonEmpty(ownCertificates.flatMap(({problem}) => problem ?? [])),
         guest: service.guestName,
         problem: problems[0] ?? doubt,
         backupDoubt: problems.length > 0 ? backupDoubt : undefined,

@@ -49,6 +49,7 @@ export function statusNotes(
   return [
     ...openFindingLines(services, shown),
     ...others,
+    ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
     ...notTestableLines(services),
     ...notLoadTestedLines(services),
   ]

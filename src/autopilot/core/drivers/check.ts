@@ -39,6 +39,8 @@ export interface HealthCheckContext {
   readonly signal: AbortSignal
   /** Runs a `guest` check. The checks of several guests share one login to their hypervisor. */
   readonly askHypervisor?: ((check: HealthCheck, signal: AbortSignal) => Promise<CheckProblem>) | undefined
+  /** Called for each certificate that a check with `certificate_days` sees, with a warning if it expires too soon. */
+  readonly onCertificate?: ((warning: CheckProblem) => void) | undefined
   /** Returns the last status report that a user's script sent to the service's push (check-in) URL. */
   lastReport(service: string): Report
 }

@@ -6,6 +6,7 @@ const NAMES = {
   service: (key: string) => key,
   external: (service: string) => `${service} (external URL)`,
   component: (key: string) => `${key.replace('/', ' (')})`,
+  certificate: (key: string) => `${key.replace('/', ' (certificate of ')})`,
   internet: () => 'internet connection',
   api: () => 'Proxmox VE API',
   quorum: () => 'cluster quorum',
@@ -62,7 +63,7 @@ export const isOfService = ({kind}: Monitored): boolean => kind === 'service' ||
  * and storages.
  */
 export function serviceOf({key, kind}: Monitored): string | undefined {
-  return kind === 'service' || kind === 'external' || kind === 'component' ? key.split('/')[0] : undefined
+  return ['certificate', 'component', 'external', 'service'].includes(kind) ? key.split('/')[0] : undefined
 }
 
 /**

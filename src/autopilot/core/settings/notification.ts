@@ -44,6 +44,7 @@ export const EVENTS = {
   check_failed: {severity: 'warning', title: 'cannot be checked', topic: 'health'},
   service_recovered: {severity: 'info', title: 'recovered', topic: 'health', isEnd: true},
   external_access_failed: {severity: 'critical', title: 'not reachable from outside', topic: 'health'},
+  certificate_expiring: {severity: 'warning', title: 'needs renewal', topic: 'health'},
   disk_space_warning: {severity: 'warning', title: 'almost full', topic: 'health'},
   quorum_lost: {severity: 'critical', title: 'lost', topic: 'health'},
   node_down: {severity: 'critical', title: 'down', topic: 'health'},

@@ -19,7 +19,7 @@ export function renameRecords(database: Database, from: string, to: string): voi
   const sql =
     "update findings set finding = json_set(finding, '$.service', service) where service = ? and json_valid(finding)"
   database.run(sql, to)
-  move('health', 'key', {where: "kind in ('service', 'external', 'component')"})
+  move('health', 'key', {where: "kind in ('service', 'external', 'component', 'certificate')"})
   move('stored_values', 'key', {suffix: '[@ ]*'})
   move('mutes', 'name')
   move('subjects', 'name')

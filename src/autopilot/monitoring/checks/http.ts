@@ -25,7 +25,7 @@ const settings = {
   ),
   certificate_days: optional(
     count,
-    'The health check fails if the TLS certificate expires in fewer than this number of days.',
+    'Send a warning if the TLS certificate expires in fewer than this number of days. The service stays up.',
   ),
   verify_ssl: optional(
     z.boolean(),
@@ -54,7 +54,7 @@ export const http: CheckKind = {
 
 const followsRedirects = ({expected_status: expected = []}: HttpCheck): boolean => ![expected].flat().some(isRedirect)
 
-async function find(check: HttpCheck, {signal}: HealthCheckContext): Promise<CheckProblem> {
+async function find(check: HttpCheck, {onCertificate, signal}: HealthCheckContext): Promise<CheckProblem> {
   const chain = new RedirectChain(check.url)
   const original = chain.url
   const describe = (problem: CheckProblem): CheckProblem => {
@@ -69,8 +69,8 @@ async function find(check: HttpCheck, {signal}: HealthCheckContext): Promise<Che
     const response = await get(chain, check, signal)
     if (response instanceof Error) return describe(describeSocketError(response))
     try {
-      const expiry = certificateProblem(check, response)
-      if (expiry !== undefined) return describe(expiry)
+      if (check.certificate_days !== undefined && chain.url.protocol === 'https:')
+        onCertificate?.(describe(expiryWarning(response.socket as TLSSocket, check.certificate_days)))
       const step = followsRedirects(check) ? chain.follow(response) : 'final'
       if (step === 'loop') return `${original.host} redirects more than ${MAX_REDIRECTS} times`
       if (step === 'final') return describe(await responseProblem(check, response))
@@ -92,9 +92,9 @@ async function get(chain: RedirectChain, check: HttpCheck, signal: AbortSignal):
   return new Promise((resolve) => void client.get(chain.url, options, resolve).on('error', resolve))
 }
 
-function certificateProblem({certificate_days: minDays}: HttpCheck, {socket}: IncomingMessage): CheckProblem {
-  if (minDays === undefined || !('getPeerCertificate' in socket)) return undefined
-  const days = (Date.parse((socket as TLSSocket).getPeerCertificate().valid_to) - Date.now()) / DAY_MS
+function expiryWarning(socket: TLSSocket, minDays: number): CheckProblem {
+  const days = (Date.parse(socket.getPeerCertificate().valid_to) - Date.now()) / DAY_MS
+  if (days < 0) return 'has an expired certificate'
   return days < minDays ? `has a certificate that expires in ${Math.floor(days)} days` : undefined
 }
 
@@ -146,11 +146,7 @@ function shown(value: unknown): string {
 }
 
 function inside(check: HttpCheck): InsideCheck {
-  const {certificate_days: certificateDays, contains, expected_status: expected, json, url} = check
-  const {port, protocol} = new URL(url)
-  const secure = protocol === 'https:'
-  const host = hostOf(check)
-  const number = port === '' ? (secure ? 443 : 80) : Number(port)
+  const {contains, expected_status: expected, json, url} = check
   const accepted = expected === undefined ? '1??|2??|3??' : [expected].flat().join('|')
   const body = [
     ...(contains === undefined ? [] : [contains]),
@@ -161,18 +157,11 @@ function inside(check: HttpCheck): InsideCheck {
     (text) =>
       `printf '%s' "$answer" | tr -d ' \\n' | grep -qF ${shellWord(text.replaceAll(' ', ''))} || echo ${shellWord(`answers without ${text}`)}`,
   )
-  const days =
-    certificateDays === undefined || !secure
-      ? []
-      : [
-          `echo | openssl s_client -connect 127.0.0.1:${number} -servername ${shellWord(host)} 2>/dev/null | openssl x509 -noout -checkend ${certificateDays * 86_400} >/dev/null || echo 'the certificate expires within ${certificateDays} days'`,
-        ]
   const lines = [
     `command -v curl >/dev/null || { echo '${CANNOT_CHECK}curl is not installed'; exit; }`,
     ...curlScript(check),
     `case "$status" in ${accepted}) ;; *) echo "answers $status"; exit ;; esac`,
     ...wanted,
-    ...days,
   ]
   return {name: url, script: namedScript('check-http', lines.join('\n'))}
 }

@@ -12,14 +12,13 @@ export async function probe(
   check: HealthCheck,
   programs: Programs,
   lastReport: HealthCheckContext['lastReport'] = () => ({agoMs: 0, isGood: true}),
-  askHypervisor?: HealthCheckContext['askHypervisor'],
+  hooks: Pick<HealthCheckContext, 'askHypervisor' | 'onCertificate'> = {},
 ): Promise<CheckProblem> {
   return programs.within(check.timeoutMs, (limited, signal) => {
     const late = new Promise<CheckProblem>((resolve) => {
       signal.addEventListener('abort', () => resolve(`no answer within ${check.timeoutMs / 1000} s`), {once: true})
     })
-    const found =
-      simulate(kind, check, programs) ?? kind.find(check, {programs: limited, signal, lastReport, askHypervisor})
+    const found = simulate(kind, check, programs) ?? kind.find(check, {programs: limited, signal, lastReport, ...hooks})
     return Promise.race([late, found.catch((error: Error) => CANNOT_CHECK + error.message)])
   })
 }

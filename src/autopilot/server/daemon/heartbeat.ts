@@ -44,7 +44,10 @@ export class Heartbeat {
   private isHealthy(): boolean {
     const {state} = this.autopilot
     const muted = state.messages.mutes()
-    const outages = state.messages.open('health').filter(({name}) => name !== monitored('heartbeat').name)
+    // A certificate would keep the external monitor red for weeks, and so hide real outages.
+    const outages = state.messages
+      .open('health')
+      .filter(({name, turns}) => name !== monitored('heartbeat').name && turns.at(-1)?.event !== 'certificate_expiring')
     return outages.every(({name}) => muted.has(name) || hasDeclaredStop(state, serviceInName(name) ?? name))
   }
 }

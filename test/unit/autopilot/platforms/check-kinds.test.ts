@@ -59,7 +59,7 @@ describe('connections from a restored guest to the outside', () => {
 describe('health checks inside a guest', () => {
   const http = {type: 'http', timeoutMs: 1500} as const
 
-  it('checks inside a guest test the status, the text and the certificate like external checks', () => {
+  it('checks inside a guest test the status and the text like external checks', () => {
     const script = insideCheck({
       ...http,
       url: 'https://a.lan',
@@ -70,10 +70,7 @@ describe('health checks inside a guest', () => {
       expected_status: [200, 204],
     })!.script
     expect(script).to.contain('--max-time 2 ').and.to.contain('--insecure').and.to.contain('200|204) ;;')
-    expect(script)
-      .to.contain('allfine')
-      .and.to.contain('"ok":true')
-      .and.to.contain(`-checkend ${14 * 86_400} `)
+    expect(script).to.contain('allfine').and.to.contain('"ok":true').and.not.to.contain('openssl')
     const plain = insideCheck({...http, url: 'http://a.lan', certificate_days: 14})!.script
     expect(plain)
       .to.contain('1??|2??|3??')

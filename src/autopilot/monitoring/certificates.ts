@@ -1,0 +1,66 @@
+import {defined} from '../../domain/defined.js'
+import type {Autopilot} from '../core/autopilot.js'
+import type {CheckProblem} from '../core/drivers/check.js'
+import type {HealthCheck} from '../core/settings/health-check.js'
+import {monitored, type Monitored} from '../core/settings/monitored.js'
+import type {ServiceChecks} from '../core/settings/settings.js'
+import {Outbox} from '../notifications/outbox.js'
+import type {Observation} from './up-or-down.js'
+
+/** What one health check found. */
+export interface CheckOutcome {
+  readonly check: HealthCheck
+  readonly problem: CheckProblem
+  /** One entry for each certificate that the check saw: its warning, or undefined if it is valid for long enough. */
+  readonly certificates: readonly CheckProblem[]
+}
+
+/** Returns the certificate that a check watches, if it has `certificate_days`. */
+function certificateOf(service: string, {certificate_days: days, url}: HealthCheck): Monitored | undefined {
+  return days === undefined ? undefined : monitored('certificate', `${service}/${new URL(String(url)).host}`)
+}
+
+/** Returns the display names of the certificates that the services' checks watch. */
+export function watchedCertificates(services: readonly ServiceChecks[]): Set<string> {
+  return new Set(
+    services.flatMap(({checks, name}) => checks.flatMap((check) => certificateOf(name, check)?.name ?? [])),
+  )
+}
+
+/**
+ * Returns a result for each certificate of a service that expires soon, or once did. Each has its own health, so that
+ * it neither causes nor hides an outage. A certificate that could not be read keeps its previous health.
+ */
+export function observeCertificates(
+  {health, timing}: Autopilot,
+  service: string,
+  outcomes: readonly CheckOutcome[],
+): Observation[] {
+  const observed = new Map<string, Observation>()
+  for (const {certificates, check, problem} of outcomes) {
+    const subject = certificateOf(service, check)
+    const isUnread = problem !== undefined && certificates.length === 0
+    if (subject === undefined || isUnread) continue
+    const warning = observed.get(subject.name)?.problem ?? certificates.find((text) => text !== undefined)
+    if (warning === undefined && !health.last().has(subject.name)) continue
+    observed.set(subject.name, {
+      ...subject,
+      event: 'certificate_expiring',
+      dependsOn: [],
+      at: timing.now(),
+      ...defined({problem: warning}),
+    })
+  }
+
+  return [...observed.values()]
+}
+
+/** Closes the warnings of certificates that no check watches any more, because no result could ever end them. */
+export function dropUnwatchedCertificates(autopilot: Autopilot, known: Iterable<Monitored>): void {
+  const certificates = [...known].filter(({kind}) => kind === 'certificate')
+  if (certificates.length === 0) return
+  const watched = watchedCertificates(autopilot.settings.monitoring.services)
+  const unwatched = certificates.filter(({name}) => !watched.has(name))
+  autopilot.health.forget(unwatched)
+  for (const {name} of unwatched) autopilot.part(Outbox).dismiss({topic: 'health', id: name})
+}

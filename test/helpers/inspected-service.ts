@@ -110,7 +110,8 @@ export class InspectedService {
     }
   }
 
-  backUp({canReadLists = true} = {}): void {
+  /** @param options `restored` is the run whose backup was restored in place since the last backup */
+  backUp({canReadLists = true, restored = ''} = {}): void {
     const {hasChecksums = true, retention = {last: 1}, pre, isGuest = false} = this.options
     const label = {run: `run${this.#nights}`, time: START + this.#nights * DAY_MS}
     this.#nights++
@@ -118,10 +119,12 @@ export class InspectedService {
 
     const files = [...this.files.values()]
     const listed = (entries: FileEntry[]) => (hasChecksums ? entries : entries.map(({sha256: _, ...entry}) => entry))
-    const previous = this.backups.at(-1)
-    const modified = previous?.files.filter(({path, sha256}) => (this.files.get(path)?.sha256 ?? sha256) !== sha256)
+    const previous = this.backups.find(({receipt}) => receipt.run === restored) ?? this.backups.at(-1)
+    const isModified = ({path, sha256}: FileEntry) => (this.files.get(path)?.sha256 ?? sha256) !== sha256
+    const modifiedOf = (entries: FileEntry[]) => new Set(entries.filter(isModified).map(({path}) => path))
     const wanted = canReadLists ? backupsToCompare(this.history, this.findings) : []
     const held = this.backups.filter(({receipt}) => wanted.some(({run}) => run === receipt.run))
+    const compared = previous === undefined ? held : [...held, previous]
     const {components, findings, history} = inspect({
       service: {
         name: 'app',
@@ -136,7 +139,9 @@ export class InspectedService {
         components: this.components,
         warnings: this.warnings,
         ...(!isGuest && {files: listed(files)}),
-        ...(!hasChecksums && {modified: new Set(modified?.map(({path}) => path))}),
+        ...(!hasChecksums && {
+          modified: new Map(compared.map((backup) => [backup.receipt.run, modifiedOf(backup.files)])),
+        }),
       },
       ...(previous && {
         previous: {receipt: previous.receipt, ...(canReadLists && !isGuest && {files: listed(previous.files)})},
@@ -145,6 +150,7 @@ export class InspectedService {
       earlier: this.backups.map(({receipt}) => receipt).toReversed(),
       earlierFiles: new Map(held.map((backup) => [backup.receipt.run, listed(backup.files)])),
       findings: this.findings,
+      isRestored: restored !== '',
     })
     const changes = reconcile(this.findings, {service: 'app'}, findings, label.time)
     this.findings = changes.current

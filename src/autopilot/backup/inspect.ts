@@ -85,7 +85,6 @@ export function inspectBackup(
     const previous = await previousBackup([...restored, ...earlier], readFiles)
     const isHere = previous?.files !== undefined && previous.receipt.place === undefined
     const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
-    const modified = diff?.unwrapOr(undefined)
     const current = {run, time, components, sizeBytes: written.sizeBytes, warnings: [...warnings, ...written.warnings]}
     // Warn if file contents could not be compared with the previous backup. Comparing only sizes and modification times
     // can miss ransomware.
@@ -94,10 +93,13 @@ export function inspectBackup(
     const findings = catalog.findings(service.name).filter(({code}) => CONTENT_FINDINGS.includes(code))
     const history = catalog.history(service.name)
     const earlierFiles = readFiles && (await heldFileLists(earlier, backupsToCompare(history, findings), readFiles))
+    const others = earlier.filter((backup) => backup.run !== previous?.receipt.run)
+    const modified = await modifiedSinceHeld(written, others, earlierFiles)
+    if (previous !== undefined && diff?.isOk() === true) modified.set(previous.receipt.run, diff.value)
     const input = {
       service,
       isAudited: isInCluster(service),
-      current: {...current, ...defined({files, modified})},
+      current: {...current, modified, ...defined({files})},
       findings,
       earlier,
       isRestored: previous !== undefined && restored.includes(previous.receipt),
@@ -183,6 +185,29 @@ async function heldFileLists(
   }
 
   return lists
+}
+
+/**
+ * Returns the paths whose contents differ from each held backup, by run ID. Leaves out the backups that the destination
+ * cannot compare with the new one.
+ */
+async function modifiedSinceHeld(
+  {modifiedSince}: WrittenData,
+  earlier: readonly Backup[],
+  heldFiles: ReadonlyMap<string, FileTable> | undefined,
+): Promise<Map<string, ReadonlySet<string>>> {
+  const modified = new Map<string, ReadonlySet<string>>()
+  if (modifiedSince === undefined) return modified
+  for (const backup of earlier) {
+    const files = heldFiles?.get(backup.run)
+    if (files === undefined || backup.place !== undefined) continue
+    // A list with checksums belongs to a tar archive. restic cannot look into that, and would report no changes.
+    if (files.values().some(({sha256}) => sha256 !== undefined)) continue
+    const diff = await modifiedSince(backup)
+    if (diff.isOk()) modified.set(backup.run, diff.value)
+  }
+
+  return modified
 }
 
 /**

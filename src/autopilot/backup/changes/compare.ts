@@ -32,6 +32,8 @@ export interface Comparison {
   readonly losses: RowSelection<Loss>
   /** The files that were added or changed since the earlier backup. */
   readonly arrivals: RowSelection<FileEntry>
+  /** True if a file of the earlier backup is known to be unchanged at its path. Its size and time do not prove that. */
+  readonly hasSameContents: (file: FileEntry) => boolean
 }
 
 /** True if a file has data of its own. Empty files have none, and a hard link's data is listed under another path. */
@@ -80,7 +82,11 @@ export function compare(earlier: IndexedBackup, current: IndexedBackup, options:
   for (const {file, row} of lost.map((file, row) => ({file, row})))
     kinds[row] = KINDS.indexOf(kindOfLoss(file, earlier, current))
   const losses = lost.map((file, row) => ({file, kind: KINDS[kinds[row]!]!}))
-  return {earlier, losses, arrivals}
+  const hasSameContents = (file: FileEntry): boolean => {
+    const after = current.files.get(file.path)
+    return after !== undefined && (modified !== undefined || haveChecksums(file, after)) && isKept(file, after)
+  }
+  return {earlier, losses, arrivals, hasSameContents}
 }
 
 function withoutMoved(

@@ -13,8 +13,6 @@ interface ComponentContext extends InspectionContext {
   readonly wasRemoved: (path: string) => boolean
   /** The service's `not_backed_up` setting. */
   readonly notBackedUp: readonly string[]
-  /** True if `previous` is a backup that was restored in place after the last backup. */
-  readonly isRestored: boolean
   /** True if the audit judges what is left out. A finding is then needed only to hold a backup. */
   readonly isAudited: boolean
   /** True if a `pre` hook runs before each backup. It may recreate a directory, with new files under the old names. */

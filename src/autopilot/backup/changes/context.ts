@@ -15,6 +15,8 @@ export interface InspectionContext {
   /** The source directories of the new and the previous backup. */
   readonly roots: readonly string[]
   readonly previous: Receipt | undefined
+  /** True if `previous` is a backup that was restored in place after the last backup. */
+  readonly isRestored: boolean
   /** All earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
   /** The service's problems, and its notices that are not acknowledged. */

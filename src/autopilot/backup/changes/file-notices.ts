@@ -2,8 +2,8 @@ import {defined} from '../../../domain/defined.js'
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {StoredFinding, FindingDraft, Hold, IgnoreRule} from '../../core/state/catalog-records.js'
-import {compare, type Comparison, contains, type Loss} from './compare.js'
+import type {FindingDraft, Hold, IgnoreRule} from '../../core/state/catalog-records.js'
+import {type Comparison, contains, type Loss} from './compare.js'
 import type {InspectionContext} from './context.js'
 import {commonTree, isWithinAny, parentOf, withoutNumbers} from './paths.js'
 import type {RowSelection} from './selection.js'
@@ -86,25 +86,6 @@ export function corruptionNotice(losses: RowSelection<Loss>, before: Hold, conte
     holds: [holdOf(before)],
     ...defined({ignore: ignoreRule(path, context)}),
   }
-}
-
-/** True if the new backup has all files again that the backups held by a notice have in its folder. */
-export function areFilesBack({holds = [], code, subject}: StoredFinding, context: InspectionContext): boolean {
-  const {comparisonWith, isSkipped, previous} = context
-  const tree = pathOfSubject(subject)
-  // The folder has become volatile, so the comparison says nothing about it.
-  if (isSkipped(tree)) return false
-  const hasLoss = ({losses}: Comparison) => losses.some(({file}) => isWithin(file.path, tree))
-  const comparisons = holds.flatMap((hold) => comparisonWith(hold) ?? [])
-  if (holds.length === 0 || comparisons.length < holds.length || comparisons.some(hasLoss)) return false
-  const hasChecksums = ({earlier}: Comparison) =>
-    earlier.files.values().every((file) => file.sha256 !== undefined || !file.sizeBytes || !isWithin(file.path, tree))
-  if (comparisons.every(hasChecksums)) return true
-  // Without checksums, the lost files may only look restored, because some damage keeps a file's size and time. Count
-  // them as restored only if the previous backup still showed them as missing or changed.
-  const latest = previous && comparisonWith(previous)
-  if (latest === undefined || code === 'files-corrupted') return false
-  return comparisons.some(({earlier}) => hasLoss(compare(earlier, latest.earlier, {isSkipped})))
 }
 
 /**

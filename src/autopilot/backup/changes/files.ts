@@ -5,8 +5,9 @@ import {FileAges, MIN_AGE_MS, type Rewrite} from './ages.js'
 import {type Comparison, contains, hasContents, type IndexedBackup} from './compare.js'
 import {componentOf, holdsData, pathsOf} from './components.js'
 import type {InspectionContext} from './context.js'
-import {areFilesBack, corruptionNotice, treeNotice, vitalNotice} from './file-notices.js'
-import {isWithinAny, parentOf, withoutSuffix} from './paths.js'
+import {corruptionNotice, treeNotice, vitalNotice} from './file-notices.js'
+import {areFilesBack, repairTest} from './files-back.js'
+import {isWithinAny, parentOf} from './paths.js'
 import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './small-losses.js'
 import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees, type Tree} from './trees.js'
 import {vitalLosses, withoutRotated} from './vital.js'
@@ -54,7 +55,7 @@ export function inspectFiles(
 ): {findings: FindingDraft[]; history: FileHistory} {
   const {comparisonWith, now, previous} = context
   const ages = new FileAges(history.rewrites ?? [], now)
-  const recorded = context.open.filter(({code}) => code === 'files-lost' || code === 'files-corrupted')
+  const recorded = context.open.filter((finding) => isAboutFiles(finding))
   const resolved = recorded.filter((notice) => areFilesBack(notice, context))
   const findings: FindingDraft[] = recorded.filter((notice) => !resolved.includes(notice))
   const references = [...uncomparedBaselines(history), ...(previous === undefined ? [] : [previous])]
@@ -87,6 +88,10 @@ export function inspectFiles(
   }
 }
 
+function isAboutFiles({code}: StoredFinding): boolean {
+  return code === 'files-lost' || code === 'files-corrupted'
+}
+
 /** Compares the new backup with earlier ones, such that each change is in only one of the results. */
 function changesToCheck(
   references: readonly Hold[],
@@ -114,19 +119,18 @@ function changesToCheck(
   )
 
   const excluded = [...covered, ...ended.flatMap(({paths}) => paths)]
-  const restored = resolved.flatMap(({holds, subject}) =>
-    comparisonsOf(holds).map(({earlier}) => ({tree: pathOfSubject(subject), files: earlier.files})),
-  )
-  // Putting lost files back overwrites or deletes their damaged versions, which is no loss.
-  const isRestored = (path: string) =>
-    restored.some(({files, tree}) => isWithin(path, tree) && (files.has(path) || files.has(withoutSuffix(path))))
+  const repairTests = open
+    .filter((finding) => isAboutFiles(finding))
+    .map((notice) => repairTest(notice, resolved.includes(notice), context))
+  const isRepaired = (path: string) => repairTests.some((test) => test(path))
+  const unresolved = open.filter((finding) => !resolved.includes(finding))
   const ordered = [...new Set(comparisonsOf(references))].sort((a, b) => a.earlier.time - b.earlier.time)
   const regular = ordered.map((comparison, index) => {
-    const reported = reportedSince(comparison.earlier, open)
+    const reported = reportedSince(comparison.earlier, unresolved)
     const skipped = [...excluded, ...reported]
-    const {earlier, losses, arrivals} = only(comparison, (path) => !isWithinAny(path, skipped) && !isRestored(path))
+    const {losses} = only(comparison, (path) => !isWithinAny(path, skipped) && !isRepaired(path))
     const next = ordered[index + 1]?.earlier
-    return {earlier, arrivals, losses: next === undefined ? losses : losses.filter(({file}) => !contains(next, file))}
+    return {...comparison, losses: next === undefined ? losses : losses.filter(({file}) => !contains(next, file))}
   })
   return [...returned, ...regular].filter(({losses}) => losses.length > 0)
 }

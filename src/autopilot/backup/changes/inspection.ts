@@ -34,10 +34,10 @@ export interface InspectionInput {
     /** The file list of the new backup. Absent for guests. */
     readonly files?: Iterable<FileEntry>
     /**
-     * The paths of the files that were modified since the previous backup. Needed only if the file lists have no
-     * checksums to compare.
+     * The paths of the files that were modified since an earlier backup, by its run ID. Needed only if the file lists
+     * have no checksums to compare.
      */
-    readonly modified?: ReadonlySet<string>
+    readonly modified?: ReadonlyMap<string, ReadonlySet<string>>
   }
   /**
    * The previous backup and its file list. The list is absent for guests, or if it could not be read from any
@@ -81,7 +81,7 @@ export function backupsToCompare(history: History | undefined, findings: readonl
  * docs/concepts/backups.md. Has no side effects.
  */
 export function inspect(input: InspectionInput): Inspection {
-  const {service, current, findings, isRestored = false} = input
+  const {service, current, findings} = input
   const history: History = input.history ?? {baselines: []}
   const context = contextOf(input)
   const {components, files, now, open, previous} = context
@@ -92,7 +92,6 @@ export function inspect(input: InspectionInput): Inspection {
     ...context,
     wasRemoved: (path) => wasConfigured(path) && !isWithinAny(path, service.paths),
     notBackedUp: service.notBackedUp ?? [],
-    isRestored,
     isAudited: input.isAudited === true,
     hasPreHook: service.pre !== undefined,
   })
@@ -147,7 +146,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     const list = (isPrevious ? previousFiles : undefined) ?? input.earlierFiles?.get(run)
     if (files === undefined || list === undefined || comparisons.has(run)) return comparisons.get(run)
     const before = {run, time, files: FileTable.from(list, files.store)}
-    const options = {isSkipped, modified: isPrevious ? current.modified : undefined}
+    const options = {isSkipped, modified: current.modified?.get(run)}
     comparisons.set(run, compare(before, {run: current.run, time: current.time, files}, options))
     return comparisons.get(run)
   }
@@ -159,6 +158,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     files,
     roots,
     previous: previous?.receipt,
+    isRestored: input.isRestored === true,
     earlier,
     open: input.findings.filter((finding) => isOpen(finding)),
     comparisonWith,

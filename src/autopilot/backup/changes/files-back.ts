@@ -1,0 +1,92 @@
+import {isWithin} from '../../core/programs/paths.js'
+import type {FileEntry, StoredFinding} from '../../core/state/catalog-records.js'
+import {MIN_AGE_MS} from './ages.js'
+import {compare, type Comparison, contains, hasContents, type IndexedBackup, isGone, type Loss} from './compare.js'
+import type {InspectionContext} from './context.js'
+import {withoutSuffix} from './paths.js'
+import {MIN_FILES} from './trees.js'
+import {pathOfSubject} from './wording.js'
+
+/** True if the new backup has the files again that the backups held by a notice have in its folder. */
+export function areFilesBack(notice: StoredFinding, context: InspectionContext): boolean {
+  const {holds = [], subject} = notice
+  const tree = pathOfSubject(subject)
+  // If the folder has become volatile, the comparison says nothing about it.
+  if (holds.length === 0 || context.isSkipped(tree)) return false
+  return holds.every((hold) => {
+    const comparison = context.comparisonWith(hold)
+    return comparison !== undefined && hasFilesOf(comparison, notice, context)
+  })
+}
+
+function hasFilesOf(held: Comparison, {code, subject}: StoredFinding, context: InspectionContext): boolean {
+  const {isRestored, isSkipped, previous} = context
+  const tree = pathOfSubject(subject)
+  const files = held.earlier.files.filter(
+    (file) => isWithin(file.path, tree) && hasContents(file) && !isSkipped(file.path),
+  )
+  const losses = held.losses.filter(({file}) => isWithin(file.path, tree))
+  const isSmallShare = (count: number) => count === 0 || count * 3 < files.length
+
+  // The restore brought everything back, and the usual rules judge what has changed since. But they excuse repeated
+  // corruption, and a folder that is emptied repeatedly.
+  if (isRestored && previous?.run === held.earlier.run)
+    return !losses.some(({kind}) => kind === 'corrupted') && isSmallShare(losses.filter(isGone).length)
+
+  // Writing to a corrupted file does not repair it.
+  if (code === 'files-corrupted' && losses.length > 0) return false
+  if (losses.length >= MIN_FILES || !isSmallShare(losses.length)) return false
+  if (!losses.every((loss) => isInUse(loss, held.earlier, context))) return false
+  const inUse = new Set(losses.map(({file}) => file.path))
+  const isSettled = (file: FileEntry) => inUse.has(file.path) || held.hasSameContents(file)
+  const hasChecksum = (file: FileEntry) => file.sha256 !== undefined
+  if (files.every(isSettled) || (files.every(hasChecksum) && context.files!.filter(hasContents).every(hasChecksum)))
+    return true
+
+  // The other files may only look restored, because some damage keeps a file's size and time. Count them as restored
+  // only if the previous backup still showed a loss.
+  const latest = previousFiles(context)
+  if (latest === undefined || code === 'files-corrupted') return false
+  const before = compare(held.earlier, latest, {isSkipped})
+  return before.losses.some(({file}) => isWithin(file.path, tree) && !inUse.has(file.path))
+}
+
+/**
+ * True for a file such as a log, which will never equal its held version again: it was in use before the loss, has not
+ * shrunk, and has changed again since the previous backup.
+ */
+function isInUse({file, kind}: Loss, held: IndexedBackup, context: InspectionContext): boolean {
+  const {modifiedAt = 0, path, sizeBytes = 0} = file
+  const current = context.files?.get(path)
+  const latest = previousFiles(context)
+  if (kind !== 'overwritten' || current === undefined || latest === undefined || latest.time <= held.time) return false
+  const wasInUse = held.time - modifiedAt * 1000 < MIN_AGE_MS
+  return wasInUse && (current.sizeBytes ?? 0) >= sizeBytes && !contains(latest, current)
+}
+
+/**
+ * Returns a predicate for the paths whose damaged version has given way to the one that a notice holds, which is no
+ * loss. The damaged version may have had a suffix, as in `x.jpg.locked`.
+ * @param isResolved true if all files of the notice are back
+ */
+export function repairTest(
+  {holds = [], subject}: StoredFinding,
+  isResolved: boolean,
+  context: InspectionContext,
+): (path: string) => boolean {
+  const tree = pathOfSubject(subject)
+  const latest = previousFiles(context)
+  // A comparison with the held backup itself involves no damaged versions.
+  const comparisons = holds.filter(({run}) => run !== latest?.run).flatMap((hold) => context.comparisonWith(hold) ?? [])
+  const isRepaired = (path: string, {earlier, hasSameContents}: Comparison): boolean => {
+    const original = earlier.files.get(path) ?? earlier.files.get(withoutSuffix(path))
+    if (original === undefined) return false
+    const tookItsPlace = original.path === path || latest?.files.has(original.path) === false
+    return isResolved || (tookItsPlace && hasSameContents(original))
+  }
+  return (path) => isWithin(path, tree) && comparisons.some((comparison) => isRepaired(path, comparison))
+}
+
+function previousFiles({comparisonWith, previous}: InspectionContext): IndexedBackup | undefined {
+  return previous && comparisonWith(previous)?.earlier
+}

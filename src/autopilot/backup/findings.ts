@@ -53,7 +53,7 @@ export function applyFindings(
     // A problem can leave a notice behind, such as a damaged backup that is no longer the newest. That is no news.
     const isKnown = (finding: StoredFinding) =>
       canAcknowledge(finding) && resolved.some((other) => other.severity === 'problem' && isAboutSame(other, finding))
-    const news = opened.filter((finding) => !isKnown(finding) && !isConsequence(finding, open))
+    const news = opened.filter((finding) => !finding.isRepeat && !isKnown(finding) && !isConsequence(finding, open))
     for (const alert of findingAlerts(autopilot, news)) outbox.queue(alert)
     for (const finding of resolved) {
       const isAwaited = finding.severity === 'problem'

@@ -4,8 +4,7 @@ import {hashOf} from './paths.js'
 import {quoted} from './wording.js'
 
 /**
- * A backup warning is forgotten once it has not occurred for this long. Until then, repeats of it are not reported
- * again.
+ * A backup warning is forgotten once it has not occurred for this long. Until then, repeats of it send no alert.
  */
 const QUIET_MS = 28 * DAY_MS
 /** Limits the notices about warnings of one service. `autopilot status` shows all warnings of the newest backup. */
@@ -23,14 +22,20 @@ interface WarningInput {
   readonly seen: SeenWarnings
 }
 
-/** Reports each new kind of warning once. Its notice stays on record as long as the warning still occurs. */
+/**
+ * Returns a notice for each kind of warning in the new backup. An acknowledged notice stays on record until its warning
+ * is forgotten.
+ */
 export function inspectWarnings(input: WarningInput): {findings: FindingDraft[]; seen: SeenWarnings} {
   const {service, now, warnings} = input
   const present = new Map(warnings.toReversed().map((warning) => [classOf(warning), warning]))
   const lastSeen = (subject: string) => (present.has(subject) ? now : (input.seen[subject] ?? now))
-  const recorded = input.findings.filter(
-    ({code, subject}) => code === 'source-warning' && now - lastSeen(subject) <= QUIET_MS,
-  )
+  const isRemembered = (subject: string) => now - lastSeen(subject) <= QUIET_MS
+  const recorded = input.findings
+    .filter(({code}) => code === 'source-warning')
+    .filter(({acknowledgedAt, subject}) =>
+      acknowledgedAt === undefined ? present.has(subject) : isRemembered(subject),
+    )
   const opened = [...present]
     .filter(([subject]) => !recorded.some((finding) => finding.subject === subject))
     .slice(0, Math.max(0, MAX_NOTICES - recorded.filter(({acknowledgedAt}) => acknowledgedAt === undefined).length))
@@ -40,9 +45,11 @@ export function inspectWarnings(input: WarningInput): {findings: FindingDraft[];
       severity: 'notice',
       message: `The backup finished with a warning: ${quoted(warning)}`,
       advice: `Fix the cause, then run: homelab autopilot backup run ${service}`,
+      ...(subject in input.seen && {isRepeat: true}),
     }))
   const findings = [...recorded, ...opened]
-  return {findings, seen: Object.fromEntries(findings.map(({subject}) => [subject, lastSeen(subject)]))}
+  const subjects = [...Object.keys(input.seen).filter(isRemembered), ...findings.map(({subject}) => subject)]
+  return {findings, seen: Object.fromEntries(subjects.map((subject) => [subject, lastSeen(subject)]))}
 }
 
 /**

@@ -191,6 +191,8 @@ export type FindingCode = (typeof FINDING_CODES)[number]
 export interface FindingDraft extends Finding<FindingCode> {
   /** Set on a notice if half of the service is affected. Its alert is then critical, and the service is not ok. */
   readonly isCritical?: true
+  /** Set on a notice that has returned soon after it ended. It sends no second alert. */
+  readonly isRepeat?: true
   /**
    * What the user should do about the problem. Do not include the command to acknowledge it, which is appended later.
    */

@@ -668,15 +668,17 @@ describe('inspection of components', () => {
     expect([...kinds(guest), ...heldRuns(guest)]).to.deep.equal(['size-dropped notice', 'run0'])
   })
 
-  it('a warning that comes and goes is one finding, another class is a new one, and both end after some weeks', () => {
+  it('a warning that comes and goes is news only once in some weeks, and ends with the first backup without it', () => {
     const service = twoDisks()
     service.nights(40, (night) => {
       service.warnings = night % 5 === 0 ? [`tar: /db/my file ${night}: file changed as we read it`] : []
     })
-    expect(service.opened).to.have.length(1)
-    service.nights(1, () => (service.warnings = ['tar: /db/socket: socket ignored']))
-    expect(kinds(service)).to.deep.equal(['source-warning notice', 'source-warning notice'])
+    const news = () => service.opened.filter(({isRepeat}) => !isRepeat)
+    expect([service.opened.length, news().length, service.open.length]).to.deep.equal([8, 1, 0])
+    service.nights(2, () => (service.warnings = ['tar: /db/socket: socket ignored']))
+    expect(kinds(service)).to.deep.equal(['source-warning notice'])
     service.nights(30, () => (service.warnings = []))
-    expect(service.open).to.deep.equal([])
+    service.nights(1, () => (service.warnings = ['tar: /db/socket: socket ignored']))
+    expect(news()).to.have.length(3)
   })
 })

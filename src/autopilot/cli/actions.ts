@@ -10,7 +10,7 @@ import type {StoredFinding} from '../core/state/catalog-records.js'
 import {openFindingsOf} from '../backup/catalog/status.js'
 import {BackupRuns} from '../backup/backup.js'
 import {acknowledge, findingToAcknowledge} from '../backup/findings.js'
-import {applyIgnore, planIgnore, previewIgnore} from '../config/ignore.js'
+import {applyIgnore, planIgnore, previewClosing, previewIgnore} from '../config/ignore.js'
 import type {Action, ActionPlan} from '../server/dashboard/site.js'
 import {RestoreTests} from '../restore/restore-tests/runs.js'
 import {RollbackRuns} from '../updates/rollback.js'
@@ -190,7 +190,7 @@ function ignoreAction(
         const finding = candidates(service).find(({id}) => wanted === undefined || id === wanted)
         if (finding === undefined)
           return fail('not-found', `${service.name} has no open finding "${wanted}" that can be ignored`)
-        const {holds = [], id, message} = finding
+        const {id} = finding
         const plan = yield* planIgnore(autopilot, id, path)
         const {choices, effect, line, subject} = plan
         const equivalent = command('ignore', id, ...(choices.length > 1 ? ['--path', subject] : []))
@@ -198,11 +198,11 @@ function ignoreAction(
         const {file} = yield* previewIgnore(autopilot, plan, environment).mapErr((failed) =>
           failed.kind === 'config-invalid' ? {...failed, hint: `Try it in a terminal: ${equivalent}`} : failed,
         )
-        const isNotice = canAcknowledge(finding)
-        const outcome = isNotice ? `would acknowledge finding ${id}` : `the next backup would close finding ${id}`
+        const notices = plan.covered.filter((covered) => canAcknowledge(covered))
+        const closing = previewClosing(plan).join('\n')
         return ok<ActionPlan>({
-          text: `would add to the service ${service.name} in ${file}:\n  ${line}\n${effect}\n${outcome}: ${message}`,
-          warnings: isNotice && holds.length > 0 ? [RELEASE_WARNING] : [],
+          text: `would add to the service ${service.name} in ${file}:\n  ${line}\n${effect}\n${closing}`,
+          warnings: notices.some(({holds = []}) => holds.length > 0) ? [RELEASE_WARNING] : [],
           command: equivalent,
           fields: [
             {name: 'finding', label: 'Finding', value: id, options: [[id, id]]},

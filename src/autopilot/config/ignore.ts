@@ -19,6 +19,8 @@ import {changeConfig, checkEditable, fileWithService, overwriteConfig, withInser
 /** The entry in the config file that declares the cause of a finding intended. */
 interface IgnorePlan {
   readonly finding: StoredFinding
+  /** `finding`, followed by the service's other open findings that the entry covers. */
+  readonly covered: readonly StoredFinding[]
   readonly service: ServiceSettings
   readonly setting: IgnoreRule['setting']
   /** The chosen path or component. */
@@ -71,8 +73,12 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
   const isVolatile = setting === 'volatile'
   const entry = isVolatile ? literalPattern(subject) : subject
   const listed = isVolatile ? service.volatile : service.notBackedUp
+  const isCovered = (rule: IgnoreRule | undefined) =>
+    rule?.setting === setting && (isVolatile ? isWithin(rule.subject, subject) : rule.subject === subject)
+  const others = catalog.openFindings(service.name).filter((other) => other.id !== id && isCovered(other.ignore))
   return ok({
     finding,
+    covered: [finding, ...others],
     service,
     setting,
     subject,
@@ -81,6 +87,14 @@ export function planIgnore({catalog, settings}: Autopilot, id: string, chosen?: 
     line: `${setting}: ${inline([entry])}`,
     isListed: listed?.includes(entry) === true,
     effect: effectOf(finding, setting, subject),
+  })
+}
+
+/** Returns a line for each finding that the entry would close. */
+export function previewClosing({covered}: IgnorePlan): string[] {
+  return covered.map((finding) => {
+    const outcome = canAcknowledge(finding) ? 'would acknowledge' : 'the next backup would close'
+    return `${outcome} finding ${finding.id}: ${finding.message}`
   })
 }
 
@@ -118,7 +132,7 @@ export function previewIgnore(
 }
 
 /**
- * Saves the entry, acknowledges the finding if it is a notice, and returns the path of the changed file. Fails like
+ * Saves the entry, acknowledges the notices that it covers, and returns the path of the changed file. Fails like
  * `previewIgnore` and `changeConfig`.
  */
 export function applyIgnore(
@@ -129,7 +143,7 @@ export function applyIgnore(
   return changeConfig(autopilot.settings.file, environment, () =>
     previewIgnore(autopilot, plan, environment).map(({file, text}) => {
       if (!plan.isListed) overwriteConfig(file, text, environment)
-      if (canAcknowledge(plan.finding)) acknowledge(autopilot, plan.finding)
+      for (const finding of plan.covered) if (canAcknowledge(finding)) acknowledge(autopilot, finding)
       return file
     }),
   )

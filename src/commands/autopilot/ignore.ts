@@ -4,7 +4,7 @@ import {canAcknowledge} from '../../autopilot/backup/catalog/findings.js'
 import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {inline} from '../../autopilot/config/draft.js'
 import {applyAuditIgnore, planAuditIgnore} from '../../autopilot/config/ignore-audit.js'
-import {applyIgnore, planIgnore, previewIgnore} from '../../autopilot/config/ignore.js'
+import {applyIgnore, planIgnore, previewClosing, previewIgnore} from '../../autopilot/config/ignore.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
 import type {StoredFinding} from '../../autopilot/core/state/catalog-records.js'
 import type {Typed} from '../../cli/ask-missing.js'
@@ -16,7 +16,7 @@ import {fail} from '../../domain/failure.js'
 export default class AutopilotIgnore extends AutopilotCommand {
   static override summary = 'Declare the cause of a finding intended, in the config file.'
   static override description = [
-    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. A notice is then acknowledged, and a problem ends with the next backup.',
+    'Adds the folder of a finding to the `volatile` list of its service, or a missing disk or mount to `not_backed_up`. Comments in the config file are kept. All findings that the entry covers are listed. Notices are then acknowledged, which releases their held backups, and problems end with the next backup.',
     'A finding of the backup audit goes to `audit.ignore` of the context, with its guests and its reason. Another guest or another reason is still reported.',
     'In a terminal, the command lets you choose the folder and asks for confirmation. To undo it, remove the entry with `homelab autopilot edit`. A deployed autopilot only prints the entry for you to add.',
   ].join('\n\n')
@@ -57,32 +57,37 @@ export default class AutopilotIgnore extends AutopilotCommand {
     const audited = auditFinding(autopilot, args.id)
     if (audited !== undefined) return this.ignoreAudited(autopilot, audited)
     const plan = this.unwrap(planIgnore(autopilot, args.id, flags.path))
-    const {effect, entry, finding, isListed, line, service, setting} = plan
+    const {covered, effect, entry, finding, isListed, line, service, setting} = plan
     const {file} = await this.unwrap(previewIgnore(autopilot, plan, this.environment))
     const describe = (verb: string): string[] => [
       isListed ? `${service.name} already has this entry:` : `${verb} to the service ${service.name} in ${file}:`,
       `  ${line}`,
       effect,
     ]
-    const isNotice = canAcknowledge(finding)
-    const result = {id: finding.id, service: service.name, file, setting, entry}
+    const preview = [...describe('would add'), ...previewClosing(plan)]
+    const result = {id: finding.id, service: service.name, file, setting, entry, covered: covered.map(({id}) => id)}
     if (flags['dry-run']) {
-      const text = [...describe('would add'), ...(isNotice ? [`would acknowledge ${finding.id}`] : [])].join('\n')
+      const text = preview.join('\n')
       return this.present({...result, changed: false, dryRun: true}, {text, nameKey: 'id'})
     }
 
     const wasShown = this.prompt.possible && !flags.yes
     if (wasShown) {
-      for (const text of describe('would add')) this.note(text)
+      for (const text of preview) this.note(text)
       await confirm(this, 'Save this entry?', flags)
     }
 
     await this.unwrap(applyIgnore(autopilot, plan, this.environment))
     const next = `homelab autopilot backup run ${service.name}${this.fileWords}`
-    const outcome = isNotice ? `acknowledged ${finding.id}` : `The next backup closes ${finding.id}: ${next}`
+    const outcomes = covered.map((closed) =>
+      canAcknowledge(closed)
+        ? `acknowledged ${closed.id}: ${closed.message}`
+        : `The next backup closes ${closed.id}: ${next}`,
+    )
+    const needsBackup = !covered.every((closed) => canAcknowledge(closed))
     return this.present(
-      {...result, changed: !isListed, acknowledged: isNotice, ...(!isNotice && {next})},
-      {text: [...(wasShown ? ['saved the entry'] : describe('added')), outcome].join('\n'), nameKey: 'id'},
+      {...result, changed: !isListed, acknowledged: canAcknowledge(finding), ...(needsBackup && {next})},
+      {text: [...(wasShown ? ['saved the entry'] : describe('added')), ...outcomes].join('\n'), nameKey: 'id'},
     )
   }
 

@@ -61,6 +61,21 @@ describe('autopilot ignore', () => {
     expect(config()).to.equal(`${before}    volatile:\n      - /srv/photos/import\n`)
   })
 
+  it('ignore lists and acknowledges all notices that its entry covers, and no others', async () => {
+    const add = (id: string, subject: string, more: Partial<StoredFinding> = {}) =>
+      catalog.saveFinding({...NOTICE, id, subject, ignore: {setting: 'volatile', subject}, ...more})
+    add('same', '/srv/photos/import')
+    add('below', '/srv/photos/import/june')
+    add('problem', '/srv/photos/import/card', {code: 'component-empty', severity: 'problem'})
+    add('above', '/srv/photos')
+    add('beside', '/srv/photos/important')
+    add('foreign', '/srv/photos/import', {service: 'other'})
+
+    expect((await ignore('--dry-run')).stdout).to.contain(`would acknowledge finding below: ${NOTICE.message}`)
+    expect((await ignore('--json')).json().covered).to.have.members([NOTICE.id, 'same', 'below', 'problem'])
+    expect(catalog.openFindings().map(({id}) => id)).to.have.members(['problem', 'above', 'beside', 'foreign'])
+  })
+
   it('ignore --path accepts only the folder of the finding and its parents', async () => {
     for (const folder of ['/srv/pho', '/srv/photos/2019', '/srv', '/'])
       expect((await ignore('--path', folder)).exitCode, folder).to.equal(EXIT_CODES.usage)

@@ -41,7 +41,7 @@ export class FolderSite implements Site {
 
   homelab(...argv: string[]): PromiseLike<RunOutcome> {
     const now = (): number => Date.now() + this.days * DAY_MS
-    return runCommand(argv, {configDir: this.home, env: this.env, runtime: {now}})
+    return runCommand(argv, {configDir: this.home, cwd: this.home, env: this.env, runtime: {now}})
   }
 
   remove(): void {

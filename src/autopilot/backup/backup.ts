@@ -122,6 +122,15 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
     return state.removeSteps(run, owned.flat())
   }
 
+  protected override isTemporary(failed: Failure): boolean {
+    const reason = failed.details?.['reason']
+    return reason === 'guest-locked' || reason === 'lock-timeout' || super.isTemporary(failed)
+  }
+
+  protected override reportsLock(_run: string, {result}: Step): boolean {
+    return result?.lockedVmid !== undefined
+  }
+
   protected notice(result: Result<ServiceResult, Failure>): Notice | undefined {
     if (result.isErr()) return {event: 'backup_failed', failure: result.error}
     const {leftOut = [], sizeBytes, warnings = []} = result.value

@@ -67,7 +67,7 @@ export function healthStep(subject: Monitored): NextStep {
   return nextStep(
     'To see more',
     'autopilot',
-    subject.kind === 'internet' || subject.kind === 'memory' ? 'check' : 'validate',
+    ['docker', 'internet', 'memory'].includes(subject.kind) ? 'check' : 'validate',
   )
 }
 

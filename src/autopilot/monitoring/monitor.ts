@@ -22,6 +22,7 @@ import {ClusterWatch, type ClusterFacts} from './cluster-health.js'
 import {API, clusterObservations, isGone} from './cluster-observations.js'
 import {dropUnwatchedCertificates, observeCertificates, type CheckOutcome} from './certificates.js'
 import {hasComponents, observeComponents} from './components.js'
+import {dockerDaemons, observeDocker} from './docker-daemons.js'
 import {LateResults} from './late-results.js'
 import {hasDeclaredStop, reviewStop} from './stops.js'
 import type {Autopilot} from '../core/autopilot.js'
@@ -63,6 +64,7 @@ export class Monitor {
   private readonly outside = new LateResults<Observation>()
   private readonly components = new LateResults<Observation[]>()
   private readonly stops = new LateResults<boolean>()
+  private readonly daemons = new LateResults<Observation[]>()
   private readonly uplink: Cache<string | undefined>
   private readonly cluster: Cache<Result<ClusterFacts, Failure>>
 
@@ -255,6 +257,7 @@ export class Monitor {
     const uplink: Observation = {...UPLINK, event: DOWN, dependsOn: [], at, ...defined({problem})}
     return [
       ...observed,
+      ...(await this.docker(observed, only, waitMs)),
       // Report the internet and cluster checks only if their results are new. Reporting a cached failure again would
       // count it twice.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
@@ -268,6 +271,33 @@ export class Monitor {
         dependsOn: [UPLINK],
       })),
     ]
+  }
+
+  /** Checks the Docker daemons of the observed services, and drops those that no service uses any more. */
+  private async docker(
+    observed: readonly Observation[],
+    only: Selection | undefined,
+    waitMs: number,
+  ): Promise<Observation[]> {
+    const {autopilot} = this
+    const daemons = dockerDaemons(autopilot.settings.monitoring.services)
+    for (const known of autopilot.health.last().values()) {
+      if (known.kind !== 'docker' || daemons.some(({name}) => name === known.name)) continue
+      autopilot.health.forget([known])
+      autopilot.part(Outbox).dismiss({topic: 'health', id: known.name})
+    }
+
+    const checked = byName(observed)
+    const due = daemons.filter(
+      (daemon) => only?.has(daemon.name) || daemon.services.some(({name}) => checked.has(name)),
+    )
+    const inMaintenance = (service: Monitored): boolean => this.rules().inMaintenance(service)
+    const results = await this.daemons.of(
+      due,
+      (daemon) => observeDocker(autopilot, daemon, observed, inMaintenance),
+      waitMs,
+    )
+    return results.flat()
   }
 
   /**
@@ -305,14 +335,13 @@ export class Monitor {
   }
 
   /** Returns the result of a service, followed by those of its certificates. */
-  private async probeService(
-    {checks, dependsOn, guest, name}: ServiceChecks,
-    context: CheckContext,
-  ): Promise<[Observation, ...Observation[]]> {
+  private async probeService(checked: ServiceChecks, context: CheckContext): Promise<[Observation, ...Observation[]]> {
+    const {checks, dependsOn, guest, name} = checked
     const guestHealth = guest && context.cluster && guestState(guest, name, context.cluster)
     const needed = [
       ...dependsOn.map((dependency) => monitored('service', dependency)),
       ...(guestHealth?.dependsOn ?? []),
+      ...dockerDaemons([checked]),
     ]
     const service = {...monitored('service', name), event: DOWN} as const
     // If the cluster is unreachable, the guest's state is unknown, so rely on the service's other health checks.

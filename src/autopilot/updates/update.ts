@@ -1,5 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {leftOutText} from '../core/settings/component.js'
+import {timeOfRun} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {
   lacksUpdateCheck,
@@ -13,6 +14,7 @@ import {
 import {defined} from '../../domain/defined.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {warnOnFailure} from '../../domain/minor-failure.js'
+import {nextScheduled} from '../../domain/time/schedule.js'
 import {nextStep} from '../core/alert.js'
 import {Outbox} from '../notifications/outbox.js'
 import type {Step} from '../core/state/state.js'
@@ -142,6 +144,23 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
   async pruneRollbackPoints(service: ServiceSettings): Promise<void> {
     const updater = await this.autopilot.updaters.of(service)
     if (updater.isOk()) await this.deleteExpiredRollbackPoints(service, updater.value)
+  }
+
+  protected override isTemporary(failed: Failure): boolean {
+    return failed.kind === 'locked' || super.isTemporary(failed)
+  }
+
+  /** The window opens at the scheduled time, even if the run started late. Outside of it, the run's start counts. */
+  protected override isTooLate(run: string): boolean {
+    const {settings, timing} = this.autopilot
+    const {schedule, windowMs} = settings.updates
+    const startedAt = timeOfRun(run)
+    const scheduledSeconds = nextScheduled(schedule, (startedAt - windowMs) / 1000, settings.timeZone) ?? Infinity
+    return timing.now() >= Math.min(startedAt, scheduledSeconds * 1000) + windowMs
+  }
+
+  protected override reportsLock(run: string, _step: Step, isScheduled: boolean): boolean {
+    return !isScheduled || this.isTooLate(run)
   }
 
   protected notice(result: Result<UpdateResult, Failure>, _name: string, options?: UpdateOptions): Notice | undefined {
@@ -307,6 +326,7 @@ export class UpdateRuns extends CheckedChanges<'update', UpdateOptions> {
     if (problem !== undefined) {
       return fail('refused', `${name} does not work, so it was not updated: ${problem}`, {
         hint: `Repair the service first. To check it: homelab autopilot check ${name}`,
+        details: {reason: 'unhealthy'},
       })
     }
 

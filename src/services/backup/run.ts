@@ -13,6 +13,7 @@ import {backupFacts, type Attempt, type BackupMade, BackupVerification} from './
 import {BackupWatch} from './watch.js'
 import {NodeLimit} from '../operation/node-limit.js'
 import {makePlan, type ApplyOptions, type Plan} from '../operation/plan.js'
+import {canHoldLock} from '../../domain/task/locks.js'
 import {checkDeadline} from '../operation/wait-options.js'
 import {followingMigration, locateGuest} from '../lookup/follow-guest.js'
 import {ReleaseGate} from '../access/release.js'
@@ -209,7 +210,12 @@ export class BackupRunService extends Service {
       const active = tasks.filter(({state: now}) => now === 'running')
       const running = active.filter(({id}) => id === String(guest.vmid))
       const lock = typeof config['lock'] === 'string' ? config['lock'] : undefined
-      if (lock !== undefined && !(lock === BACKUP_LOCK && active.length > 0)) return err(locked(guest, lock))
+      if (lock !== undefined && !(lock === BACKUP_LOCK && active.length > 0)) {
+        const others = await this.taskList.list(node, {source: 'active'}).unwrapOr([])
+        const holder = others.find((task) => task.state === 'running' && canHoldLock(task, guest.vmid, lock))
+        return err(locked(guest, lock, holder?.upid))
+      }
+
       return ok({
         guest,
         state,
@@ -235,14 +241,15 @@ function withProtectionHint(failed: Failure, {vmid}: Guest, {storage}: StorageSt
   return {...failed, hint: [failed.hint, hint].filter(Boolean).join('. ')}
 }
 
-function locked(guest: Guest, lock: string): Failure {
+/** @param heldBy the UPID of the running task that holds the lock */
+function locked(guest: Guest, lock: string, heldBy: string | undefined): Failure {
   const over =
     lock === BACKUP_LOCK
       ? 'If no backup is running on its node, the lock was left by an interrupted backup'
       : `Another operation (${lock}) is running, or was interrupted. To list tasks: homelab proxmox task list --guest ${guest.vmid}`
   return failure('locked', `${guestLabel(guest)} is locked (${lock}) and cannot be backed up`, {
     hint: `${over}. To remove the lock: homelab proxmox ${topicOf(guest.type)} unlock ${guest.vmid}`,
-    details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node},
+    details: {reason: 'guest-locked', lock, vmid: guest.vmid, node: guest.node, ...(heldBy !== undefined && {heldBy})},
   })
 }
 

@@ -8,11 +8,12 @@ import type {Component} from '../../core/settings/component.js'
 import {monitored, serviceOf} from '../../core/settings/monitored.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {copyTargets, isInCluster, primaryTarget, type BackupTarget} from '../../core/settings/target.js'
-import type {AutopilotState, RunKind, ServiceStep} from '../../core/state/state.js'
+import type {AutopilotState, ServiceStep} from '../../core/state/state.js'
 import {adviceFor, ALL_SERVICES, countsAsProblem, noticeExpiry} from './findings.js'
 import {isPlaceholder, type StoredFinding, type Receipt, type Condition} from '../../core/state/catalog-records.js'
 import {untestedDumps} from './load-history.js'
 import {ageSecondsOf, targetStatus, type CatalogView, type TargetStatus} from './target-status.js'
+import {lastChange, unstartedUpdate} from './update-status.js'
 import {problemOf} from './verdict.js'
 import {hasPassed, testHistory, type ServiceTest, type ServiceTestResult, type TestView} from './test-outcome.js'
 import {hasDeclaredStop} from '../../monitoring/stops.js'
@@ -50,6 +51,8 @@ export interface ServiceStatus {
   readonly findings?: readonly FindingStatus[]
   /** Number of updates that the last check found. */
   readonly updates?: number
+  /** Why the last update did not start. Nothing was installed, so the service can still be `ok`. */
+  readonly updateWarning?: string
   /** The result of the restore test that counts. It stays `failed` until a later backup passes a test. */
   readonly testResult?: ServiceTestResult
   /** The former form of `testResult`, for scripts. `not-testable` means that `notTestable` is set. */
@@ -136,11 +139,13 @@ export function serviceStatus(
     const isTestFailed = current?.result === 'failed' && !service.isGone && !isIgnoredTest(current, audited)
     const isDatedAhead =
       isOwn && backup === 'unverified' && stored.newest !== undefined && stored.ageSeconds === undefined
+    const update = service.isGone ? {} : unstartedUpdate(state, name, health)
 
     const problems = [
       interruptedRestore(state, name),
       health?.state === 'maintenance' ? undefined : health?.problem,
       stepProblem(failedStep(state, service, isOwn ? 0 : savedAt)),
+      update.problem,
       isTestFailed ? testProblem(name, current) : undefined,
       backup === 'damaged' || isDatedAhead ? stored.reason : undefined,
       findings.find(countsAsProblem)?.message,
@@ -180,6 +185,7 @@ export function serviceStatus(
         backupAgeSeconds: ageSecondsOf(savedAt, now),
         sizeBytes: stored.newest && isPlaceholder(stored.newest) ? undefined : stored.newest?.sizeBytes,
         updates: updates.get(name)?.filter((update) => update.state === undefined).length,
+        updateWarning: service.update && update.warning,
         notLoadTested: service.backup ? nonEmpty(untestedDumps(state, name, stored.newest)) : undefined,
         health: healthState,
         checkedAt: health && iso(health.checkedAt),
@@ -289,7 +295,7 @@ export function failedStep(
   if (isGone) return undefined
   const attempt = state.lastAttempt(name, 'backup')
   const backup = (attempt?.startedAt ?? 0) < jobBackupAt ? undefined : attempt
-  const steps = [backup, newestStep(state, name, 'update', 'rollback')]
+  const steps = [backup, lastChange(state, name)]
   return steps.find(
     (step) =>
       step !== undefined && step.outcome !== 'ok' && (step.state === 'done' || !state.activeRuns().has(step.run)),
@@ -445,11 +451,6 @@ function evidenceOf({catalog}: CatalogView, target: BackupTarget, {evidence, new
     if (observation.kind === 'damaged') return {what: `read failed: ${observation.message}`, ...where, at}
     return {what: `${noun} was ${observation.kind}`, ...where, at}
   })
-}
-
-function newestStep(state: AutopilotState, name: string, kind: RunKind, otherKind: RunKind): ServiceStep | undefined {
-  const [first, second] = [state.lastStep(name, kind), state.lastStep(name, otherKind)]
-  return (first?.run ?? '') > (second?.run ?? '') ? first : second
 }
 
 function nonEmpty<T>(items: readonly T[]): readonly T[] | undefined {

@@ -52,6 +52,7 @@ export function statusNotes(
     ...services.flatMap(({certificateWarnings = [], name}) => certificateWarnings.map((text) => `${name}: ${text}`)),
     ...notTestableLines(services),
     ...notLoadTestedLines(services),
+    ...services.flatMap(({name, updateWarning}) => (updateWarning === undefined ? [] : `${name}: ${updateWarning}`)),
   ]
 }
 

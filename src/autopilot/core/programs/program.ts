@@ -430,6 +430,9 @@ function sshArguments(
   ]
 }
 
+/** Matches the error of the docker command if its daemon is stopped. Newer versions use the second wording. */
+export const DOCKER_DOWN = /Cannot connect to the Docker daemon|failed to connect to the docker API/
+
 /**
  * Returns the failure of a program; undefined if it succeeded.
  * @param accepted exit codes that count as success
@@ -477,6 +480,13 @@ export function failureOfProgram(
       'permission',
       `the autopilot's SSH access to ${host.destination} was not set up by the last deployment. Run: homelab autopilot deploy`,
     )
+
+  if (DOCKER_DOWN.test(last)) {
+    return failure('unreachable', `${command}${where} failed: ${last}`, {
+      hint: `Start Docker${where}, e.g. systemctl start docker`,
+      details: {dockerHost: addressOf(host)},
+    })
+  }
 
   const stopped = hasTimedOut === true ? 'timed out' : 'was stopped'
   const how = code === undefined ? stopped : `failed with exit code ${code}`

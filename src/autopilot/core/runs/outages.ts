@@ -2,7 +2,7 @@ import {failure} from '../../../domain/failure.js'
 import type {Autopilot} from '../autopilot.js'
 import {healthStep, type ProblemAlert} from '../alert.js'
 import {lockId} from '../causes.js'
-import {monitored, clusterUnreachableText, type Monitored} from '../settings/monitored.js'
+import {monitored, clusterUnreachableText, DOCKER_DOWN_TEXT, type Monitored} from '../settings/monitored.js'
 import type {ProblemEvent} from '../settings/notification.js'
 import {isUnreachableFailure} from '../settings/run.js'
 import {isInCluster} from '../settings/target.js'
@@ -10,11 +10,12 @@ import type {Step} from '../state/state.js'
 
 /**
  * Returns an alert about the outage that made a job step fail, if there was one. An outage means lost quorum, or that
- * the cluster API, a node or a required service is down.
+ * the cluster API, a node, Docker or a required service is down.
  */
 export function reportedOutage({result = {}}: Step): ProblemAlert | undefined {
-  const {dependency, kind, message, node, reason} = result
+  const {dependency, dockerHost, kind, message, node, reason} = result
   if (dependency !== undefined) return alert('service_down', monitored('service', dependency), String(message))
+  if (dockerHost !== undefined) return alert('service_down', monitored('docker', dockerHost), DOCKER_DOWN_TEXT)
   if (reason === 'not-connected' || reason === 'lost')
     return alert('service_down', monitored('api'), clusterUnreachableText(String(message)))
   if (kind === 'no-quorum') return alert('quorum_lost', monitored('quorum'), 'the cluster has no quorum')
@@ -31,10 +32,10 @@ export function causeOfStep(
   autopilot: Autopilot,
   step: Step | undefined,
 ): Pick<ProblemAlert, 'needsNightlyRun' | 'outage'> {
+  const {kind, lockedVmid} = step?.result ?? {}
+  if (lockedVmid !== undefined) return {outage: lockId(lockedVmid), needsNightlyRun: true}
   // Unlike a missed step, a failed one is not retried when its cause ends.
   if (step?.outcome === 'failed') {
-    const {kind, lockedVmid} = step.result ?? {}
-    if (lockedVmid !== undefined) return {outage: lockId(lockedVmid), needsNightlyRun: true}
     const isGuest = autopilot.settings.services.some((service) => service.name === step.service && isInCluster(service))
     if (isGuest && kind === 'authentication') return {outage: monitored('api').name, needsNightlyRun: true}
   }

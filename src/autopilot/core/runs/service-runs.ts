@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {monitored} from '../settings/monitored.js'
 import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
 import {isUnreachableFailure, newRunId, outcomeOf, type StepOutcome} from '../settings/run.js'
 import type {ServiceSettings} from '../settings/settings.js'
@@ -65,6 +66,17 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   /** True if a successful step is no evidence against the earlier failure, and so must not send an all-clear. */
   protected isStillFailing?(target: Target): boolean
 
+  /** True if the daemon may no longer retry the missed steps of a run. */
+  protected isTooLate?(run: string): boolean
+
+  /** True if a step that has missed its turn because of a lock needs an alert now. By default, it waits silently. */
+  protected reportsLock?(run: string, step: Step, isScheduled: boolean): boolean
+
+  /** True if a failure may end by itself, so that the step is worth a retry. */
+  protected isTemporary(failed: Failure): boolean {
+    return isUnreachableFailure(failed)
+  }
+
   /**
    * Performs or resumes the run's step for one service or node.
    * @param before the recorded progress of an interrupted attempt
@@ -116,7 +128,8 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     const steps = this.autopilot.state.steps(run)
     if (steps.length === 0)
       return fail('not-found', `run "${run}" not found`, {hint: 'To list runs: homelab autopilot runs'})
-    const open = steps.filter((step) => isOpen(step)).map(({service}) => service)
+    const expired = options.isScheduled === true && this.isTooLate?.(run) ? missedIn(steps) : []
+    const open = steps.filter((step) => isOpen(step) && !expired.includes(step)).map(({service}) => service)
     const targets = this.targets(open)
     return targets.isErr() ? err(targets.error) : ok(await this.executeRun(run, targets.value, options))
   }
@@ -194,12 +207,12 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
     const retry = nextStep('To retry', 'autopilot', 'resume', run)
-    const next = isScheduled ? 'The autopilot keeps retrying until the next scheduled run' : retry
     const causes = new Map<string, Step[]>()
     for (const step of missedIn(steps)) {
       const {isReported, kind, message} = step.result ?? {}
       const cause = reportedOutage(step)?.name ?? String(message)
-      if (isReported !== true && kind !== 'locked') causes.set(cause, [...(causes.get(cause) ?? []), step])
+      const needsAlert = kind !== 'locked' || this.reportsLock?.(run, step, isScheduled)
+      if (isReported !== true && needsAlert) causes.set(cause, [...(causes.get(cause) ?? []), step])
     }
 
     for (const missed of causes.values()) {
@@ -211,6 +224,8 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
         const outage = this.autopilot.health.last().get(alert.name)?.cause?.name
         this.autopilot.outbox.queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
       } else {
+        const limit = this.kind === 'update' ? 'the update window ends' : 'the next scheduled run'
+        const next = isScheduled && !this.isTooLate?.(run) ? `The autopilot keeps retrying until ${limit}` : retry
         // Use the same alert text for every service, so that their notifications are merged into one.
         const failed = failure('unreachable', message, {hint: [hint, next].filter(Boolean).join('\n')})
         for (const name of names) this.notifyMissed(run, name, failed)
@@ -221,8 +236,20 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
     }
   }
 
+  /** Resolves the Docker outage that the previous run of a service has reported. Monitoring may be turned off. */
+  private endDockerOutage(run: string, service: string): void {
+    const {outbox, state} = this.autopilot
+    const dockerHost = state.lastStep<RunKind>(service, this.kind, run)?.result?.dockerHost
+    if (dockerHost === undefined) return
+    const {name} = monitored('docker', dockerHost)
+    if (state.messages.isOpen('health', name))
+      outbox.queue({event: 'service_recovered', name, body: `the ${this.kind} of ${service} succeeded`})
+  }
+
   private notifyMissed(run: string, name: string, failed: Failure): void {
-    const notice = this.alertsByAge ? undefined : this.notice(err(failed), name)
+    // A stale lock does not end by itself, so its alert cannot wait.
+    const isLockStale = this.autopilot.state.step(run, name)?.result?.lockedVmid !== undefined
+    const notice = this.alertsByAge && !isLockStale ? undefined : this.notice(err(failed), name)
     if (notice !== undefined) this.queueAlert(run, name, notice)
   }
 
@@ -292,13 +319,14 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       if (result.isOk()) {
         state.endStep(run, name, 'ok', result.value)
         state.closeMissed(this.kind, [name], run)
+        this.endDockerOutage(run, name)
       } else {
         const {kind} = result.error
         // Keep the recorded progress, so that an interrupted step can be resumed.
         const progress = state.step(run, name)?.result
         // If a host was unreachable, retry the step later, but only if its work had not begun. An automatic retry
         // cannot resume half-finished work.
-        const isMissed = this.retriesMissedSteps && isUnreachableFailure(result.error) && progress?.phase === undefined
+        const isMissed = this.retriesMissedSteps && this.isTemporary(result.error) && progress?.phase === undefined
         outcome = isMissed ? 'missed' : this.outcomeOf(result.error)
         state.endStep(run, name, outcome, withFailure(progress, result.error))
         if (isMissed || kind === 'interrupted' || kind === 'terminated') return
@@ -344,8 +372,9 @@ export function failureText({hint, message}: Failure): string {
 function withFailure(progress: StepFailure | undefined, {details = {}, hint, kind, message}: Failure): StepFailure {
   const text = (key: string): string | undefined => (typeof details[key] === 'string' ? details[key] : undefined)
   const cause = {reason: text('reason'), node: text('node'), storage: text('storage'), dependency: text('dependency')}
-  const lockedVmid = kind === 'locked' && typeof details['vmid'] === 'number' ? details['vmid'] : undefined
-  return defined({...progress, kind, message, hint, ...cause, lockedVmid})
+  const mayBeStale = kind === 'locked' && details['heldBy'] === undefined
+  const lockedVmid = mayBeStale && typeof details['vmid'] === 'number' ? details['vmid'] : undefined
+  return defined({...progress, kind, message, hint, ...cause, dockerHost: text('dockerHost'), lockedVmid})
 }
 
 /** True if a job step is unfinished, or has to be repeated. */

@@ -23,7 +23,9 @@ export interface StepFailure {
   readonly node?: string
   readonly storage?: string
   readonly dependency?: string
-  /** The guest whose lock caused the failure. */
+  /** The address of the host whose Docker daemon was stopped. */
+  readonly dockerHost?: string
+  /** The guest whose lock caused the failure, unless a running task is known to hold the lock. */
   readonly lockedVmid?: number
   /** Set once an alert about a missed step has been queued. */
   readonly isReported?: true

@@ -11,6 +11,7 @@ const NAMES = {
   api: () => 'Proxmox VE API',
   quorum: () => 'cluster quorum',
   node: (node: string) => `node ${node}`,
+  docker: (address: string) => `Docker on ${address === 'localhost' ? 'this machine' : address}`,
   capacity: (node: string) => `capacity of ${node}`,
   memory: () => 'memory of this machine',
   folder: (path: string) => `backup folder ${path}`,
@@ -54,6 +55,9 @@ export const SPACE: ReadonlySet<MonitoredKind> = new Set(['capacity', 'folder', 
 export function clusterUnreachableText(message: string): string {
   return `the cluster does not answer: ${message.replace(/^Cannot [^:]*: /, '')}`
 }
+
+/** The alert text for a stopped Docker, which a health check or a run may notice first. */
+export const DOCKER_DOWN_TEXT = 'the Docker daemon is not running. Start it, e.g. with systemctl start docker'
 
 /** True if a monitored item is a service or its external URL. Both use the service name as their key. */
 export const isOfService = ({kind}: Monitored): boolean => kind === 'service' || kind === 'external'

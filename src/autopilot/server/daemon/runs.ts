@@ -269,6 +269,8 @@ export class DaemonRuns {
       // `recover` resumes its own restores, which need its temporary config.
       if (kind === 'restore' && isRecovering) return false
       const steps = state.steps(id)
+      // After its window, such an update is resumed once more. That installs nothing, and only sends the warning.
+      if (kind === 'update' && isWaitingSilently(steps)) return true
       // Runs that are too old are not resumed. A restore's age counts from its last attempt, and any other run's age
       // from its start.
       const last = kind === 'restore' ? Math.max(...steps.map((step) => step.endedAt ?? startedAt)) : startedAt
@@ -371,6 +373,12 @@ function summary(results: RunResult<object>['results']): string {
   const failed = results.filter(({ok}) => !ok).map(({target}) => target)
   const okText = succeeded.length === 0 ? '0 ok' : `${succeeded.length} ok (${succeeded.join(', ')})`
   return failed.length === 0 ? okText : `${okText}, ${failed.length} failed (${failed.join(', ')})`
+}
+
+/** True if only missed steps are left of a run, and no alert was sent about one of them. */
+function isWaitingSilently(steps: readonly Step[]): boolean {
+  const hasEnded = steps.every(({outcome, state}) => state === 'done' && outcome !== 'unknown')
+  return hasEnded && steps.some(({outcome, result}) => outcome === 'missed' && result?.isReported !== true)
 }
 
 /**

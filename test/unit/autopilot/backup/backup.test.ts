@@ -261,13 +261,13 @@ describe('the backup job', () => {
     const problemAfter = (run: string, kind: 'restore-test' | 'rollback' | 'update', outcome: 'failed' | 'ok') => {
       state.addRun(run, kind, ['db'])
       state.startStep(run, 'db')
-      state.endStep(run, 'db', outcome, {message: `${kind} ${run}`})
+      state.endStep(run, 'db', outcome, {message: `${kind} ${run}`, phase: 'validate'})
       return lab.status().problem
     }
     expect(problemAfter('1', 'update', 'failed')).to.equal('update 1')
     expect(problemAfter('2', 'rollback', 'failed')).to.equal('rollback 2')
     expect(problemAfter('3', 'update', 'ok')).to.equal(undefined)
     expect(problemAfter('4', 'rollback', 'ok')).to.equal(undefined)
-    expect(problemAfter('5', 'restore-test', 'failed')).to.equal('restore-test 5')
+    expect(problemAfter('5', 'restore-test', 'failed')).to.contain('restore-test 5')
   })
 })

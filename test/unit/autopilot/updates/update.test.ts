@@ -1,5 +1,7 @@
 import {expect} from 'chai'
 import {ok} from 'neverthrow'
+import sinon from 'sinon'
+import {DaemonRuns} from '../../../../src/autopilot/server/daemon/runs.js'
 import {updatePreviewText, UPDATES} from '../../../../src/autopilot/cli/output/runs.js'
 import {knownBackups} from '../../../../src/autopilot/backup/lookup.js'
 import {Updaters} from '../../../../src/autopilot/platforms/updaters.js'
@@ -74,6 +76,61 @@ describe('update runs', () => {
     app = {version: 1, newest: 2, crashes: false, migrates: false}
     kept = []
     configure(COMPOSE)
+  })
+
+  describe('an update of a locked guest', () => {
+    const SCHEDULED = {...RUN_OPTIONS, isScheduled: true}
+    const retries = () => new DaemonRuns(lab.autopilot, () => {}).unfinished(false)
+    let snapshot: sinon.SinonStub
+
+    async function meetLock(): Promise<() => Promise<unknown>> {
+      snapshot = sinon.stub(updater, 'createRollbackPoint').resolves(fail('locked', 'db is locked (backup)'))
+      lab.clock.advance(1000)
+      const {run} = await new UpdateRuns(lab.autopilot).start([service], SCHEDULED)
+      return () => new UpdateRuns(lab.autopilot).resume(run, SCHEDULED)
+    }
+
+    // It is 03:30, so half an hour of the window is left.
+    beforeEach(() => {
+      lab.configure({timeZone: 'UTC', updates: {...lab.settings.updates, schedule: '02:00', windowMs: 2 * HOUR_MS}})
+      configure(COMPOSE)
+    })
+    afterEach(() => snapshot.restore())
+
+    it('waits without an alert, and is installed when the lock ends within the window', async () => {
+      const retry = await meetLock()
+      expect([await lab.alerts(), retries().length]).to.deep.equal([[], 1])
+      snapshot.restore()
+      lab.clock.advance(HOUR_MS / 4)
+      await retry()
+      expect([app.version, lab.status().updateWarning]).to.deep.equal([2, undefined])
+    })
+
+    for (const hours of [1, 3]) {
+      it(`is only a warning ${hours} h later, when the window has ended`, async () => {
+        const retry = await meetLock()
+        snapshot.restore()
+        lab.clock.advance(hours * HOUR_MS)
+        expect(retries()).to.have.length(1)
+        await retry()
+        const {state, updateWarning} = await lab.scan()
+        expect([app.version, state]).to.deep.equal([1, 'ok'])
+        expect(updateWarning).to.contain('db is locked')
+        expect(await lab.alerts())
+          .to.have.length(1)
+          .and.match(/^update_failed db: db is locked/)
+        lab.clock.advance(HOUR_MS)
+        expect(retries()).to.deep.equal([])
+      })
+    }
+
+    it('does not hide an earlier update that failed', async () => {
+      app.crashes = true
+      await update()
+      app.newest = 3
+      await meetLock()
+      expect(lab.status().problem).to.contain('did not work after its update')
+    })
   })
 
   it('an update backs up a Compose project first, and holds its lock throughout', async () => {

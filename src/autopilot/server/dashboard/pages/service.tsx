@@ -141,6 +141,7 @@ function Protection({clock, service}: Pick<ServiceProps, 'clock' | 'service'>) {
           </small>
         ))}
       </Fact>
+      {service.updateWarning && <Fact label="Warning">{service.updateWarning}</Fact>}
     </dl>
   )
 }

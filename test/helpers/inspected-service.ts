@@ -40,6 +40,7 @@ export class InspectedService {
   volatile: readonly string[]
   notBackedUp: readonly string[] = []
   warnings: string[] = []
+  retired: readonly string[] = []
   sizeBytes = 1000
   history: History | undefined
   findings: readonly StoredFinding[] = []
@@ -138,6 +139,7 @@ export class InspectedService {
         sizeBytes: this.sizeBytes,
         components: this.components,
         warnings: this.warnings,
+        retired: this.retired,
         ...(!isGuest && {files: listed(files)}),
         ...(!hasChecksums && {
           modified: new Map(compared.map((backup) => [backup.receipt.run, modifiedOf(backup.files)])),

@@ -24,6 +24,7 @@ import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {reviewRestoreAccess} from './restore-access.js'
 import {reviewUncovered} from './uncovered.js'
+import {movedTo} from './changes/moves.js'
 import {pathOfSubject} from './changes/wording.js'
 
 export interface BackupOptions extends StoreOptions {
@@ -268,13 +269,13 @@ function makeBackup(
     state.transaction(() => {
       recordStored(autopilot, target, listed)
       catalog.saveHistory(service.name, history)
-      const names = (listed.receipt.components ?? []).map(({name}) => name)
+      const {components = []} = listed.receipt
       // A component that was removed from the config file is not back.
-      applyFindings(
-        autopilot,
-        changes,
-        ({code, subject}) => code !== 'component-missing' || names.includes(pathOfSubject(subject)),
-      )
+      applyFindings(autopilot, changes, ({code, holds = [], subject}) => {
+        const name = pathOfSubject(subject)
+        if (code !== 'component-missing' || components.some((component) => component.name === name)) return true
+        return holds.some((hold) => movedTo(name, hold, {components, earlier}) !== undefined)
+      })
       reviewTarget(autopilot, target)
     })
     return {receipt: listed.receipt, cleanupFailure}

@@ -71,7 +71,7 @@ export function inspectBackup(
   autopilot: Autopilot,
   service: ServiceSettings,
   {run, time}: Label,
-  {components, value: written, warnings}: Captured<WrittenData>,
+  {components, retired, value: written, warnings}: Captured<WrittenData>,
 ): ResultAsync<Inspection, Failure> {
   const {catalog} = autopilot
   // Someone else's backup has no list of components, and its size depends on another compression.
@@ -99,7 +99,7 @@ export function inspectBackup(
     const input = {
       service,
       isAudited: isInCluster(service),
-      current: {...current, modified, ...defined({files})},
+      current: {...current, modified, ...defined({files, retired})},
       findings,
       earlier,
       isRestored: previous !== undefined && restored.includes(previous.receipt),

@@ -12,6 +12,7 @@ const componentSchema = z.object({
   paths: z.optional(z.array(z.string())),
   identity: text,
   mountPoint: text,
+  mounts: z.optional(z.array(z.object({service: z.string(), path: z.string(), destination: z.string()}))),
   uid: text,
   mayBeEmpty: flag,
   rootSettings: z.optional(z.array(z.string())),

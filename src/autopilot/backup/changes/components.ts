@@ -4,6 +4,8 @@ import type {Component} from '../../core/settings/component.js'
 import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 import {type Comparison, hasContents, isGone, type Loss} from './compare.js'
 import type {InspectionContext} from './context.js'
+import {departureOf, newDepartures} from './departures.js'
+import {isLeftBehind} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {hasLostRows} from './rows.js'
 import {holdOf, pathOfSubject, quoted, quotedPath, restoreCommand, subjectSince} from './wording.js'
@@ -75,11 +77,12 @@ export function inspectComponents(context: ComponentContext): FindingDraft[] {
     if (isReported(component.name)) return []
     return (component.leftOut === undefined ? emptyFinding : excludedFinding)(component, context) ?? []
   })
+  const departed = newDepartures(context).filter((name) => !isReported(name))
   const missing = (previous?.components ?? [])
     .filter(({name}) => !components.some((component) => component.name === name) && !isReported(name))
-    .filter((component) => isMissing(component, context))
+    .filter((component) => !departed.includes(component.name) && isMissing(component, context))
     .map(({name}) => missingFinding(name, previous!, context))
-  return [...lasting, ...present, ...missing]
+  return [...lasting, ...present, ...missing, ...departed.map((name) => removedNotice(name, previous!, context))]
 }
 
 /** Returns what becomes of a recorded finding about a component. Undefined if it has ended. */
@@ -89,6 +92,14 @@ function continued(finding: StoredFinding, context: ComponentContext): FindingDr
   if (name === undefined) return undefined
   const component = components.find((candidate) => candidate.name === name)
   const [hold] = finding.holds ?? []
+  if (component === undefined && hold !== undefined) {
+    const isMounted = components.some(({mounts = []}) => mounts.some(({path}) => path === name))
+    // A bind mount inside another component is back in use. Its notice would hide new losses.
+    if (finding.severity === 'notice' && isMounted) return undefined
+    const mayHaveDeparted = finding.severity === 'problem' && finding.code !== 'component-problem'
+    if (mayHaveDeparted && departureOf(name, hold, context) !== undefined) return removedNotice(name, hold, context)
+  }
+
   if (finding.code === 'component-problem') {
     // A folder that was unreadable is a component of its own only while it has the problem.
     const hasVanished = component === undefined && !isWithinAny(name, includedPaths(components))
@@ -180,9 +191,10 @@ function isReplaced(component: Component, reference: Receipt, context: Component
   const {name, files = 0, identity, mayBeEmpty} = component
   const before = componentIn(reference, name)
   if (before === undefined) return false
+  if (isLeftBehind(component, reference, context)) return true
   const isComparable = identity !== undefined && before.identity !== undefined
   if (isComparable ? identity === before.identity : files > 0 || mayBeEmpty) return false
-  if (hasLostRows(pathsOf(component), reference, context.components)) return true
+  if (hasLostRows(pathsOf(component), reference, context)) return true
   const comparison = context.comparisonWith(reference)
   // The files of a volatile directory are not compared, but its disk can be unmounted like any other.
   if (comparison === undefined || context.isSkipped(name)) return !mayBeEmpty && files * 2 < (before.files ?? 0)
@@ -197,18 +209,19 @@ function isReplaced(component: Component, reference: Receipt, context: Component
 
 /** @param recorded the finding about the same component that this one continues */
 function replacedFinding(
-  {files, name}: Component,
+  component: Component,
   reference: Receipt,
   context: ComponentContext,
   recorded?: StoredFinding,
 ): FindingDraft {
   if (recorded?.code === 'component-empty') return recorded
+  const {files, name} = component
   const filesBefore = componentIn(reference, name)?.files ?? 0
   const isEmpty = files === 0 && filesBefore > 0
   const what = isEmpty
     ? `is empty (it had ${counted(filesBefore, 'file')} before). Its disk may not be mounted`
     : 'is a new directory with other contents. Its disk may not be mounted, or its volume was deleted'
-  return {
+  const finding: FindingDraft = {
     code: 'component-empty',
     subject: subjectSince(name, reference),
     severity: 'problem',
@@ -218,6 +231,12 @@ function replacedFinding(
     // The entry names this event, so that it cannot hide an unmounted disk later.
     ignore: {setting: 'not_backed_up', subject: subjectSince(name, reference)},
   }
+  if (!isLeftBehind(component, reference, context)) return finding
+  return {
+    ...finding,
+    message: `${quotedPath(name)} is stopped, and a new server lacks its rows`,
+    advice: retryStep('Load its data into the new server, or start the old one', context),
+  }
 }
 
 function isMissing(before: Component, context: ComponentContext): boolean {
@@ -225,6 +244,8 @@ function isMissing(before: Component, context: ComponentContext): boolean {
   const {name, leftOut, mayBeEmpty, files, problem} = before
   if (leftOut !== undefined || problem !== undefined || mayBeEmpty || files === 0 || notBackedUp.includes(name))
     return false
+  // Parts of a server's dump can reappear unchanged in the dump of an incomplete copy.
+  if (before.database?.method === 'dump' && (before.database.rows ?? 0) > 0) return true
   const latest = comparisonWith(previous!)
   if (latest !== undefined) return hasLostMost(before, latest, ({kind}) => kind === 'deleted', context)
   return !isWithinAny(name, includedPaths(components))
@@ -235,7 +256,8 @@ function includedPaths(components: readonly Component[]): string[] {
 }
 
 function missingFinding(name: string, before: Hold, context: ComponentContext): FindingDraft {
-  if (context.files === undefined || context.wasRemoved(name)) return removedNotice(name, before, context)
+  const isIntended = context.wasRemoved(name) || departureOf(name, before, context) !== undefined
+  if (context.files === undefined || isIntended) return removedNotice(name, before, context)
   return {
     ...removedNotice(name, before, context),
     severity: 'problem',
@@ -244,12 +266,14 @@ function missingFinding(name: string, before: Hold, context: ComponentContext): 
   }
 }
 
-function removedNotice(name: string, before: Hold, {files, service}: ComponentContext): FindingDraft {
+function removedNotice(name: string, before: Hold, context: ComponentContext): FindingDraft {
+  const {files, service} = context
+  const reason = departureOf(name, before, context) ?? 'was removed and is no longer backed up'
   return {
     code: 'component-missing',
     subject: subjectSince(name, before),
     severity: 'notice',
-    message: `${quotedPath(name)} was removed and is no longer backed up`,
+    message: `${quotedPath(name)} ${reason}`,
     advice: `To restore the missing data, run: ${restoreCommand(service, before, files !== undefined)}`,
     holds: [holdOf(before)],
   }

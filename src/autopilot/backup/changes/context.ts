@@ -14,6 +14,8 @@ export interface InspectionContext {
   readonly files: FileTable | undefined
   /** The source directories of the new and the previous backup. */
   readonly roots: readonly string[]
+  /** See `Captured.retired`. */
+  readonly retired: readonly string[]
   readonly previous: Receipt | undefined
   /** True if `previous` is a backup that was restored in place after the last backup. */
   readonly isRestored: boolean

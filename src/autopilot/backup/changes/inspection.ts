@@ -2,6 +2,7 @@ import type {Component} from '../../core/settings/component.js'
 import {compare, type Comparison} from './compare.js'
 import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
 import type {InspectionContext} from './context.js'
+import {withoutDeparted} from './departures.js'
 import {FileTable} from './file-table.js'
 import {type FileHistory, inspectFiles, uncomparedBaselines} from './files.js'
 import {type GuestHistory, inspectIdentity, inspectSize} from './guests.js'
@@ -30,6 +31,8 @@ export interface InspectionInput {
   readonly current: Hold & {
     readonly sizeBytes: number
     readonly components: readonly Component[]
+    /** See `Captured.retired`. */
+    readonly retired?: readonly string[]
     readonly warnings: readonly string[]
     /** The file list of the new backup. Absent for guests. */
     readonly files?: Iterable<FileEntry>
@@ -83,7 +86,8 @@ export function backupsToCompare(history: History | undefined, findings: readonl
 export function inspect(input: InspectionInput): Inspection {
   const {service, current, findings} = input
   const history: History = input.history ?? {baselines: []}
-  const context = contextOf(input)
+  const captured = contextOf(input)
+  const context = {...captured, components: withoutDeparted(captured)}
   const {components, files, now, open, previous} = context
 
   const wasConfigured = (path: string) =>
@@ -157,6 +161,7 @@ function contextOf(input: InspectionInput): InspectionContext {
     components,
     files,
     roots,
+    retired: current.retired ?? [],
     previous: previous?.receipt,
     isRestored: input.isRestored === true,
     earlier,

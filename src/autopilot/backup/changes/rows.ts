@@ -3,6 +3,7 @@ import type {Component} from '../../core/settings/component.js'
 import type {DatabaseSummary, RowTotals} from '../../core/settings/database.js'
 import type {StoredFinding, FindingDraft, Receipt} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
+import {isComplete, movedTo} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
@@ -64,16 +65,25 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
   return [...open.filter(({subject}) => !opened.some((draft) => draft.subject === subject)), ...opened]
 }
 
-/** True if a database below these paths has lost half of its rows since an earlier backup. */
-export function hasLostRows(paths: readonly string[], before: Receipt, components: readonly Component[]): boolean {
+/**
+ * True if a database in a new directory has lost half of its rows since an earlier backup. A server must be complete,
+ * because its reload may have stopped midway. After a restore that is not required, as the restore counts the rows.
+ */
+export function hasLostRows(
+  paths: readonly string[],
+  before: Receipt,
+  {components, isRestored}: InspectionContext,
+): boolean {
   return components.some((component) => {
     const [was, is] = [countsOf(component.name, before.components), countsOf(component.name, components)]
     if (was === undefined || is === undefined || !isStoredIn(component, paths)) return false
+    if (is.engine !== 'sqlite' && !isRestored && !isComplete(was, is)) return true
     return is.rows * 2 < was.rows || lossOf(component.name, before.components, components) !== undefined
   })
 }
 
-function isStoredIn({name, paths = [name]}: Component, folders: readonly string[]): boolean {
+/** True if one of a component's paths is at or below one of the folders. */
+export function isStoredIn({name, paths = [name]}: Component, folders: readonly string[]): boolean {
   return paths.some((path) => isWithinAny(path, folders))
 }
 
@@ -112,7 +122,9 @@ function rowLoss(before: RowTotals, now: RowTotals): string | undefined {
 /** True if each database has at least half of the rows again that it has in the notice's held backup. */
 function areRowsBack({holds = [], subject}: StoredFinding, {components, earlier}: InspectionContext): boolean {
   const name = pathOfSubject(subject)
-  const heldComponents = earlier.find(({run}) => run === holds[0]?.run)?.components
+  const heldBackup = earlier.find(({run}) => run === holds[0]?.run)
+  if (heldBackup !== undefined && movedTo(name, heldBackup, {components, earlier}) !== undefined) return true
+  const heldComponents = heldBackup?.components
   const [held, now] = [countsOf(name, heldComponents), countsOf(name, components)]
   if (held === undefined || now === undefined || lossOf(name, heldComponents, components) !== undefined) return false
   const rowsOf = (database: string) => now.databases?.find((other) => other.name === database)?.rows ?? 0

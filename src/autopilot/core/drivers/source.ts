@@ -53,6 +53,8 @@ export interface Captured<T> {
   /** The result of the callback that processed the service's data, for example by storing it. */
   readonly value: T
   readonly components: readonly Component[]
+  /** The paths that only removed Compose services used, and that no container mounts any more. */
+  readonly retired?: readonly string[]
   readonly warnings: readonly string[]
   /**
    * Set if the service's data was read for the backup, but resuming the service or running its `post` hook failed. The

@@ -1,5 +1,14 @@
 import type {DatabaseSummary} from './database.js'
 
+/** A volume or bind mount of one service in a Compose file. */
+export interface ComposeMount {
+  readonly service: string
+  /** The path on the host. */
+  readonly path: string
+  /** The mount point in the container. */
+  readonly destination: string
+}
+
 /** One disk, mount, volume, path or database of a service. It is either in the backup, or excluded for a reason. */
 export interface Component {
   /** Name of the component, such as `scsi0` or `/srv/photos`. */
@@ -22,6 +31,8 @@ export interface Component {
   readonly identity?: string
   /** Path: where its filesystem was mounted. Absent for the root filesystem. */
   readonly mountPoint?: string
+  /** Path of a Compose project: the mounts at or below it. */
+  readonly mounts?: readonly ComposeMount[]
   /** Guest disk: the uid that Proxmox VE has given the guest, since 9.3. */
   readonly uid?: string
   /**

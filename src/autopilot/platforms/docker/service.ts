@@ -11,6 +11,7 @@ import {optional} from '../../../domain/described.js'
 import {path} from '../../core/settings/fields.js'
 import {localImages} from './backup/describe.js'
 import {dockerRestore} from './backup/restore.js'
+import {mountUsage} from './backup/usage.js'
 import {fromFiles, type Found, type ServiceKind} from '../service-kind.js'
 import {fileSettings} from '../files/settings.js'
 
@@ -81,6 +82,7 @@ export const compose: ServiceKind = {
       ]
     },
     leftOut: localImages,
+    usage: mountUsage,
     containers: (service, programs) =>
       new ResultAsync(readApplication(service, programs)).map(({containers}) => containers.map(({id}) => id)),
     allowsDirectRead: true,

@@ -5,7 +5,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {Payload} from '../../core/drivers/payload.js'
 import type {CaptureContext, Captured, Capturer} from '../../core/drivers/source.js'
 import {isWithin} from '../../core/programs/paths.js'
-import type {Component} from '../../core/settings/component.js'
+import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {DatabasePlan} from '../../core/settings/database.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {PAUSE_PHASE} from '../../core/state/state.js'
@@ -51,7 +51,9 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       const sources = {service, files, selection, programs}
       const previous = earlier[0] && (earlier[0].components ?? [])
       const roots = yield* rootComponents(service, selection, previous ?? [], programs)
-      const components = yield* componentsOf(selection, roots, previous ?? [])
+      // A failure must not prevent the backup. Without the usage, a removed volume is reported as a problem.
+      const usage = await files.usage?.(service, earlier, programs).unwrapOr(undefined)
+      const components = withMounts(yield* componentsOf(selection, roots, previous ?? []), usage?.mounts ?? [])
       const unreadable = new Map<string, string>()
       const {
         components: databases,
@@ -64,6 +66,7 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
       return ok({
         ...read,
         ...cleanup,
+        ...defined({retired: usage?.retired}),
         components: withUnreadable(withMoved(merged(components, databases), moved), unreadable, selection.paths),
         warnings: [...warnings, ...read.warnings],
       })
@@ -142,6 +145,13 @@ export function fileCapturer(service: ServiceSettings, files: ServiceFiles, auto
     ...(files.write === undefined && files.hasDiskImages !== true && {databases}),
     capture,
   }
+}
+
+function withMounts(components: readonly Component[], all: readonly ComposeMount[]): Component[] {
+  return components.map((component) => {
+    const mounts = all.filter(({path}) => isWithin(path, component.name))
+    return mounts.length === 0 ? component : {...component, mounts}
+  })
 }
 
 /** Adds a problem to each component in which a folder was moved during the last attempt to read it. */

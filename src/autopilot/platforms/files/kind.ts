@@ -2,8 +2,9 @@ import type {Result, ResultAsync} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {ImageOf, Metadata} from '../databases/restore.js'
 import type {Programs} from '../../core/programs/program.js'
-import type {Component} from '../../core/settings/component.js'
+import type {Component, ComposeMount} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import type {Receipt} from '../../core/state/catalog-records.js'
 
 type Step = (service: ServiceSettings, programs: Programs) => Promise<Result<void, Failure>>
 
@@ -30,6 +31,12 @@ export interface RestorePreview {
   readonly warnings: readonly string[]
 }
 
+export interface MountUsage {
+  readonly mounts: readonly ComposeMount[]
+  /** See `Captured.retired`. */
+  readonly retired: readonly string[]
+}
+
 /** Describes how one kind of service is backed up and restored as files. */
 export interface ServiceFiles {
   /** Returns the absolute paths to back up. Fails with `not-found` if one of them does not exist. */
@@ -43,6 +50,8 @@ export interface ServiceFiles {
   readonly optionalPaths?: readonly string[]
   /** Returns what a restore needs besides the files, and the backup does not contain. */
   leftOut?(service: ServiceSettings, programs: Programs): Promise<readonly Component[]>
+  /** Tells which Compose services use the paths. `earlier` has the earlier backups, newest first. */
+  usage?(service: ServiceSettings, earlier: readonly Receipt[], programs: Programs): ResultAsync<MountUsage, Failure>
   /** Returns the IDs of the service's containers, which may be paused to copy files that keep changing. */
   readonly containers?: (service: ServiceSettings, programs: Programs) => ResultAsync<readonly string[], Failure>
   /** Returns warnings about data of the service that its file backup may miss. */

@@ -1,0 +1,190 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import {alertChannel, alertsOf, backToOk, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
+import {FolderSite} from '../../helpers/autopilot/folder-site.js'
+import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../../helpers/database-images.js'
+import {describeAsRoot, TestDocker} from '../../helpers/docker.js'
+
+const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
+const REMOVE_ALL = 'docker ps -aq | xargs -r docker rm --force; docker volume ls -q | xargs -r docker volume rm'
+const QUIET = {network_mode: 'none', stop_signal: 'SIGKILL'}
+
+describeAsRoot('the way back to ok: Docker volumes and databases', function () {
+  this.timeout(300_000)
+  const daemon = new TestDocker()
+  let site: FolderSite
+  let postgres: string
+
+  const docker = (...args: readonly string[]): string => daemon.run('docker', ...args).trim()
+  const sql = (text: string): string => docker('exec', 'db', 'psql', '-U', 'postgres', '-Atc', text)
+  const load = (rows: number) =>
+    sql(`CREATE TABLE IF NOT EXISTS orders (id int); INSERT INTO orders SELECT generate_series(1, ${rows})`)
+  const backUp = () => site.homelab('autopilot', 'backup', 'run')
+  const app = (...volumes: string[]) => ({...QUIET, image: daemon.image('app'), volumes})
+
+  /** The list of services comes last, so that a line can be appended. */
+  function configure({hasLoadTests = false} = {}): void {
+    const service = {
+      name: site.service,
+      type: 'docker',
+      compose: site.at('photos'),
+      restore_testing: {enabled: hasLoadTests},
+    }
+    const lines = [
+      `backup: {root: ${site.at('main')}}`,
+      `notifications: [${JSON.stringify(alertChannel(site.alertFile))}]`,
+      `services:\n- ${JSON.stringify(service)}\n`,
+    ]
+    site.write('homelab-autopilot.yaml', lines.join('\n'))
+  }
+
+  function declare(services: object): void {
+    site.write('photos/compose.yaml', JSON.stringify({services, volumes: {old: {}, new: {}, cache: {}}}))
+  }
+
+  function up(services: object): void {
+    declare(services)
+    daemon.run('sh', '-c', COMPOSE, site.at('photos'), 'up', '--detach', '--remove-orphans')
+  }
+
+  async function startDatabase(volume: string): Promise<void> {
+    const db = {...QUIET, image: postgres, container_name: 'db', environment: ['POSTGRES_PASSWORD=secret']}
+    docker('rm', '--force', 'db')
+    up({db: {...db, volumes: [`${volume}:${POSTGRES_DATA}`]}})
+    await waitInContainer(daemon, 'db', 'pg_isready')
+  }
+
+  async function backUpDatabase(): Promise<void> {
+    await startDatabase('old')
+    load(1000)
+    await succeed(site, 'autopilot', 'backup', 'run')
+  }
+
+  async function backUpCache(): Promise<void> {
+    up({web: app(), cache: {...app('cache:/data'), container_name: 'cache'}})
+    docker('exec', 'cache', '/busybox', 'sh', '-c', 'for n in $(/busybox seq 20); do echo $n >/data/$n; done')
+    await succeed(site, 'autopilot', 'backup', 'run')
+  }
+
+  async function stateAfterBackup(): Promise<string> {
+    await backUp()
+    return (await statusOf(site)).state
+  }
+
+  async function expectNotice(text: string): Promise<void> {
+    await succeed(site, 'autopilot', 'backup', 'run')
+    const {findings = [], state} = await statusOf(site)
+    const holding = findings.filter(({heldRuns = []}) => heldRuns.length > 0)
+    expect([state, ...holding.map(({severity}) => severity)], JSON.stringify(findings)).to.deep.equal(['ok', 'notice'])
+    expect(holding[0]!.message).to.contain(text)
+    const [newest] = (await succeed(site, 'autopilot', 'backup', 'list', site.service, '--json')).json<{id: string}[]>()
+    const preview = await succeed(site, 'autopilot', 'restore', site.service, '--in-place', '--dry-run', '--json')
+    expect(preview.stdout).to.contain(newest!.id)
+  }
+
+  before(async () => {
+    await daemon.start()
+    daemon.publish('app', {version: '1', runs: 'exec /busybox sleep 1000'})
+    postgres = buildPostgresImage(daemon)
+  })
+  after(() => daemon.stop())
+  beforeEach(() => {
+    site = new FolderSite()
+    const {DOCKER_CONFIG, DOCKER_HOST, PATH} = daemon.environment
+    Object.assign(site.env, {DOCKER_CONFIG, DOCKER_HOST, PATH})
+    configure()
+  })
+  afterEach(() => {
+    daemon.run('sh', '-c', REMOVE_ALL)
+    site.remove()
+  })
+
+  it('a database that is reloaded onto a new volume is a notice', async () => {
+    await backUpDatabase()
+    await startDatabase('new')
+    load(1100)
+    await expectNotice('was moved to PostgreSQL in')
+  })
+
+  backToOk('component-missing', 'a database is empty, then half loaded, on its new volume', () => site, {
+    async cause() {
+      await backUpDatabase()
+      await startDatabase('new')
+      docker('volume', 'rm', 'photos_old')
+      expect(await stateAfterBackup()).to.equal('problem')
+      load(500)
+      expect(await stateAfterBackup()).to.equal('problem')
+    },
+    follow: () => load(500),
+    leavesNotice: 'component-missing',
+  })
+
+  it('a service that is removed with its volume is a notice', async () => {
+    await backUpCache()
+    up({web: app()})
+    await expectNotice('was removed with its Compose service')
+    docker('volume', 'rm', 'photos_cache')
+    await expectNotice('was removed with its Compose service')
+    expect(alertsOf(site).map(({severity}) => severity)).not.to.include('critical')
+  })
+
+  it('a service that left the Compose file is a problem while it runs without a backup', async () => {
+    await backUpCache()
+    declare({web: app()})
+    expect(await stateAfterBackup(), 'an orphan of the project is still backed up').to.equal('ok')
+    docker('rm', '--force', 'cache')
+    docker('run', '--detach', '--name=cache', '--network=none', '--volume=photos_cache:/data', daemon.image('app'))
+    expect([await stateAfterBackup(), await stateAfterBackup()]).to.deep.equal(['problem', 'problem'])
+    docker('rm', '--force', 'cache')
+    await expectNotice('was removed with its Compose service')
+  })
+
+  it('a remaining service that has lost its volume is a problem', async () => {
+    await backUpCache()
+    docker('rm', '--force', 'cache')
+    up({web: app(), cache: app()})
+    expect(await stateAfterBackup()).to.equal('problem')
+  })
+
+  backToOk('rows-lost', 'the rows are loaded from the restored dump', () => site, {
+    async cause() {
+      await backUpDatabase()
+      sql('DROP TABLE orders')
+      await backUp()
+    },
+    async follow(advice) {
+      const [, before] = /homelab autopilot restore photos --before (\S+) --to /.exec(advice.text)!
+      await succeed(site, 'autopilot', 'restore', 'photos', '--before', before!, '--to', site.at('back'), '--yes')
+      const loadDump = 'cat $(grep -rl "CREATE TABLE" "$0") | docker exec -i db psql -U postgres'
+      daemon.run('sh', '-c', loadDump, site.at('back/_homelab/databases'))
+    },
+  })
+
+  backToOk('dump-not-loadable', 'the view that breaks the dump is dropped', () => site, {
+    async cause() {
+      configure({hasLoadTests: true})
+      await backUpDatabase()
+      sql('CREATE MATERIALIZED VIEW ratios AS SELECT 1 / id FROM orders; UPDATE orders SET id = 0 WHERE id = 1')
+      site.days += 7
+      await backUp()
+    },
+    async follow(advice) {
+      sql('DROP MATERIALIZED VIEW ratios')
+      await advice.run('autopilot backup run')
+    },
+  })
+
+  backToOk('data-uncovered', 'the suggested line is added to the config file', () => site, {
+    async cause() {
+      up({web: app()})
+      docker('run', '--rm', '--network=none', '--volume=notes:/data', daemon.image('app'), 'echo text >/data/note')
+      await backUp()
+    },
+    async follow(advice) {
+      const {stderr, stdout} = await advice.run('autopilot validate')
+      const [line] = /- \{name: notes.*\}/.exec(stdout + stderr)!
+      fs.appendFileSync(site.at('homelab-autopilot.yaml'), `${line}\n`)
+    },
+    nextRun: () => succeed(site, 'autopilot', 'backup', 'run'),
+  })
+})

@@ -263,7 +263,7 @@ describe('untrusted text from servers and guests', () => {
 
   it('untrusted text is escaped in the spinner and in terminal prompts', async () => {
     const stderr = {isTTY: true, columns: 80, write: (text: string) => process.stderr.write(text)}
-    const runtime = {env: {TERM: 'xterm'}, stderr, stdin: {isTTY: true}} as unknown as Runtime
+    const runtime = {env: {TERM: 'xterm'}, now: Date.now, stderr, stdin: {isTTY: true}} as unknown as Runtime
     const shown = await captureOutput(
       async () => {
         const progress = createProgress(runtime, {quiet: false, verbose: false})

@@ -38,6 +38,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'shared-disk': () => 'copies are not on a separate disk',
   'size-dropped': () => 'backup is much smaller than before',
   'source-warning': () => 'backup finished with a warning',
+  'storage-setting': () => 'check the backup storage in the config file',
 }
 
 const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {

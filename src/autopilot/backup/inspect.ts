@@ -37,6 +37,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'not-restorable',
       'prune-failed',
       'shared-disk',
+      'storage-setting',
     ].includes(kind),
 )
 

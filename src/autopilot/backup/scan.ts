@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import os from 'node:os'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {parseBackupVolume} from '../../domain/backup/backup.js'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../../domain/time/clock.js'
@@ -193,11 +194,20 @@ function recordListing(
   }
 
   const listedIds = new Set(listing.replicas.map(({receipt}) => receipt.id))
-  const gone = before.flatMap(({id}) => (listedIds.has(id) ? [] : (known.get(id) ?? [])))
+  const unlisted = before.flatMap(({id}) => (listedIds.has(id) ? [] : (known.get(id) ?? [])))
+  const leftBehind = unlisted.filter(({receipt}) => isOnFormerStorage(receipt, listing))
+  for (const {receipt} of leftBehind) catalog.forget(target, receipt.id)
+  const gone = unlisted.filter((replica) => !leftBehind.includes(replica))
   recordDeletedReplicas(autopilot, target, gone, listing.prunesItself === true || listing.job !== undefined)
   recoverRecords(autopilot, target, adopted, receipts)
   reviewTarget(autopilot, target)
   return foreign
+}
+
+/** When a guest follows its job to another Proxmox storage, nobody has deleted the backups on the former one. */
+function isOnFormerStorage({id}: Receipt, {job}: Listing): boolean {
+  const storage = parseBackupVolume(id)?.storage
+  return job !== undefined && storage !== undefined && storage !== job.storage
 }
 
 /**

@@ -25,6 +25,7 @@ export function backupOf(raw: RawBackup, reading: ConfigContext): BackupSettings
     schedule: raw.schedule ?? DEFAULT_SCHEDULE,
     ...defined({
       storage: raw.storage,
+      fallbackStorage: raw.fallback_storage,
       root: raw.root,
       path: enabled(direct)?.path,
       server: enabled(server) && {server: server?.server ?? '', datastore: server?.datastore ?? ''},
@@ -117,13 +118,15 @@ const RESTIC_KEYS = /^(?:repository|environment_file)/
  */
 export function ineffectiveBackupKeys(raw: RawBackup = {}): (readonly [path: string, why: string])[] {
   const isRestic = backendOf(raw) === 'restic'
-  return Object.keys(raw).flatMap((key) => {
+  return Object.keys(raw).flatMap((key): [string, string][] => {
+    if (key === 'fallback_storage' && raw.storage !== undefined)
+      return [[`backup.${key}`, 'backup.storage overrides it']]
     const reason =
       !isRestic && RESTIC_KEYS.test(key)
         ? 'this setting applies only to the restic backend'
         : key === 'retention_days' && raw.retention !== undefined
           ? 'backup.retention overrides it'
           : undefined
-    return reason === undefined ? [] : [[`backup.${key}`, reason] as const]
+    return reason === undefined ? [] : [[`backup.${key}`, reason]]
   })
 }

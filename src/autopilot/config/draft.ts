@@ -59,7 +59,7 @@ export function escapeControls(text: string): string {
  */
 export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoices): string {
   const {backend = 'restic', channels = [], context, copies = [], except = [], hosted = [], root, updates} = choices
-  const {coverage, services = [], storage} = draft ?? {}
+  const {coverage, isPinned, services = [], storage} = draft ?? {}
   const password = Object.entries(choices.password ?? {})
   const set = (key: string, value: unknown, example: string, what = ''): string =>
     `${value === undefined ? `#${key}: ${example}` : `${key}: ${inline(value)}`}${what && `  # ${what}`}`
@@ -69,7 +69,9 @@ export function draftText(draft: AutopilotDraft | undefined, choices: DraftChoic
     ...(context === undefined ? [] : [`hypervisor: ${inline({context})}`]),
     'backup:',
     `  schedule: "03:30"${coverage === undefined ? '' : '  # Proxmox jobs keep their own schedule and retention'}`,
-    `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`,
+    isPinned
+      ? `  ${set('storage', storage, 'nas', 'Proxmox storage for VMs and containers')}`
+      : `  ${set('fallback_storage', storage, 'nas', 'Proxmox storage for guests that no backup job covers')}`,
     `  ${set('root', root, '/mnt/backups', 'folder on this machine for file backups')}`,
     `  backend: ${backend}  # ${BACKEND_REMARKS[password.length === 0 ? backend : 'encrypted']}`,
     ...password.map(([key, value]) => `  ${key}: ${inline(value)}`),

@@ -291,6 +291,10 @@ const backup = z.strictObject({
   ),
   schedule: optional(schedule, 'Schedule on which the daemon runs backups.', '03:30'),
   ...destinationKeys,
+  fallback_storage: optional(
+    text,
+    'Proxmox storage for the guests that no enabled backup job covers. All other guests follow the storage of their job. `backup.storage` overrides both.',
+  ),
   backend: optional(backend, `${BACKEND} Default: \`restic\` if \`repository\` is set, otherwise \`files\`.`),
   compression: optional(z.boolean(), 'Set to `false` to store backups uncompressed.', true),
   compression_algorithm: optional(

@@ -4,6 +4,7 @@ import type {StorageDefinition} from '../../domain/storage/definition.js'
 import type {StorageValues} from '../../domain/storage/new-storage.js'
 import {normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {storageSettingFindings} from '../backup/audit/storage-settings.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {BackupSettings} from '../core/settings/settings.js'
 import {storageAt, storageOn} from '../destinations/proxmox/storage-choice.js'
@@ -60,6 +61,22 @@ export async function clusterDifferences(autopilot: Autopilot): Promise<string[]
   const name = (await reads.status().unwrapOr(undefined))?.cluster?.name ?? clusterName
   if (name !== clusterName) warnings.push(`hypervisor.cluster.name is ${clusterName}, but the cluster is named ${name}`)
   return warnings
+}
+
+/** Returns a warning for each key that names a removed storage, or causes double backups. None if the cluster is unreachable. */
+export async function storageSettingWarnings(autopilot: Autopilot, batch: object): Promise<string[]> {
+  const {backup, monitoring, services} = autopilot.settings
+  if (!monitoring.cluster) return []
+  const pve = await autopilot.cluster()
+  if (pve.isErr()) return []
+  const reads = ClusterReads.of(pve.value, batch)
+  const removed = new Set<string>()
+  for (const name of [backup.storage, backup.fallbackStorage, ...services.map(({storage}) => storage)])
+    if (name !== undefined && (await reads.isRemoved(name))) removed.add(name)
+  const {guests} = await reads.resources().unwrapOr({guests: []})
+  const jobs = await reads.scheduledJobs().unwrapOr([])
+  const drafts = storageSettingFindings(autopilot, {guests, jobs, isRemoved: (name) => removed.has(name)})
+  return drafts.map(({advice, message}) => `${message}. ${advice}`)
 }
 
 function storageDifferences({options, shared, storage}: StorageDefinition, values: StorageValues): string[] {

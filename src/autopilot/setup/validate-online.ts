@@ -13,7 +13,7 @@ import {Survival} from '../restore/survival/survival.js'
 import {findLimitations} from '../platforms/limitations.js'
 import {ADD_STORAGE, lacksStorage, primaryTargets, UNSCHEDULED} from '../core/settings/target.js'
 import {readOnlyFolders} from './add/destination-check.js'
-import {clusterDifferences} from './declared-storages.js'
+import {clusterDifferences, storageSettingWarnings} from './declared-storages.js'
 import {accessLines, testAccess} from './deploy/try-access.js'
 import {reportSpace, reportUncovered, reportUnprotected} from '../cli/output/findings.js'
 import {databaseLines} from '../cli/output/databases.js'
@@ -49,8 +49,11 @@ export async function validateOnline(
     (service) => runs.preview(service, batch),
     {parallel: 4, signal: autopilot.signal},
   )
+  for (const text of await storageSettingWarnings(autopilot, batch)) await command.warning(text)
   // A config file that only follows the Proxmox jobs is valid, even if they leave out some guests.
-  const followsJobs = primaryTargets(settings).some((target) => autopilot.catalog.owningJob(target) !== undefined)
+  const followsJobs =
+    settings.backup.fallbackStorage === undefined &&
+    primaryTargets(settings).some((target) => autopilot.catalog.owningJob(target) !== undefined)
   const unscheduled = new Set(
     allPreviews
       .filter((preview) => followsJobs && !preview.ok && lacksStorage(preview.error))

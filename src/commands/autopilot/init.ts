@@ -94,7 +94,7 @@ export default class AutopilotInit extends AutopilotCommand {
     '<%= config.bin %> <%= command.id %>',
     {
       description: 'Create the config file without prompts',
-      command: '<%= config.bin %> <%= command.id %> --yes --storage nas --notify phone',
+      command: '<%= config.bin %> <%= command.id %> --yes --fallback-storage nas --notify phone',
     },
     {
       description: 'Back up a folder without Proxmox VE, and start the autopilot',
@@ -232,7 +232,8 @@ export default class AutopilotInit extends AutopilotCommand {
     if (machine.isErr() && /^[./~]/.test(answers['--copy-to']?.[0] ?? '')) return refusalOf(machine)
     if (copies.isErr() || answers['--skip-test'] !== undefined) return refusalOf(copies)
     const hosted = (answers['--folder'] ?? []).map((folder) => folderService(localPath(folder, environment)))
-    const draft = clusterFacts && draftOf(clusterFacts, answers['--storage']?.[0], [])
+    const draft =
+      clusterFacts && draftOf(clusterFacts, (answers['--storage'] ?? answers['--fallback-storage'])?.[0], [])
     // The backend is chosen later. It changes only the warnings, which are shown after the last question.
     const choices = {hosted, root, backend: 'files', copies: copies.value} as const
     const settings = await this.draftSettings(file, draft, choices)

@@ -108,7 +108,7 @@ describe('the storage prompt of autopilot init', () => {
   ): Promise<string | undefined> {
     const typed = {args: {}, argv: [], flags: {except}}
     const question = initQuestions(facts, typed, {} as AppEnvironment, async () => undefined).find(
-      ({key}) => key === '--storage',
+      ({key}) => key === '--fallback-storage',
     )
     return (await question?.choices?.({}))?.[0]?.text
   }

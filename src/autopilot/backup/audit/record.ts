@@ -1,5 +1,5 @@
 import {UNKNOWN_CODES} from '../../../domain/audit/codes.js'
-import type {AuditFacts, GuestFacts} from '../../../domain/audit/facts.js'
+import {storageNamed, type AuditFacts, type GuestFacts} from '../../../domain/audit/facts.js'
 import type {Fault} from '../../../domain/audit/finding.js'
 import {isIgnored, type IgnoreRule} from '../../../domain/audit/ignore.js'
 import {auditFaults, lastSavedMs, withoutConsequences} from '../../../domain/audit/report.js'
@@ -7,10 +7,12 @@ import {defined} from '../../../domain/defined.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import type {FindingDraft, StoredFinding} from '../../core/state/catalog-records.js'
 import {ALL_SERVICES, reconcile} from '../catalog/findings.js'
-import {applyFindings} from '../findings.js'
+import {applyFindings, reportFindings} from '../findings.js'
 import {carriedOverFaults, findGaps, findingsToAlert, isConclusive, isDisproved} from './compare.js'
 import {draftFindings} from './drafts.js'
 import {applies, NO_JOB, serviceOfGuest} from './scope.js'
+import {storageSettingFindings} from './storage-settings.js'
+import {scheduledJobs} from '../../../domain/job/last-run.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {primaryTarget} from '../../core/settings/target.js'
 import {AUDITED_GUESTS, makesBackups} from '../catalog/audited.js'
@@ -27,7 +29,9 @@ export function recordAudit(
 ): {readonly needsRecheck: boolean} {
   const recorded = autopilot.catalog.findings(ALL_SERVICES)
   const facts = {...collected, audited: collected.audited.map((subject) => withService(autopilot, subject, recorded))}
-  const detected = auditFaults(facts, {tests: autopilot.testRecord?.list() ?? []})
+  const detected = auditFaults(facts, {tests: autopilot.testRecord?.list() ?? []}).map((fault) =>
+    withRemovedFallback(autopilot, fault, facts),
+  )
   const gaps = findGaps(facts, detected)
   const counts = (fault: Fault) => !isIgnored(ignore, fault) || leavesServiceUnsaved(autopilot, fault)
   const open = withoutConsequences(detected.filter(counts)).filter((fault) => applies(autopilot, fault, facts))
@@ -47,8 +51,33 @@ export function recordAudit(
     unconfirmed: known.filter((fault) => fault.severity === 'problem' && !isConclusive(fault, gaps)),
     ignoredTests: detected.filter((fault) => fault.code === 'test-failed' && !counts(fault)),
   })
+  reviewStorageSettings(autopilot, facts)
   const hasGaps = gaps.uncheckedVmids.size > 0 || gaps.runningJobs.size > 0
   return {needsRecheck: hasGaps || drafts.some(isProblemOfService)}
+}
+
+function isRemoved(facts: AuditFacts, storage: string): boolean {
+  return facts.seesAllStorages && facts.storages.length > 0 && storageNamed(facts, storage) === undefined
+}
+
+function reviewStorageSettings(autopilot: Autopilot, facts: AuditFacts): void {
+  if (facts.jobs === undefined || facts.storages.length === 0) return
+  const drafts = storageSettingFindings(autopilot, {
+    guests: facts.guests,
+    jobs: scheduledJobs(facts.jobs, facts.nowMs),
+    isRemoved: (storage) => isRemoved(facts, storage),
+  })
+  reportFindings(autopilot, {service: ALL_SERVICES, codes: ['storage-setting']}, drafts)
+}
+
+/** A service that needs a removed fallback storage has a problem at once, even if it is new or has a recent backup. */
+function withRemovedFallback(autopilot: Autopilot, fault: Fault, facts: AuditFacts): Fault {
+  const {fallbackStorage} = autopilot.settings.backup
+  if (fault.code !== 'no-job' || fallbackStorage === undefined || !isRemoved(facts, fallbackStorage)) return fault
+  if (fault.guest === undefined || serviceOfGuest(autopilot, fault.guest) === undefined) return fault
+  const {isNew: _isNew, ...lasting} = fault
+  const reason = `not in any backup job, and the fallback storage ${fallbackStorage} does not exist`
+  return {...lasting, severity: 'problem', reason}
 }
 
 /** Tells the rules what the config file asks for a guest. */
@@ -66,7 +95,11 @@ function withService(autopilot: Autopilot, subject: GuestFacts, recorded: readon
   }
 
   const [newest] = catalog.eachReplica(primaryTarget(settings, service))
-  const storage = parseBackupVolume(newest?.receipt.id ?? '')?.storage ?? service.storage ?? settings.backup.storage
+  const storage =
+    parseBackupVolume(newest?.receipt.id ?? '')?.storage ??
+    service.storage ??
+    settings.backup.storage ??
+    settings.backup.fallbackStorage
   return {...subject, service: defined({isScheduled: true, droppedDisks, storage})}
 }
 

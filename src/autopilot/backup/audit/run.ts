@@ -91,6 +91,7 @@ async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): P
       .map(({backup, maxAgeMs, name, notBackedUp, storage}) => [name, backup, storage, maxAgeMs, notBackedUp]),
     settings.backup.maxAgeMs,
     settings.backup.storage,
+    settings.backup.fallbackStorage,
     settings.except,
     settings.copies.map(({name}) => name),
   ])

@@ -188,6 +188,8 @@ export interface BackupSettings {
   readonly schedule: string
   /** Name of the Proxmox storage for backups of guests. */
   readonly storage?: string
+  /** The Proxmox storage for guests that no enabled job covers. It applies only if no other setting names one. */
+  readonly fallbackStorage?: string
   /** The Proxmox Backup Server and datastore that guests are backed up to. */
   readonly server?: {readonly server: string; readonly datastore: string}
   /** The login with which `autopilot init` adds a storage for `server`. Absent for the target of a sync job. */

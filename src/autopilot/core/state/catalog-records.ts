@@ -173,6 +173,7 @@ export const FINDING_CODES = [
   'prune-failed',
   'replica-damaged',
   'shared-disk',
+  'storage-setting',
   // Problems with a host.
   'data-uncovered',
   // Problems with the permissions that a restore needs.

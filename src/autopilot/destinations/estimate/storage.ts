@@ -4,7 +4,7 @@ import {Inventory} from '../../../services/lookup/inventory.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {guestNeedInRestic, storageUse, type StorageNeed, type StorageUse} from '../../backup/catalog/forecast.js'
-import {backupStorage} from '../proxmox/storage-choice.js'
+import {storageOf} from '../proxmox/volumes.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import {
   forecastDestinations,
@@ -127,9 +127,12 @@ export class StorageEstimates {
     if (read.isErr()) return err(read.error)
     const {existing, need, node} = read.value
     const {archives, chunks, ...rest} = this.#sum(service, need, existing)
-    const {backup} = this.autopilot.settings
-    const storage =
-      service.storage ?? (await backupStorage(ClusterReads.of(pve.value, this), backup, {node})).unwrapOr(undefined)
+    const reads = ClusterReads.of(pve.value, this)
+    const target = primaryTarget(this.autopilot.settings, service)
+    const storage = await reads
+      .guest(service)
+      .andThen((guest) => storageOf({...target, reads}, guest))
+      .unwrapOr(undefined)
     const resticCopies = storageUse(guestNeedInRestic(need), existing, keepOptions(this.autopilot)).chunks
     return ok({
       ...rest,

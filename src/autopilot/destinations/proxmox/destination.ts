@@ -10,7 +10,14 @@ import {listBackups, listOtherStorages} from './listing.js'
 import {owningJob} from '../../platforms/proxmox/owning-job.js'
 import {checkCopyable, listFiles, openBackup, verifyBackup} from './reading.js'
 import {vzdumpUpload} from './upload.js'
-import {deleteVolume, findVolume, isProxmoxStorage, storageOf, type StorageContext} from './volumes.js'
+import {
+  deleteVolume,
+  explainRemovedStorage,
+  findVolume,
+  isProxmoxStorage,
+  storageOf,
+  type StorageContext,
+} from './volumes.js'
 
 /** A storage of the Proxmox VE cluster, to which vzdump writes the backups of VMs and containers. */
 export const proxmoxStorage: DestinationKind = {
@@ -26,8 +33,11 @@ function destinationOf(opened: Omit<StorageContext, 'reads'>): Destination {
   return {
     accepts: ['native'],
     distance: 1,
-    describe: (batch) => describe(context(batch)),
-    list: (options) => listBackups(context(options.batch), options),
+    describe: (batch) => describe(context(batch)).mapErr((failed) => explainRemovedStorage(context(batch), failed)),
+    list: (options) =>
+      listBackups(context(options.batch), options).mapErr((failed) =>
+        explainRemovedStorage(context(options.batch), failed),
+      ),
     listOtherStorages: ({batch, known}) => listOtherStorages(context(batch), known),
     owningJob: (batch) => currentJob(context(batch)),
     begin: (label, options) => okAsync(vzdumpUpload(context(), label, options)),

@@ -128,8 +128,11 @@ function locate(context: StorageContext, known: readonly Receipt[], isSearch: bo
         // The backups must stay restorable after the job that named their storage was disabled.
         const last = {guest, storage: recorded?.storage, vmid: guest.vmid}
         if (destination.isPrimary && lacksStorage(storage.error)) return ok<Location>({...last, isUnscheduled: true})
-        const canList = destination.isPrimary && storage.error.kind === 'config-invalid' && (isSearch || recorded)
-        return canList ? ok(last) : err(storage.error)
+        if (!destination.isPrimary) return err(storage.error)
+        if (storage.error.kind === 'config-invalid') return isSearch || recorded ? ok(last) : err(storage.error)
+        // The job that names the storage cannot be read now, so the last scan decides.
+        const {isUnscheduled, job} = autopilot.catalog.scan(context) ?? {}
+        return recorded ? ok({...last, ...defined({isUnscheduled, job})}) : err(storage.error)
       }
 
       yield* await checkDistinct(context, guest, storage.value)

@@ -9,7 +9,7 @@ import {ADD_STORAGE, NO_STORAGE} from '../../core/settings/target.js'
 
 /**
  * Returns the Proxmox storage for a guest's backups, or fails with `config-invalid`. The backup settings decide, in
- * this order of precedence: `server`, `path`, `storage`, `root`.
+ * this order of precedence: `server`, `path`, `storage`, `root`. With a fallback storage, `root` is only for files.
  */
 export function backupStorage(
   reads: ClusterReads,
@@ -17,7 +17,8 @@ export function backupStorage(
   guest: Pick<Guest, 'node'> | undefined,
 ): ResultAsync<string, Failure> {
   const node = guest?.node ?? ''
-  const {nodePaths, root, server, storage} = settings
+  const {fallbackStorage, nodePaths, server, storage} = settings
+  const root = fallbackStorage === undefined ? settings.root : undefined
   const path = nodePaths[node] ?? settings.path
   return safeTry(async function* () {
     if (server === undefined && path === undefined && storage !== undefined) return ok(storage)
@@ -40,11 +41,6 @@ export function backupStorage(
     const isNamed = path !== undefined || storageAt(definitions, root) !== undefined
     return err({...noStorage(node, usable), ...(!isNamed && {details: {reason: NO_STORAGE}})})
   })
-}
-
-/** Returns the storage for the backups of all guests, if the settings name one. */
-export function namedStorage({nodePaths, path, server, storage}: BackupSettings): string | undefined {
-  return server === undefined && path === undefined && Object.keys(nodePaths).length === 0 ? storage : undefined
 }
 
 /** Returns the name of the first storage for a datastore of a Proxmox Backup Server. */

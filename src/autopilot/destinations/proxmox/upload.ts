@@ -19,6 +19,7 @@ import {checksumOfVolume} from '../../platforms/proxmox/volume-files.js'
 import {copyTargets} from '../../core/settings/target.js'
 import {
   deleteVolume,
+  explainRemovedStorage,
   isOnBackupServer,
   isProxmoxStorage,
   listedOf,
@@ -71,7 +72,7 @@ export function vzdumpUpload(context: StorageContext, {run}: Label, {onTask, rep
         stored = {volume, checksum: await checksumForCopies(context, volume)}
         if (replaces !== undefined) await removeReplaced(context, replaces)
         return ok({sizeBytes: volume.sizeBytes ?? 0, warnings})
-      }),
+      }).mapErr((failed) => explainRemovedStorage(context, failed)),
 
     commit(summary) {
       if (stored === undefined) return failAsync('unexpected', 'no backup was written')

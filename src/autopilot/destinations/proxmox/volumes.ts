@@ -15,7 +15,8 @@ import type {ClusterReads} from '../../platforms/proxmox/reads.js'
 import {taskOptions} from '../../platforms/proxmox/tasks.js'
 import {nameOf} from '../../platforms/proxmox/volume-files.js'
 import {externalRunId} from '../../core/settings/run.js'
-import {isInCluster, type BackupTarget} from '../../core/settings/target.js'
+import {fallbackSetting, pinnedSetting, removedStorage} from '../../core/settings/storage-setting.js'
+import {isInCluster, lacksStorage, type BackupTarget} from '../../core/settings/target.js'
 import {jobsOfGuest} from '../../platforms/proxmox/owning-job.js'
 import {backupStorage} from './storage-choice.js'
 
@@ -57,7 +58,8 @@ export function isProxmoxStorage({destination: {backup, isPrimary}, service}: Ba
 /**
  * Returns the Proxmox storage for a service's backups at a destination. The service's own `storage` setting applies
  * only to the primary destination. If the config file names no primary storage, it is that of the guest's most frequent
- * backup job. Returns the failures of `backupStorage`.
+ * backup job, or else the fallback storage. A job that uses the fallback storage is preferred. Returns the failures of
+ * `backupStorage`, also for a fallback storage that was removed.
  */
 export function storageOf(
   {destination, reads, service}: Pick<StorageContext, 'destination' | 'reads' | 'service'>,
@@ -65,11 +67,29 @@ export function storageOf(
 ): ResultAsync<string, Failure> {
   if (destination.isPrimary && service.storage !== undefined) return okAsync(service.storage)
   const configured = backupStorage(reads, destination.backup, guest)
-  if (guest === undefined || !destination.isPrimary || destination.backup.server !== undefined) return configured
+  if (!destination.isPrimary || destination.backup.server !== undefined) return configured
   return configured.orElse((failed) => {
     if (failed.kind !== 'config-invalid') return err(failed)
-    return jobsOfGuest(reads, guest).andThen(([job]) => (job === undefined ? err(failed) : ok(job.storage)))
+    return safeTry(async function* () {
+      const fallback = fallbackSetting(destination.backup)
+      const jobs = guest === undefined ? [] : yield* jobsOfGuest(reads, guest)
+      const job = jobs.find(({storage}) => storage === fallback?.storage) ?? jobs[0]
+      if (job !== undefined) return ok(job.storage)
+      if (fallback === undefined || !lacksStorage(failed)) return err(failed)
+      const isRemoved = await reads.isRemoved(fallback.storage)
+      return isRemoved ? err({...failed, ...removedStorage(fallback)}) : ok(fallback.storage)
+    })
   })
+}
+
+/** Names the key to edit if an operation failed because the storage in the config file was removed. */
+export async function explainRemovedStorage(
+  {destination, reads, service}: StorageContext,
+  failed: Failure,
+): Promise<Failure> {
+  const setting = destination.isPrimary ? pinnedSetting(destination.backup, service) : undefined
+  if (setting === undefined || failed.kind !== 'not-found' || !(await reads.isRemoved(setting.storage))) return failed
+  return {...failed, ...removedStorage(setting)}
 }
 
 /**

@@ -38,6 +38,8 @@ interface DraftService extends Pick<ServiceSettings, 'name' | 'storage' | 'type'
 export interface AutopilotDraft {
   /** The most suitable storage for backups; absent if there is none. */
   readonly storage?: string
+  /** True if `storage` applies to all guests. Otherwise it is the fallback for guests without a job. */
+  readonly isPinned?: boolean
   readonly services: readonly DraftService[]
   /** Absent if the cluster has no backup jobs. */
   readonly coverage?: JobCoverage
@@ -50,6 +52,19 @@ interface DraftFacts extends Pick<ClusterResources, 'guests' | 'storages'> {
 /** True if no Proxmox job backs up or excludes the guest. */
 export function needsOwnBackup({isExcluded, job}: DraftService): boolean {
   return job === undefined && !isExcluded
+}
+
+/**
+ * Makes the storage of a draft apply to all guests. Those whose jobs use another one get their job's storage, because
+ * the autopilot would otherwise back them up a second time.
+ */
+export function withPinnedStorage(draft: AutopilotDraft): AutopilotDraft {
+  const services = draft.services.map((service) =>
+    service.job === undefined || service.job.storage === draft.storage
+      ? service
+      : {...service, storage: service.job.storage},
+  )
+  return {...draft, isPinned: true, services}
 }
 
 /** Removes all storages from a draft. The autopilot then follows the Proxmox jobs, and backs up no guest itself. */
@@ -135,16 +150,21 @@ export class AutopilotInventory extends Service {
     return facts.map(async (resources) => {
       const {guests, storages} = resources
       const real = await withoutTestGuests(this.pve, guests, restoreTests.vmids)
-      const added = draftOf(resources, backup.storage, listed).services.filter(({storage, vmid}) => {
+      const usual = backup.storage ?? backup.fallbackStorage
+      const draft = draftOf(resources, usual, listed)
+      const proposed = backup.storage === undefined ? draft : withPinnedStorage(draft)
+      // A removed fallback needs one edit, instead of an entry for each guest.
+      const hasDefault = backup.storage !== undefined || storages.some(({storage}) => storage === usual)
+      const added = proposed.services.filter(({storage, vmid}) => {
         const guest = real.find((candidate) => candidate.vmid === vmid)
         if (guest === undefined || listed.some((service) => isListedAs(service, guest))) return false
         if (all === undefined) return true
         // The setting `guests: all` already covers every guest. Add an entry only if the guest cannot use the default
         // storage, so that a guest never moves away from its existing backups.
         const lacksDefault = !storages.some(
-          (found) => found.available && found.node === guest.node && found.storage === backup.storage,
+          (found) => found.available && found.node === guest.node && found.storage === usual,
         )
-        return backup.storage !== undefined && lacksDefault && storage !== undefined && !all.isLeftOut(guest)
+        return hasDefault && lacksDefault && storage !== undefined && !all.isLeftOut(guest)
       })
       const missing = listed.filter((service) => !guests.some((guest) => isListedAs(service, guest)))
       const gone = await Promise.all(
@@ -167,8 +187,8 @@ export class AutopilotInventory extends Service {
 }
 
 /**
- * Proposes a service for each guest, and a storage for its backups. A guest gets its job's storage only if none of
- * its jobs uses the default one, because the autopilot would otherwise back it up a second time.
+ * Proposes a service for each guest, and a storage for its backups. A guest gets a storage of its own only if it has
+ * no job and cannot use the default one.
  * @param wanted the preferred storage, by default the one that the jobs use most, or else the best one. If a guest's
  * node lacks it, that node's best storage is used.
  */
@@ -199,7 +219,7 @@ export function draftOf(
       const chosen = isExcluded ? undefined : (job ?? usable)?.storage
       const used = [chosen, ...jobs.map(({storage}) => storage)]
       const local = here.filter((candidate) => rank(candidate) === 0)
-      const other = chosen === best ? undefined : chosen
+      const other = job !== undefined || chosen === best ? undefined : chosen
       const isSameNode = used.every((name) => local.some(({storage}) => storage === name))
       const service = {name: unique, type: type === 'qemu' ? ('vm' as const) : ('lxc' as const), vmid}
       return {

@@ -82,6 +82,14 @@ export class ClusterReads {
     return definitions.find(({storage}) => storage === name)
   }
 
+  /** True if a storage certainly does not exist. False if the login could not see it, or the cluster does not answer. */
+  async isRemoved(name: string): Promise<boolean> {
+    const definitions = await this.definitions()
+    if (definitions.isErr() || definitions.value.some(({storage}) => storage === name)) return false
+    const privileges = await this.privileges(`/storage/${name}`).unwrapOr<string[]>([])
+    return privileges.includes('Datastore.Audit')
+  }
+
   /**
    * True if the Proxmox user or API token is allowed to turn off vzdump's pruning of old backups. This needs the
    * Datastore.Allocate privilege (docs/proxmox/backups.md, "Pruning").

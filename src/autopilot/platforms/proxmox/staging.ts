@@ -134,7 +134,9 @@ interface UsableStorage {
  * The configured backup storage is tried first.
  */
 function usableStorage(autopilot: Autopilot, bytes: number, only?: string): ResultAsync<UsableStorage, Failure> {
-  const rank = ({storage}: StorageDefinition): number => (storage === autopilot.settings.backup.storage ? 0 : 1)
+  const {backup} = autopilot.settings
+  const preferred = backup.storage ?? backup.fallbackStorage
+  const rank = ({storage}: StorageDefinition): number => (storage === preferred ? 0 : 1)
   return safeTry(async function* () {
     const pve = yield* await autopilot.cluster()
     const storages = (yield* pve.repository(StorageRepository).list())

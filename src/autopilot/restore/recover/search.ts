@@ -63,7 +63,11 @@ export function searchStorages(
       warnings.push(otherGuestNote(volume, 'its name contains no valid VMID'))
 
     const jobs = await ClusterReads.of(pve).scheduledJobs().unwrapOr([])
-    const preferred = byStorage(backups.filter(hasGuest), jobs, settings.backup.storage)
+    const preferred = byStorage(
+      backups.filter(hasGuest),
+      jobs,
+      settings.backup.storage ?? settings.backup.fallbackStorage,
+    )
     const sorted = bestFirst(preferred, timing.now())
     const stored: StoredGuest[] = []
     for (const vmid of distinct(sorted.map((backup) => backup.vmid)).sort((a, b) => a - b)) {

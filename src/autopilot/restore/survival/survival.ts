@@ -12,7 +12,7 @@ import {
   type Survivor,
 } from '../../backup/catalog/survival.js'
 import {isTrusted} from '../../backup/catalog/selection.js'
-import {namedStorage} from '../../destinations/proxmox/storage-choice.js'
+import {pinnedSetting} from '../../core/settings/storage-setting.js'
 import {isRecentlyVerified, newestIntact, searchOtherStorages} from '../../backup/lookup.js'
 import {THIS_MACHINE, HOME, hostLocation, type Location} from '../../core/settings/location.js'
 import type {BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
@@ -130,7 +130,8 @@ export class Survival {
   #planned(service: ServiceSettings, locations: Locations): Location[] {
     const {backup} = this.autopilot.settings
     if (!isInCluster(service)) return [locations.ofFolder(backup)]
-    const storage = service.storage ?? namedStorage(backup)
+    const fallback = locations.ofStoragesInUse(service).length === 0 ? backup.fallbackStorage : undefined
+    const storage = pinnedSetting(backup, service)?.storage ?? fallback
     return storage === undefined ? [] : [locations.ofStorage(storage, locations.guestOf(service)?.node)]
   }
 

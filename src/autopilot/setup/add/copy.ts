@@ -91,7 +91,9 @@ export class PendingPassword {
 /** Fails with `already-exists` if the config file has a destination at this address. */
 export function checkNewAddress(settings: AutopilotSettings, {address}: CopyAddress): Result<void, Failure> {
   const same = destinationsOf(settings).find(({backup}) =>
-    [backup.root, repositoryAddress(backup), backup.storage].some((other) => isSameAddress(address, other)),
+    [backup.root, repositoryAddress(backup), backup.storage ?? backup.fallbackStorage].some((other) =>
+      isSameAddress(address, other),
+    ),
   )
   if (same === undefined) return ok()
   const use = same.isPrimary ? 'holds the primary backups' : `is the destination ${same.name}`

@@ -73,5 +73,5 @@ async function copyStorages(autopilot: Autopilot): Promise<Choice[]> {
   const {backup, services} = autopilot.settings
   if (!services.some((service) => isInCluster(service))) return []
   const found = await (await autopilot.cluster()).asyncAndThen((pve) => pve.repository(Inventory).resources())
-  return found.isOk() ? storageChoices(found.value.storages, backup.storage) : []
+  return found.isOk() ? storageChoices(found.value.storages, backup.storage ?? backup.fallbackStorage) : []
 }

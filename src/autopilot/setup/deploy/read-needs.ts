@@ -9,11 +9,12 @@ import {ReleaseGate} from '../../../services/access/release.js'
 import {settingsNeedingRoot} from '../../../services/backup/restore-route.js'
 import {fanOut} from '../../../services/operation/fan-out.js'
 import {Readers} from '../../../services/resource/read.js'
+import {backupStorage} from '../../destinations/proxmox/storage-choice.js'
 import {isProxmoxStorage, storageOf} from '../../destinations/proxmox/volumes.js'
 import {ClusterReads} from '../../platforms/proxmox/reads.js'
 import {passthroughKeys, ROOT_ONLY} from '../../../domain/restore-test/isolation.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
-import {isInCluster, primaryTarget, targetsOf} from '../../core/settings/target.js'
+import {isInCluster, targetsOf} from '../../core/settings/target.js'
 import {accessNeeds, futureService, type AccessNeeds, type GuestFacts} from './needs.js'
 
 /**
@@ -50,7 +51,9 @@ export function readNeeds(
       // Drop them only when another guest reuses the VMID.
       const vmid = guest?.vmid ?? (vmids.includes(service.vmid ?? 0) ? undefined : service.vmid)
       if (vmid === undefined) return ok(undefined)
-      const backupStorages = await storagesOf(service, guest)
+      // The fallback storage takes over as soon as the guest's job is disabled.
+      const withoutJob = settings.backup.fallbackStorage === undefined ? [] : await storagesOf(service)
+      const backupStorages = [...new Set([...(await storagesOf(service, guest)), ...withoutJob])]
       const config = guest && (await pve.repository(GuestRepository).config(guest).unwrapOr(undefined))
       if (guest === undefined || config === undefined) return ok({vmid, backupStorages, needsRoot: false})
 
@@ -76,7 +79,7 @@ export function readNeeds(
     const jobs = yield* reads.scheduledJobs()
     const future = futureService('vm')
     // Without a configured storage, a new guest uses the storage of whichever job will include it.
-    const followsJobs = (await storageOf({...primaryTarget(settings, future), reads}, undefined)).isErr()
+    const followsJobs = (await backupStorage(reads, settings.backup, undefined)).isErr()
     const jobStorages = followsJobs ? jobs.flatMap(({storage}) => storage ?? []) : []
     const defaultStorages = settings.guests === undefined ? [] : [...(await storagesOf(future)), ...jobStorages]
     // Listing VNets may fail, because SDN is an optional package in Proxmox VE 7.

@@ -16,7 +16,15 @@ export const answerFlags = {
     'Exclude a guest from the autopilot by name, VMID or selector, e.g. tag=test. Can be repeated.',
     'GUEST',
   ),
-  storage: textFlag('Proxmox VE storage for VM and container backups. Default: chosen automatically.', 'STORAGE'),
+  storage: textFlag(
+    'Proxmox VE storage for VM and container backups, even if a backup job later moves to another one.',
+    'STORAGE',
+  ),
+  'fallback-storage': Flags.string({
+    description: 'Proxmox VE storage for guests that no backup job covers. Default: chosen automatically.',
+    helpValue: 'STORAGE',
+    exclusive: ['storage', 'jobs-only'],
+  }),
   'jobs-only': Flags.boolean({
     description:
       'Leave all guest backups to your Proxmox backup jobs, and report guests without a job as a problem. This is the default with a read-only login.',

@@ -1,15 +1,20 @@
 import type {BaseCommand} from '../../../cli/base-command.js'
 import {exceptMatcher} from '../../config/guest-services.js'
-import {withJobsOnly, type AutopilotDraft, type AutopilotInventory} from '../../platforms/proxmox/discovery.js'
+import {
+  withJobsOnly,
+  withPinnedStorage,
+  type AutopilotDraft,
+  type AutopilotInventory,
+} from '../../platforms/proxmox/discovery.js'
 import type {AnswerFlags} from './flags.js'
 
 /** Proposes the guests and storages of a new config file. Ends the command if the flags do not fit the cluster. */
 export async function draftGuests(
   command: BaseCommand,
   inventory: AutopilotInventory,
-  {except, 'jobs-only': jobsOnly, storage, updates}: AnswerFlags,
+  {except, 'fallback-storage': fallback, 'jobs-only': jobsOnly, storage, updates}: AnswerFlags,
 ): Promise<AutopilotDraft> {
-  const found = await command.unwrap(inventory.draft(storage, exceptMatcher(except)))
+  const found = await command.unwrap(inventory.draft(storage ?? fallback, exceptMatcher(except)))
   if (jobsOnly && found.coverage === undefined) {
     command.fail('not-found', '--jobs-only needs an enabled Proxmox backup job, but this login sees none', {
       hint: 'To list the jobs: homelab proxmox job list',
@@ -17,7 +22,8 @@ export async function draftGuests(
   }
 
   const draft = updates ? await inventory.withPackages(found) : found
-  return jobsOnly || (found.coverage?.isReadOnly && storage === undefined) ? withJobsOnly(draft) : draft
+  if (storage !== undefined) return withPinnedStorage(draft)
+  return jobsOnly || (found.coverage?.isReadOnly && fallback === undefined) ? withJobsOnly(draft) : draft
 }
 
 /**

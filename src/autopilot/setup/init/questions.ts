@@ -49,7 +49,7 @@ export function initQuestions(
       '--copy-to',
       async (answers) => [
         {value: '', text: 'Not now', details: 'to add one later: homelab autopilot add copy'},
-        ...storageChoices(cluster?.storages ?? [], answers['--storage']?.[0] ?? cluster?.best),
+        ...storageChoices(cluster?.storages ?? [], storageIn(answers) ?? cluster?.best),
         ...(await diskChoices(answers['--root'] ?? [])),
       ],
       (copy, answers) => refusal({...answers, '--copy-to': [copy]}),
@@ -135,6 +135,10 @@ const updates: Question = {
   ],
 }
 
+function storageIn(answers: Answers): string | undefined {
+  return (answers['--storage'] ?? answers['--fallback-storage'])?.[0]
+}
+
 function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): readonly Question[] {
   const {best, coverage, storages} = cluster
   const isExcluded = exceptMatcher([...except])
@@ -147,7 +151,7 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
     {
       key: '--jobs-only',
       ask: `No job backs up ${nameList(guests.map((guest) => nameOf(guest)))}. Should the autopilot do that?`,
-      when: (answers) => coverage !== undefined && answers['--storage'] === undefined,
+      when: (answers) => coverage !== undefined && storageIn(answers) === undefined,
       choices: () => [
         {value: '', text: 'Yes', details: 'also for future guests that are in no job'},
         {value: 'yes', text: 'No', details: 'a guest without a job is reported as a problem'},
@@ -179,9 +183,9 @@ function clusterQuestions(cluster: ClusterFacts, except: readonly string[]): rea
         })),
     },
     {
-      key: '--storage',
+      key: '--fallback-storage',
       ask: `Storage for the backups of ${coverage === undefined ? 'VMs and containers' : 'guests without a job'}:`,
-      when: (answers) => storages.length > 0 && backsUp(answers),
+      when: (answers) => storages.length > 0 && backsUp(answers) && answers['--storage'] === undefined,
       usual: () => best,
       choices: (answers) =>
         [...new Set(storages.map(({storage}) => storage))].map((name) =>

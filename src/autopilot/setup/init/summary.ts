@@ -61,7 +61,7 @@ export function setupSummary(
 }
 
 function addressText(backup: BackupSettings): string {
-  const {repository, root, storage} = backup
+  const {repository, root, storage = backup.fallbackStorage} = backup
   const address = repository === undefined ? root : withoutLogin(repository)
   const files = address === undefined ? [] : [`${address} (${isEncrypted(backup) ? 'encrypted' : 'not encrypted'})`]
   return [...(storage === undefined ? [] : [`storage ${storage}`]), ...files].join(' and ')

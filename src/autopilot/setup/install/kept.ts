@@ -17,7 +17,8 @@ export function keptPaths(
 ): {readonly name: string; readonly path: string}[] {
   const destinations = (settings === undefined ? [] : destinationsOf(settings)).flatMap(({backup, isPrimary}) => {
     const name = isPrimary ? 'backups' : 'copies'
-    const addresses = [backup.repository ?? backup.root, backup.storage && `storage ${backup.storage}`]
+    const storage = backup.storage ?? backup.fallbackStorage
+    const addresses = [backup.repository ?? backup.root, storage && `storage ${storage}`]
     return addresses.flatMap((address) => (address ? {name, path: withoutLogin(address)} : []))
   })
   const local = [

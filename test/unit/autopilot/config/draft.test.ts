@@ -72,7 +72,10 @@ describe('the config file that init drafts', () => {
     const draft = {storage: 'nas', services: [service, usual]}
     const full = draftText(draft, {context: 'my: lab', root: '/srv', except: ['tag=test', '105']})
     expect(full.split('\n')).to.include.members([
-      ...['hypervisor: {context: "my: lab"}', '  storage: nas  # Proxmox storage for VMs and containers'],
+      ...[
+        'hypervisor: {context: "my: lab"}',
+        '  fallback_storage: nas  # Proxmox storage for guests that no backup job covers',
+      ],
       ...['  root: /srv  # folder on this machine for file backups', 'except: [tag=test, "105"]'],
       '  - {name: 1st, type: vm, vmid: 7, storage: local, health_checks: []}  # backups stay on the same node',
     ])

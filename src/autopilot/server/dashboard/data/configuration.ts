@@ -122,6 +122,7 @@ function storageOf(backup: BackupSettings): object {
   const {backend, compression, compressionLevel, nodePaths, path, repository, repositoryPassword, ...more} = backup
   const {
     fallbackCompression: _fallback,
+    fallbackStorage,
     isShared,
     maxAgeMs,
     readBack,
@@ -139,6 +140,7 @@ function storageOf(backup: BackupSettings): object {
   return {
     schedule,
     storage,
+    fallback_storage: fallbackStorage,
     root,
     backend,
     // The address of a remote repository can contain credentials anywhere, so only its protocol is shown.

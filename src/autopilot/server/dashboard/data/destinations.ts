@@ -76,7 +76,7 @@ function verdictAt({destination}: BackupTarget, status: ServiceStatus): string |
 function emptySummary({destination, service}: BackupTarget, newest: Receipt | undefined): DestinationSummary {
   const {backup, isPrimary, name} = destination
   const isOnStorage = isInCluster(service) && (isPrimary === true || (backup.root ?? backup.repository) === undefined)
-  const configured = (isPrimary && service.storage) ?? backup.storage ?? ''
+  const configured = (isPrimary && service.storage) ?? backup.storage ?? backup.fallbackStorage ?? ''
   const storage = isOnStorage ? (parseBackupVolume(newest?.id ?? '')?.storage ?? configured) : undefined
   const address = backup.repository ?? backup.root
   const folder = !isOnStorage && address?.startsWith('/') === true ? address : undefined

@@ -4,6 +4,7 @@ import {Args} from '@oclif/core'
 import {limitHeapGrowth} from '../../cli/process/heap.js'
 import {resultsOf} from '../../cli/output/results.js'
 import {runHistory} from '../../autopilot/core/runs/history.js'
+import {auditAfterBackups} from '../../autopilot/backup/audit/run.js'
 import type {BackupOptions} from '../../autopilot/backup/backup.js'
 import type {RunResult} from '../../autopilot/core/runs/service-runs.js'
 import type {Failure} from '../../domain/failure.js'
@@ -86,7 +87,9 @@ export default class AutopilotResume extends AutopilotCommand {
     const resume = (runs: Resumable, words: RunTexts<object>): Promise<object> =>
       this.report(autopilot, open, words, async (onDone, onPhase) => {
         const options = {parallel: flags.parallel, signal: this.signal, onDone, onPhase}
-        return this.unwrap(await runs.resume(run, options))
+        const resumed = this.unwrap(await runs.resume(run, options))
+        if (kind === 'backup') await auditAfterBackups(autopilot, autopilot.settings.services)
+        return resumed
       })
     if (kind === 'drill') {
       return this.report(

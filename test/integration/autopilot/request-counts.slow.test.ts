@@ -70,7 +70,8 @@ describe('API requests of the autopilot', () => {
 
     const nextRun = await autopilot('backup', 'run')
     expect(nextRun.exitCode).to.equal(0)
-    expect(nextRun.paths.filter((sent) => FULL_LISTING.test(sent))).to.have.length(1)
+    // One listing before the backups, and two for the audit that follows them.
+    expect(nextRun.paths.filter((sent) => FULL_LISTING.test(sent))).to.have.length(3)
   })
 
   it('backups are listed per guest if the listing of the whole storage fails', async () => {

@@ -10,6 +10,7 @@ import {BackupAuditService} from '../../../services/audit/audit.js'
 import {within} from '../../../services/operation/within.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {ALL_NODES} from '../../core/settings/monitored.js'
+import type {ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, primaryTargets, type BackupTarget} from '../../core/settings/target.js'
 import {recordAudit} from './record.js'
 import {trackSchedules} from './schedules.js'
@@ -65,6 +66,11 @@ export async function auditIfDue(autopilot: Autopilot, {isAsked = false} = {}): 
   const result = pve.isOk() ? await pollAndAudit(autopilot, pve.value, isAsked) : pve
   if (result.isOk()) AUDIT_FAILURE.delete(state, '')
   else if (!signal.aborted) AUDIT_FAILURE.set(state, '', result.error.message)
+}
+
+/** Audits after a command has backed up guests, because without a daemon nothing else would report their findings. */
+export async function auditAfterBackups(autopilot: Autopilot, services: readonly ServiceSettings[]): Promise<void> {
+  if (services.some(isInCluster) && !autopilot.signal.aborted) await auditIfDue(autopilot, {isAsked: true})
 }
 
 async function pollAndAudit(autopilot: Autopilot, pve: Pve, isAsked: boolean): Promise<Result<void, Failure>> {

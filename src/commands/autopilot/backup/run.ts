@@ -2,6 +2,7 @@ import {Flags} from '@oclif/core'
 
 import {dryRunFlag} from '../../../cli/flags.js'
 import {limitHeapGrowth} from '../../../cli/process/heap.js'
+import {auditAfterBackups} from '../../../autopilot/backup/audit/run.js'
 import {CopyRuns} from '../../../autopilot/backup/copy.js'
 import {BackupRuns} from '../../../autopilot/backup/backup.js'
 import {keptBundleNotes, storeExport, storeFirstBundle} from '../../../autopilot/backup/recovery-bundle.js'
@@ -62,7 +63,9 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     const {clusterExport} = autopilot.settings
     if (clusterExport !== undefined && services.includes(clusterExport)) {
       if (services.length > 1) this.fail('usage', `${clusterExport.name} cannot be combined with other services`)
-      const value = await this.unwrap(storeExport(autopilot, clusterExport, true))
+      const exported = await storeExport(autopilot, clusterExport, true)
+      await this.deliver(autopilot)
+      const value = this.unwrap(exported)
       return this.showAll([{target: value.service, ok: true, value}], 1, (result) => BACKUPS.done(result))
     }
 
@@ -87,6 +90,8 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       onPhase('testing the database dumps')
       const backedUp = services.filter(({name}) => made.results.some(({ok, target}) => ok && target === name))
       for (const problem of await loadDueDumps(autopilot, backedUp, this.signal)) await this.warning(problem)
+
+      await auditAfterBackups(autopilot, backedUp)
 
       // Run the free-space check, which alerts if the next backups will not fit at their destination.
       await autopilot.part(Monitor).check([], this.signal, {withCluster: false})

@@ -7,8 +7,51 @@ import {withoutSuffix} from './paths.js'
 import {MIN_FILES} from './trees.js'
 import {pathOfSubject} from './wording.js'
 
+/** Returns the notices about files that the new backup ends. */
+export function endedNotices(notices: readonly StoredFinding[], context: InspectionContext): StoredFinding[] {
+  const ended: StoredFinding[] = []
+  for (const notice of notices.toSorted((a, b) => a.openedAt - b.openedAt))
+    if (areFilesBack(notice, context) || holdsOnlyDamage(notice, ended, context)) ended.push(notice)
+  return ended
+}
+
+/**
+ * True if a notice is about the damaged versions from earlier losses that have ended, as after an attack on two nights.
+ * Left open, it would make restores choose those versions. Other losses, such as a ransom note, must be too few for a
+ * notice of their own.
+ */
+function holdsOnlyDamage(notice: StoredFinding, ended: readonly StoredFinding[], context: InspectionContext): boolean {
+  const {holds = [], subject} = notice
+  if (holds.length === 0 || ended.length === 0) return false
+  const tree = pathOfSubject(subject)
+  return holds.every((hold) => {
+    const held = context.comparisonWith(hold)
+    if (held === undefined) return false
+    const damageTests = ended.map((earlier) => damageTest(earlier, held.earlier, context))
+    const losses = held.losses.filter(({file}) => isWithin(file.path, tree))
+    const others = losses.filter(({file}) => !damageTests.some((isDamaged) => isDamaged(file)))
+    return others.length < MIN_FILES && others.length * 3 < losses.length
+  })
+}
+
+/** Returns a predicate for the files of a later backup that took the place of those that a notice reported as lost. */
+function damageTest(
+  {holds = [], openedAt, subject}: StoredFinding,
+  later: IndexedBackup,
+  {comparisonWith}: InspectionContext,
+): (file: FileEntry) => boolean {
+  const tree = pathOfSubject(subject)
+  const backups = holds.filter(({time}) => time < later.time).flatMap((hold) => comparisonWith(hold)?.earlier ?? [])
+  return ({modifiedAt = 0, path}) => {
+    // A version that was written after the report may be the user's work.
+    if (!isWithin(path, tree) || modifiedAt * 1000 > openedAt) return false
+    const unsuffixed = withoutSuffix(path)
+    return backups.some(({files}) => files.has(path) || (files.has(unsuffixed) && !later.files.has(unsuffixed)))
+  }
+}
+
 /** True if the new backup has the files again that the backups held by a notice have in its folder. */
-export function areFilesBack(notice: StoredFinding, context: InspectionContext): boolean {
+function areFilesBack(notice: StoredFinding, context: InspectionContext): boolean {
   const {holds = [], subject} = notice
   const tree = pathOfSubject(subject)
   // If the folder has become volatile, the comparison says nothing about it.

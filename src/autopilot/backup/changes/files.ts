@@ -6,7 +6,7 @@ import {type Comparison, contains, hasContents, type IndexedBackup} from './comp
 import {componentOf, holdsData, pathsOf} from './components.js'
 import type {InspectionContext} from './context.js'
 import {corruptionNotice, treeNotice, vitalNotice} from './file-notices.js'
-import {areFilesBack, repairTest} from './files-back.js'
+import {endedNotices, repairTest} from './files-back.js'
 import {isWithinAny, parentOf} from './paths.js'
 import {compacted, MAX_BASELINE_AGE_MS, nextBaselines, type SmallLoss} from './small-losses.js'
 import {damagedTrees, isMostlyChanged, mayBeSlowLoss, MIN_FILES, pathOf, tallyTrees, type Tree} from './trees.js'
@@ -56,7 +56,7 @@ export function inspectFiles(
   const {comparisonWith, now, previous} = context
   const ages = new FileAges(history.rewrites ?? [], now)
   const recorded = context.open.filter((finding) => isAboutFiles(finding))
-  const resolved = recorded.filter((notice) => areFilesBack(notice, context))
+  const resolved = endedNotices(recorded, context)
   const findings: FindingDraft[] = recorded.filter((notice) => !resolved.includes(notice))
   const references = [...uncomparedBaselines(history), ...(previous === undefined ? [] : [previous])]
 

@@ -60,6 +60,41 @@ for (const hasChecksums of [true, false]) {
       expect(service.open).to.deep.equal([])
     })
 
+    const furtherDamage: [string, () => void][] = [
+      ['overwritten on two more nights', () => service.nights(2, () => overwrite(originals))],
+      ['deleted', () => service.nights(1, () => service.remove(originals.map(({path}) => path)))],
+    ]
+    for (const [name, damage] of furtherDamage) {
+      for (const restored of ['run0', '']) {
+        it(`${restored ? 'a restore' : 'a copy'} also ends the notices about damaged versions that were ${name}`, () => {
+          service.write('/srv/ransom-note.txt')
+          service.nights(1, () => overwrite(originals))
+          damage()
+          expect(held()).to.include('run1')
+          service.files.clear()
+          putBack(originals)
+          service.backUp({restored})
+          expect(service.open).to.deep.equal([])
+        })
+      }
+    }
+
+    const laterWork: [string, (night: number) => void][] = [
+      ['added', (night) => service.fill('/srv', 4, 100 + night * 4)],
+      ['edited', (night) => overwrite(photos.slice(night * 4, night * 4 + 4))],
+    ]
+    for (const [name, work] of laterWork) {
+      it(`a restore keeps the notice about files that were ${name} between two losses`, () => {
+        service.nights(1, () => overwrite(originals))
+        service.nights(3, work)
+        service.nights(1, () => overwrite([...service.files.values()]))
+        service.files.clear()
+        putBack(originals)
+        service.backUp({restored: 'run0'})
+        expect(held()).to.deep.equal(['run4'])
+      })
+    }
+
     const afterRestore: [string, () => void, string[]][] = [
       ['no change ends', () => {}, []],
       ['an edit ends', () => service.write('/srv/img1.jpg', 3000), []],

@@ -1,6 +1,8 @@
 import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core'
 import net from 'node:net'
 
+import {splitLeadingContexts} from './leading-context.js'
+
 /**
  * How long a connection may take before the host's next address is tried. Node abandons the first attempt then, so its
  * default of 250 ms makes a distant host unreachable from a network without IPv6. A dead address costs this much time,
@@ -30,8 +32,20 @@ export async function main(load: Interfaces.LoadOptions, argv: string[]): Promis
   }
 }
 
-/** Expands short forms: `vm list` to `proxmox vm list`, `version`, `whoami`, and `api PATH`. */
+/** Returns the command line as oclif needs it: with the full name of the command, and a leading `-c NAME` after it. */
 export function fullWords(argv: readonly string[]): string[] {
+  const {contexts, rest} = splitLeadingContexts(argv)
+  const words = expandShortForms(rest)
+  // After the first flag, the context could become the value of a flag, or follow `--`.
+  const firstFlag = words.findIndex((word) => word.startsWith('-'))
+  const position = firstFlag === -1 ? words.length : firstFlag
+  // Without a command, as in `--version`, nothing uses the context.
+  if (position === 0) return words
+  return words.toSpliced(position, 0, ...contexts.map((name) => `--context=${name}`))
+}
+
+/** Expands short forms: `vm list` to `proxmox vm list`, `version`, `whoami`, and `api PATH`. */
+function expandShortForms(argv: readonly string[]): string[] {
   const [first, ...rest] = argv
   if (first === 'version') return ['--version', ...rest]
   if (first === 'whoami') return ['auth', 'status', ...rest]

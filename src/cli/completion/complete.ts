@@ -5,6 +5,7 @@
 import fs from 'node:fs'
 import path from 'node:path'
 
+import {splitLeadingContexts} from '../leading-context.js'
 import {valuesOf, type Answer, type Candidate, type Names} from './values.js'
 
 /** A command in the file that the build creates. `name?` is the kind of value that an argument or flag takes. */
@@ -38,14 +39,16 @@ export interface Vocabulary {
 export function answer(words: readonly string[], vocabulary: Vocabulary, names: Names): Answer {
   const {commands, flags} = vocabulary
   const current = words.at(-1) ?? ''
-  const typed = words.slice(0, -1)
+  const typed = splitLeadingContexts(words.slice(0, -1)).rest
   const ids = Object.keys(commands)
   const [first = ''] = typed
+  if (typed.length === 1 && (first === '-c' || first === '--context'))
+    return choose(current, valuesOf('--context', 'NAME', {command: '', current, given: [], names}))
   const stands = (start: string) => ids.some((id) => `${id} `.startsWith(`${start} `))
   // `proxmox` can be omitted.
-  if (!stands(first) && stands(`proxmox ${first}`)) return answer(['proxmox', ...words], vocabulary, names)
+  if (!stands(first) && stands(`proxmox ${first}`)) return answer(['proxmox', ...typed, current], vocabulary, names)
   // The arguments of `help` are commands.
-  if (first === 'help' && typed.length > 1) return answer(words.slice(1), vocabulary, names)
+  if (first === 'help' && typed.length > 1) return answer([...typed.slice(1), current], vocabulary, names)
   let length = 0
   while (length < typed.length && stands(typed.slice(0, length + 1).join(' '))) length += 1
   const id = typed.slice(0, length).join(' ')
@@ -149,7 +152,8 @@ export function complete(
     if (shell === RENEW) return renew(rest[0] ?? '', rest.slice(1), patienceMs)
     const words = wordsFrom(shell, rest)
     const vocabulary = JSON.parse(fs.readFileSync(path.join(root, 'dist/completion.json'), 'utf8')) as Vocabulary
-    const context = words[words.findIndex((word) => word === '-c' || word === '--context') + 1 || words.length]
+    const typed = words.slice(0, -1)
+    const [context] = typed.flatMap((_, index) => splitLeadingContexts(typed.slice(index)).contexts)
     const found = answer(words, vocabulary, new CachedNames(root, folder, context, patienceMs))
     const lines = found === 'files' ? [':files'] : shell === 'bash' ? forBash(words, found) : found.map(lineOf)
     process.stdout.write(lines.map((line) => `${line}\n`).join(''))

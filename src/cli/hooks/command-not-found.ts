@@ -3,6 +3,7 @@ import {Errors, type Command, type Hook} from '@oclif/core'
 import {exitCodeOf, failure, type Failure} from '../../domain/failure.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
+import {splitLeadingContexts} from '../leading-context.js'
 import {wantsErrorDocument} from '../output/format.js'
 import {reportFailure} from '../output/report.js'
 import {runtimeOf} from '../process/runtime.js'
@@ -11,12 +12,13 @@ import {COMMAND_WORDS, READ_ONLY_COMMANDS, TOPIC_COMMANDS, TOPIC_WORDS} from './
 /** Reports an unknown command as a usage error, with a suggestion. */
 const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   const runtime = runtimeOf(config)
+  const line = splitLeadingContexts(runtime.argv).rest
   // oclif splits a UPID at its colons, and drops the same number of following words.
-  const end = runtime.argv.findIndex((word) => word.startsWith('-'))
-  const typed = runtime.argv.slice(0, end === -1 ? undefined : end)
+  const end = line.findIndex((word) => word.startsWith('-'))
+  const typed = line.slice(0, end === -1 ? undefined : end)
   const isTyped = typed.length > 0 && withoutProxmox(typed.join(':')) === withoutProxmox(id)
   const words = isTyped ? typed.slice(typed[0] === 'proxmox' ? 1 : 0) : withoutProxmox(id).split(':')
-  const rest = isTyped ? runtime.argv.slice(typed.length) : argv
+  const rest = isTyped ? line.slice(typed.length) : argv
   const commands = config.commands.filter((command) => !command.hidden)
   const tree = new CommandTree(commands)
   const known = tree.known(words)
@@ -35,6 +37,8 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
 const withoutProxmox = (id: string): string => id.replace(/^proxmox:/, '')
 
 function unknownCommand(words: readonly string[], tree: CommandTree, bin: string): Failure {
+  if (/^(-c|--context)=?$/.test(words[0] ?? ''))
+    return failure('usage', '--context needs the name of a context', {hint: `To list them: ${bin} context list`})
   if (words[0]?.startsWith('-') === true) {
     return failure('usage', `flag ${words[0]} before the command`, {
       hint: /^-v$/i.test(words[0])

@@ -98,6 +98,12 @@ describe('completion', () => {
   ]
   for (const [line, expected] of cases) it(`answers "${line}"`, () => expect(words(line)).to.deep.equal(expected))
 
+  it('completes a context before the command, and the words after it', () => {
+    const contexts = {rows: (argv: readonly string[]) => (argv[0] === 'context' ? [{name: 'attic'}] : [])}
+    expect(answer(['-c', 'a'], vocabulary, contexts)).to.have.nested.property('0.0', 'attic')
+    expect(answer(['-c', 'attic', 'vm', 'show', 'w'], vocabulary, names)).to.have.nested.property('0.0', 'web')
+  })
+
   it('asks for the snapshots of the guest that was typed', () => {
     words('proxmox snapshot rollback web ')
     expect(asked.at(-1)).to.deep.equal(['proxmox', 'snapshot', 'list', 'web'])

@@ -1,0 +1,36 @@
+import {expect} from 'chai'
+
+import {fullWords} from '../../../src/cli/main.js'
+import {runCommand} from '../../helpers/run-command.js'
+
+describe('a context before the command', () => {
+  const run = (line: string) => runCommand(line.split(' ').filter(Boolean))
+
+  for (const flag of ['-c attic', '-cattic', '-c=attic', '--context attic', '--context=attic'])
+    it(`${flag} selects the context`, async () => {
+      expect((await run(`${flag} vm list`)).stderr).to.include('"attic"')
+    })
+
+  for (const [typed, full] of Object.entries({
+    'vm exec db -- sh -c id': 'proxmox vm exec db --context=attic -- sh -c id',
+    'api -X POST /pools': 'proxmox api post /pools --context=attic',
+    whoami: 'auth status --context=attic',
+  }))
+    it(`stays our own flag in ${typed}`, () => {
+      expect(fullWords(`-c attic ${typed}`.split(' ')).join(' ')).to.equal(full)
+    })
+
+  const helpLines = ['', '--help', 'vm', 'vm -h', 'vm list --help', 'help', 'help vm list', 'help exit-codes']
+  for (const line of [...helpLines, '--version', 'version', 'completion bash', 'vm lsit', 'task info UPID:a:b --json'])
+    it(`does not change the output of "${line}"`, async () => {
+      const {exitCode, stderr, stdout} = await run(line)
+      expect(await run(`-c attic ${line}`)).to.include({exitCode, stderr, stdout})
+    })
+
+  for (const line of ['-c', '--context= vm list', '-c --json vm list', '-c a -c b vm list', '-c a vm list -c b'])
+    it(`refuses ${line}`, async () => {
+      const {exitCode, stderr} = await run(line)
+      expect(exitCode).to.equal(2)
+      expect(stderr).to.include('--context')
+    })
+})

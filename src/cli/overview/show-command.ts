@@ -4,16 +4,29 @@ import {BaseCommand} from '../base-command.js'
 import {addressColumns} from '../guest/list-command.js'
 import {guestText} from './show-text.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
+import {WebPageService} from '../../services/guest/web-pages.js'
+import {openWebPage, type WebPage} from '../web-page.js'
 import {ShowGuestService, type ShownGuest} from '../../services/overview/show.js'
 
 /** Describes a guest. Only the machine-readable formats include its raw options. */
 export abstract class GuestShowCommand extends BaseCommand {
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
-  // Accepted because `list` has it.
-  static override flags = {ips: Flags.boolean({description: 'Addresses are always shown.', hidden: true})}
+  static override flags = {
+    // Accepted because `list` has it.
+    ips: Flags.boolean({description: 'Addresses are always shown.', hidden: true}),
+    web: Flags.boolean({description: 'Open the guest in the Proxmox VE web UI, and print the address.'}),
+  }
 
-  override async run(): Promise<ShownGuest> {
-    const {args} = await this.parse(GuestShowCommand)
+  /** The help lists the JSON fields of this type. */
+  declare readonly resultType: ShownGuest
+
+  override async run(): Promise<ShownGuest | WebPage> {
+    const {args, flags} = await this.parse(GuestShowCommand)
+    if (flags.web) {
+      const pages = await this.use(WebPageService)
+      return openWebPage(this, await this.unwrap(pages.guestUrl(this.guestType, args.name)))
+    }
+
     const {images} = await this.unwrap(loadConfiguration(this.environment))
     const guest = await this.unwrap((await this.use(ShowGuestService)).show(this.guestType, args.name, images))
     const config = Object.keys(guest.config).map((key) => ({key: `config.${key}`, header: key}))

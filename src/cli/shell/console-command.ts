@@ -11,12 +11,15 @@ import type {Result} from 'neverthrow'
 import type {WaitingConsole} from '../../repositories/guest/console.js'
 import {ConsoleService, type ConsoleEnd, type ConsoleStreams} from '../../services/shell/console.js'
 import {GuestService} from '../../services/lookup/guests.js'
+import {WebPageService} from '../../services/guest/web-pages.js'
+import {openWebPage, type WebPage} from '../web-page.js'
+import type {GlobalFlags} from '../global-flags.js'
 import type {RawStreams} from '../process/runtime.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
 
 const DEFAULT_LINGER_MS = 2000
 
-export const consoleFlags = {
+const consoleFlags = {
   escape: Flags.custom<number | undefined>({
     helpValue: 'KEY',
     parse: async (text, _context, flag) =>
@@ -57,7 +60,7 @@ const END_MESSAGES: Readonly<Record<ConsoleEnd, string>> = {
 }
 
 /** Connects the terminal to the console of a guest or node. stdout contains only the console's output. */
-export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
+export abstract class ConsoleCommand extends BaseCommand<ConsoleReport | WebPage> {
   // oclif stops collecting inherited statics at the first class that does not define them.
   static override flags: typeof consoleFlags = consoleFlags
 
@@ -136,21 +139,32 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport> {
   }
 }
 
-interface GuestConsoleFlags extends ConsoleFlags {
-  readonly serial?: string | undefined
+export const guestConsoleFlags = {
+  ...consoleFlags,
+  web: Flags.boolean({
+    description: "Open the console in the Proxmox VE web UI, and print the address. It shows a VM's graphical screen.",
+    exclusive: ['stdin'],
+  }),
 }
+
+type GuestConsoleFlags = FlagValues<typeof guestConsoleFlags> & {readonly serial?: string | undefined}
 
 /** Opens the console of a guest. */
 export abstract class GuestConsoleCommand extends ConsoleCommand {
   static override args = {name: Args.string({description: 'Name or VMID of the guest.', required: true})}
+  static override flags = guestConsoleFlags
 
-  override async run(): Promise<ConsoleReport> {
-    const {args, flags} = await this.parse()
-    const {serial, ...values} = flags as unknown as GuestConsoleFlags
-    return this.runSession(values, async (service) => {
+  override async run(): Promise<ConsoleReport | WebPage> {
+    const {args, flags} = await this.parse<GuestConsoleFlags, GlobalFlags, {name: string}>()
+    if (flags.web) {
+      const pages = await this.use(WebPageService)
+      return openWebPage(this, await this.unwrap(pages.consoleUrl(this.guestType, args.name)))
+    }
+
+    return this.runSession(flags, async (service) => {
       const guests = await this.use(GuestService)
-      const guest = await this.unwrap(guests.find(this.guestType, String(args['name'])))
-      return service.openGuest(guest, serial)
+      const guest = await this.unwrap(guests.find(this.guestType, args.name))
+      return service.openGuest(guest, flags.serial)
     })
   }
 }

@@ -46,6 +46,11 @@ export class ConsoleRepository extends Repository<'captureScreen' | 'endpoints' 
     return this.address({console, [viewer]: '1', vmid: String(vmid), vmname: name, node})
   }
 
+  /** URL of the web interface with the guest selected. pve-manager's StateProvider.js defines the fragment. */
+  guestPageUrl({type, vmid}: GuestRef): string {
+    return `${this.connection.endpoints.current?.url ?? ''}/#v1:0:=${encodeURIComponent(`${type}/${vmid}`)}`
+  }
+
   openNode(node: string): ResultAsync<WaitingConsole, Failure> {
     return this.open(`the shell of node ${node}`, `/nodes/${node}`, () =>
       this.api.nodes.$(node).termproxy.$post(),

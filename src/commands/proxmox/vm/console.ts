@@ -1,5 +1,5 @@
 import {Flags} from '@oclif/core'
-import {consoleFlags, GuestConsoleCommand} from '../../../cli/shell/console-command.js'
+import {guestConsoleFlags, GuestConsoleCommand} from '../../../cli/shell/console-command.js'
 
 export default class VmConsole extends GuestConsoleCommand {
   static override summary = "Open a VM's serial console."
@@ -15,14 +15,19 @@ A serial console cannot detect your terminal size. To set the terminal size of a
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --serial serial1 --escape ctrl-a',
     {
+      command: '<%= config.bin %> <%= command.id %> web --web',
+      description: 'Open the graphical console, which Windows and installers need',
+    },
+    {
       command: 'echo | <%= config.bin %> <%= command.id %> web --stdin',
       description: 'Send Enter to the console and print the response',
     },
   ]
   static override flags = {
-    ...consoleFlags,
+    ...guestConsoleFlags,
     serial: Flags.option({options: ['serial0', 'serial1', 'serial2', 'serial3'] as const})({
       description: "Serial port to connect to. Default: the port used as the VM's display, or the first serial port.",
+      exclusive: ['web'],
     }),
   }
 

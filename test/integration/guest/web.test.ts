@@ -1,0 +1,49 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+import {setTimeout} from 'node:timers/promises'
+
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+
+describe('--web', () => {
+  let cluster: TestCluster
+  let folder: string
+  const run = (line: string, BROWSER = '/no/browser') => cluster.run(line.split(' '), {env: {BROWSER}})
+
+  before(async () => {
+    cluster = await startCluster({fixture: 'demo-backups'})
+    folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-web-'))
+  })
+
+  after(async () => {
+    fs.rmSync(folder, {recursive: true})
+    await cluster.stop()
+  })
+
+  for (const [line, page] of Object.entries({
+    'vm show db': '/#v1:0:=qemu%2F100',
+    'lxc show dns': '/#v1:0:=lxc%2F200',
+    'vm console db': '/?console=kvm&novnc=1&vmid=100&vmname=db&node=pve1',
+    'lxc console dns': '/?console=lxc&xtermjs=1&vmid=200&vmname=dns&node=pve1',
+  }))
+    it(`${line} prints the address without a browser`, async () => {
+      const {url} = (await run(`${line} --web --json`)).json()
+      expect(url.replace(/^https:\/\/127\.0\.0\.1:\d+/, '')).to.equal(page)
+      expect(await run(`${line} --web`)).to.include({exitCode: 0, stdout: `${url}\n`})
+    })
+
+  it('gives the browser the address, and no credentials', async () => {
+    const file = path.join(folder, 'seen')
+    const browser = `/bin/sh -c '(echo "$1"; env) > "$0.part"; mv "$0.part" "$0"' ${file}`
+    const {stdout, stderr} = await run('vm console db --web', browser)
+    expect(stderr).to.include('in your browser')
+    while (!fs.existsSync(file)) await setTimeout(10)
+    expect(fs.readFileSync(file, 'utf8')).to.include(stdout).and.not.include('HOMELAB_TOKEN')
+  })
+
+  it('refuses the flags of a text console', async () => {
+    for (const flag of ['--stdin', '--serial serial0'])
+      expect(await run(`vm console db --web ${flag}`)).to.include({exitCode: 2, stdout: ''})
+  })
+})

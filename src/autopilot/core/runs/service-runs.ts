@@ -207,6 +207,8 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
     const retry = nextStep('To retry', 'autopilot', 'resume', run)
+    const willRetry = isScheduled && !this.isTooLate?.(run)
+    const limit = this.kind === 'update' ? 'the update window ends' : 'the next scheduled run'
     const causes = new Map<string, Step[]>()
     for (const step of missedIn(steps)) {
       const {isReported, kind, message} = step.result ?? {}
@@ -220,12 +222,12 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       const {hint = '', message = ''} = missed[0]?.result ?? {}
       const alert = missed[0] && reportedOutage(missed[0])
       if (alert !== undefined) {
-        const impact = `Missed ${this.kind}s: ${names.join(', ')}.${isScheduled ? ' The autopilot retries them automatically.' : ''}`
+        const outlook = willRetry ? ` The autopilot retries them automatically until ${limit}.` : ''
+        const impact = `Missed ${this.kind}s: ${names.join(', ')}.${outlook}`
         const outage = this.autopilot.health.last().get(alert.name)?.cause?.name
-        this.autopilot.outbox.queue({...alert, impact, outage, ...(!isScheduled && {nextStep: retry})})
+        this.autopilot.outbox.queue({...alert, impact, outage, ...(!willRetry && {nextStep: retry})})
       } else {
-        const limit = this.kind === 'update' ? 'the update window ends' : 'the next scheduled run'
-        const next = isScheduled && !this.isTooLate?.(run) ? `The autopilot keeps retrying until ${limit}` : retry
+        const next = willRetry ? `The autopilot keeps retrying until ${limit}` : retry
         // Use the same alert text for every service, so that their notifications are merged into one.
         const failed = failure('unreachable', message, {hint: [hint, next].filter(Boolean).join('\n')})
         for (const name of names) this.notifyMissed(run, name, failed)

@@ -124,6 +124,22 @@ describe('update runs', () => {
       })
     }
 
+    for (const [hours, impact] of [
+      [0, 'Missed updates: db. The autopilot retries them automatically until the update window ends.'],
+      [1, 'Missed updates: db.'],
+    ] as const)
+      it(`promises retries only within the window, if the quorum is lost after ${hours} h`, async () => {
+        const retry = await meetLock()
+        const queue = sinon.spy(lab.autopilot.outbox, 'queue')
+        snapshot.callsFake(async () => {
+          lab.clock.advance(hours * HOUR_MS)
+          return fail('no-quorum', 'no quorum')
+        })
+        lab.clock.advance(1000)
+        await retry()
+        sinon.assert.calledWithMatch(queue, {impact})
+      })
+
     it('does not hide an earlier update that failed', async () => {
       app.crashes = true
       await update()

@@ -4,13 +4,14 @@ import {once} from 'node:events'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import {setupCommand} from '../../src/domain/create/setup-script.js'
 import {nodeCommand} from '../../src/domain/shell/node-commands.js'
 import {shellLine} from '../../src/domain/text/shell-words.js'
 import {startCluster, type TestCluster} from '../helpers/cluster.js'
 import {ALLOW_SSH} from '../helpers/fake-ssh.js'
 import {freePort} from '../helpers/free-port.js'
 
-describe('root-only options and snippets through a real SSH server', () => {
+describe('root-only options, snippets and setup scripts through a real SSH server', () => {
   let home: string
   let cluster: TestCluster
   let server: ChildProcess
@@ -22,6 +23,7 @@ describe('root-only options and snippets through a real SSH server', () => {
     const outcome = await cluster.run(['proxmox', ...words], {cwd: home, env})
     expect(outcome.exitCode, outcome.stdout + outcome.stderr).to.equal(exitCode)
     expect(fs.existsSync(at('attacked'))).to.equal(false)
+    return outcome
   }
 
   beforeEach(async () => {
@@ -62,6 +64,61 @@ StrictModes no\nUsePAM no\nPidFile none\nSetEnv HOME=${home} PATH=${at('bin')}:/
     expect(read('words').split('\0').slice(2, 5)).to.deep.equal(['--dev0', value, '--digest'])
     await run(2, 'vm', 'set', 'new', 'args=x\nattack')
     await run(8, 'lxc', 'disk', 'add', 'pihole', '/;attack;$(attack)', '--mount', '/srv')
+  })
+
+  describe('lxc create --user-data', () => {
+    const create = (exitCode: number) =>
+      run(exitCode, 'lxc', 'create', 'new', 'debian-12', '--user-data', at('setup'), '--if-not-exists')
+
+    beforeEach(() => {
+      fs.mkdirSync(at('tmp'))
+      program('bin/pct', `cd ${home}; echo "$@" >>words; shift 3; PLACE=container TMPDIR=${at('tmp')} exec "$@"`)
+    })
+
+    it('runs a large script unchanged and once, without leaving a file', async () => {
+      const text = `'a' "$(attack)" \`attack\` \\ é hunter2\n`.repeat(30_000)
+      expect(text.length).to.be.above(2 ** 20)
+      program('setup', `cat >input\ncat >text <<'END'\n${text}END\ncat "$0" >copy\nls tmp >files\necho "$PLACE" >>runs`)
+      await create(0)
+      await create(0)
+      expect(read('runs')).to.equal('container\n')
+      expect(read('text')).to.equal(text)
+      expect(read('copy')).to.equal(read('setup'))
+      expect(read('input') + read('files')).to.equal('')
+      expect(read('words')).not.to.contain('hunter2')
+    })
+
+    it('masks the output of a failed script, and does not repeat it', async () => {
+      program('setup', 'echo ran >>runs\nKEY=hunter2\nseq 9000\nls "$KEY"\nexit 255')
+      expect((await create(10)).stderr)
+        .to.contain('No such file')
+        .and.not.contain('hunter2')
+      expect((await create(6)).stderr).to.contain('its script failed')
+      expect(read('runs')).to.equal('ran\n')
+    })
+
+    it('does not repeat a script after a lost connection', async () => {
+      program('setup', 'true')
+      program('bin/pct', 'exit 255')
+      await create(3)
+      await create(6)
+    })
+
+    it('does not run a truncated script', () => {
+      const input = '#!/bin/sh\nattack\n'
+      const command = shellLine(setupCommand(input.length + 1))
+      expect(spawnSync(at('client/ssh'), ['127.0.0.1', command], {input}).status).to.equal(1)
+      expect(fs.existsSync(at('attacked'))).to.equal(false)
+    })
+
+    it('creates nothing without SSH, or for a cloud-config file', async () => {
+      fs.writeFileSync(at('setup'), '#cloud-config\npackages: [git]\n')
+      await create(2)
+      program('setup', 'true')
+      program('client/ssh', 'exit 255')
+      await create(8)
+      expect((await run(0, 'lxc', 'list', '-o', 'name')).stdout).not.to.contain('new')
+    })
   })
 
   it('keeps a snippet in its folder', async () => {

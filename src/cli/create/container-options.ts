@@ -2,7 +2,7 @@ import {Flags} from '@oclif/core'
 import * as z from 'zod/mini'
 import {timeZoneValue} from '../../domain/create/container-setup.js'
 import {wholeMib} from '../../domain/create/memory.js'
-import {memoryFlag, textsFlag} from '../flags.js'
+import {memoryFlag, textFlag, textsFlag} from '../flags.js'
 import {accessFlags, keyOption} from './access-flags.js'
 import {specField} from './description-file.js'
 import {bootOptions, creationFlags, guestOptions} from './guest-options.js'
@@ -70,6 +70,11 @@ export const containerFlags = {
     helpGroup: 'NETWORK',
     exclusive: ['net', 'ip', 'ip6', 'bridge'],
   }),
+  // A guest file has no such key, so that it cannot send a local file to the server.
+  'user-data': textFlag(
+    'Start the container and run this script in it once as root, or - for stdin (needs SSH).',
+    'SCRIPT',
+  ),
   ...accessFlags('ACCESS', 'the root password'),
   ...creationFlags,
 }

@@ -14,7 +14,11 @@ export interface UserDataFlags {
 }
 
 /** Reads the file of `--user-data`, or stdin for `-`. Fails with `usage` if it is unreadable or invalid. */
-export function readUserData(flags: UserDataFlags, runtime: Runtime): ResultAsync<UserData | undefined, Failure> {
+export function readUserData(
+  flags: UserDataFlags,
+  runtime: Runtime,
+  parse = parseUserData,
+): ResultAsync<UserData | undefined, Failure> {
   const path = flags['user-data']
   if (path === undefined) return okAsync(undefined)
   if (flags['print-native'] === true)
@@ -23,7 +27,7 @@ export function readUserData(flags: UserDataFlags, runtime: Runtime): ResultAsyn
   if (path.includes('\n'))
     return failAsync('usage', '--user-data takes a file, not its content', {hint: 'Use a path, or - for stdin'})
   const [read, source] = path === '-' ? [readStdin(runtime), 'stdin'] : [readTextFile(path), path]
-  return read.andThen((text) => new ResultAsync(parseUserData(text, source)))
+  return read.andThen((text) => new ResultAsync(parse(text, source)))
 }
 
 /**

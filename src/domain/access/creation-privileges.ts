@@ -29,7 +29,7 @@ const RULES: Readonly<Record<GuestType, readonly Rule[]>> = {
     [/^(?:memory|swap)$/, ['VM.Config.Memory']],
     [/^(?:disk-size|mount)$/, ['VM.Config.Disk']],
     [/^(?:net|bridge|vlan|mac|ip6?|gateway6?|firewall|dns|search)$/, ['VM.Config.Network']],
-    [/^start$/, ['VM.PowerMgmt']],
+    [/^(?:start|user-data)$/, ['VM.PowerMgmt']],
   ],
 }
 
@@ -73,6 +73,8 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
   if (has(/^image$/, /^https?:/) || has(/^oci$/)) grants.push('/nodes Sys.AccessNetwork')
   if (has(/^image$/, /^https?:/) || has(/^(?:oci|download)$/)) grants.push('/storage Datastore.AllocateTemplate')
   if (has(type === 'qemu' ? /^startup$/ : /^privileged$/)) grants.push('/ Sys.Modify')
+  // SSH needs the node's address, which is part of the cluster's status.
+  if (type === 'lxc' && has(/^user-data$/)) grants.push('/ Sys.Audit')
   if (has(/^(?:usb|hostpci)\d+$/, /mapping=/) || has(/^(?:virtiofs|rng)\d+$/)) grants.push('/mapping Mapping.Use')
   if (has(/^(?:disk|ide\d+|sata\d+|scsi\d+)$/, /media=cdrom/)) onGuests.push('VM.Config.CDROM')
   // Importing the disk of another guest counts as cloning it.

@@ -63,12 +63,14 @@ export function finishHint(guest: GuestOnNode & {readonly status?: string}): str
   return `To finish it, run its create command again with --if-not-exists. To remove it: ${removal}`
 }
 
-/** Tells the user how to start over with a VM whose first boot has failed. */
-export function recreateHint({vmid}: GuestOnNode): string {
+/** Tells the user how to start over with a guest whose first boot has failed. */
+export function recreateHint({type, vmid}: GuestOnNode): string {
+  if (type === 'lxc')
+    return `The script runs only once, so delete the container before you try again: homelab proxmox lxc delete ${vmid} --force`
   return `cloud-init runs only once, so delete the VM before you try again: homelab proxmox vm delete ${vmid} --force`
 }
 
-/** Fails with `conflict` if finishing a VM would hide that its user data was not applied. */
+/** Fails with `conflict` if finishing a guest would hide that its user data was not applied. */
 export function checkUserDataResumable(
   guest: GuestOnNode,
   {firstBoot}: Unfinished,
@@ -79,7 +81,11 @@ export function checkUserDataResumable(
       hint,
       details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
     })
-  if (firstBoot === 'failed') return refuse('cloud-init failed at its first boot', recreateHint(guest))
+  const problem =
+    guest.type === 'lxc'
+      ? 'its script failed, was interrupted or is still running'
+      : 'cloud-init failed at its first boot'
+  if (firstBoot === 'failed') return refuse(problem, recreateHint(guest))
   if (firstBoot === undefined && hasUserData) return refuse('it was created without --user-data', recreateHint(guest))
   if (firstBoot !== undefined && !hasUserData)
     return refuse('it was created with --user-data', 'Add the same --user-data')

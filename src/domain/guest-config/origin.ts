@@ -22,7 +22,7 @@ export interface Unfinished {
   readonly bootDisk?: string
   /** True if `apply --empty-disks` has created the guest. */
   readonly isBlank?: boolean
-  /** The state of the boot from a seed image, if the VM has one. */
+  /** The state of a VM's boot from a seed image, or of a container's script, which is `failed` while it runs. */
   readonly firstBoot?: (typeof FIRST_BOOT_STATES)[number] | undefined
   /** Present if the VM is being made into a template. */
   readonly build?: BuildLease | undefined

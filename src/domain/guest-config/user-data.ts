@@ -48,6 +48,15 @@ export async function parseUserData(text: string, source: string): Promise<Resul
   })
 }
 
+/** Like `parseUserData`, for a container. Fails with `usage` for anything but a script. */
+export async function parseUserScript(text: string, source: string): Promise<Result<UserData, Failure>> {
+  if (text.trimStart().startsWith('#!')) return parseUserData(text, source)
+  return fail('usage', `--user-data: ${source} ${text.trim() === '' ? 'is empty' : 'is not a script'}`, {
+    hint: 'Use a script with a first line such as #!/bin/sh. Containers have no cloud-init, so cloud-config files work only for VMs',
+    details: {field: 'user-data'},
+  })
+}
+
 async function detectFormat(text: string, source: string): Promise<Result<UserData['format'], Failure>> {
   const invalid = (problem: string, hint: string) =>
     fail('usage', `--user-data: ${source} ${problem}`, {hint, details: {field: 'user-data'}})

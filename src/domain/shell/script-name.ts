@@ -16,6 +16,7 @@ export type ScriptName =
   | 'poll-update-job'
   | 'remove-update-job'
   | 'report-status'
+  | 'run-user-data'
   | 'start-update-job'
   | 'update-job'
 

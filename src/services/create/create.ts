@@ -33,6 +33,7 @@ import {createdReport, previewOf, type CreatedGuest, type GuestPreview} from './
 import {vmidsFor, type GuestBatch, type GuestCreateRequest} from './request.js'
 import {cloneTask, createTask, NewGuestService, type RunningCreation} from './submit.js'
 import {planRootOptions} from './root-options.js'
+import {checkScriptRoute} from './setup-script.js'
 
 export type GuestCreatePlan = Plan<GuestPreview, CreatedGuest> & {readonly guest: NumberedGuest}
 
@@ -80,6 +81,8 @@ export function planGuests<R extends GuestCreateRequest>(
     const guests: NumberedGuest[] = []
     for (const guest of yield* allocateVmids(pve, placed, resources)) guests.push(yield* planRootOptions(pve, guest))
     for (const guest of guests) yield* checkSeed(pve, guest, resources)
+    const scriptsByNode = new Map(guests.map(({node, request}) => [node, request.setupScript]))
+    for (const [node, script] of scriptsByNode) yield* checkScriptRoute(script, node)
 
     const apply = (guest: NumberedGuest, options: ApplyOptions) =>
       safeTry(async function* () {
@@ -188,7 +191,7 @@ export function cloneOrCreate(
   const {handover} = request
   // With `--no-wait`, no step follows that could remove the marker.
   const isMarked = handover !== undefined || (needsMarker(guest) && options.detach !== true)
-  const firstBoot = request.firstBoot && ('pending' as const)
+  const firstBoot = (request.firstBoot ?? request.setupScript) && ('pending' as const)
   const unfinished = isMarked && guest.marker !== undefined ? {...guest.marker, firstBoot} : undefined
   const common = {name, firstVmid, handover, unfinished, ...defined({vmid}), ...vmidsFor(request)}
   const task =
@@ -238,6 +241,7 @@ export function migrateAndConfigure(
     ssh: guest.request.ssh,
     start: guest.request.start,
     firstBoot: guest.request.firstBoot,
+    setupScript: guest.request.setupScript,
     waitFor,
     removeOnFailure,
     removeIfRejected: !adoptsVolume(fresh.vmid, guest.parameters),

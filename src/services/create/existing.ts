@@ -30,13 +30,14 @@ import {rootOptionsIn} from '../../domain/guest-config/root-options.js'
 import {checkAsRoot, rootKeys, rootNote} from '../guest-config/as-root.js'
 import {untrustedSource} from './root-options.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
+import {checkScriptRoute} from './setup-script.js'
 
 type Config = Readonly<Record<string, unknown>>
 
 /** What a command with `--if-not-exists` expects of an existing guest. */
 export interface Expected extends Pick<
   GuestCreateRequest,
-  'allowDuplicate' | 'firstBoot' | 'handover' | 'name' | 'ssh' | 'start' | 'waitFor'
+  'allowDuplicate' | 'firstBoot' | 'handover' | 'name' | 'setupScript' | 'ssh' | 'start' | 'waitFor'
 > {
   /** The requested VMID. It tells whether a nameless guest of an offline node can be the expected one. */
   readonly vmid?: number | undefined
@@ -93,6 +94,7 @@ export function expectedBy<R extends GuestCreateRequest>(kind: GuestKind<R>, req
     refuseRoot,
     allowDuplicate,
     firstBoot,
+    setupScript: request.setupScript,
     handover,
     name,
     vmid,
@@ -172,7 +174,7 @@ export class ExistingGuests extends Service {
    * @param current the guest's configuration, to find the defaults and root-only options that it still needs
    */
   resume(guest: Guest, mark: Unfinished, expected: Expected, current: Config = {}): ResultAsync<ExistingPlan, Failure> {
-    const {firstBoot, resume, ssh, start, waitFor} = expected
+    const {firstBoot, resume, setupScript, ssh, start, waitFor} = expected
     if (resume === undefined) {
       return failAsync('conflict', `${guestLabel(guest)} on ${guest.node} exists, but its creation has not finished`, {
         hint: finishHint(guest),
@@ -180,8 +182,9 @@ export class ExistingGuests extends Service {
       })
     }
 
-    return checkUserDataResumable(guest, mark, firstBoot !== undefined)
-      .asyncAndThen(() => this.cluster.resources())
+    return checkUserDataResumable(guest, mark, (firstBoot ?? setupScript) !== undefined)
+      .asyncAndThen(() => checkScriptRoute(setupScript, guest.node))
+      .andThen(() => this.cluster.resources())
       .andThen((resources) => resume({guest, mark, resources}))
       .andThen((setup) => {
         const finish: Finish = {
@@ -193,6 +196,7 @@ export class ExistingGuests extends Service {
           ssh,
           start,
           firstBoot,
+          setupScript,
           waitFor,
           isMarked: expected.handover === undefined,
           isRunning: guest.status === 'running',

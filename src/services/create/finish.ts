@@ -28,6 +28,7 @@ import {migrateClone} from './migrate-clone.js'
 import {rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
 import {setAsRoot} from '../guest-config/as-root.js'
 import type {NodeShell} from '../node/node-shell.js'
+import {runSetupScript, type SetupScript} from './setup-script.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -72,6 +73,7 @@ export interface Finish extends SetupSteps {
   readonly isRunning?: boolean
   readonly start: boolean
   readonly firstBoot?: FirstBoot | undefined
+  readonly setupScript?: SetupScript | undefined
   readonly waitFor?: readonly WaitCondition[]
   readonly removeOnFailure: boolean
   /** Remove the guest if the server rejects its settings, because it would block the corrected command. */
@@ -91,6 +93,7 @@ export interface FinishStep {
     | 'seed'
     | 'start'
     | 'template'
+    | 'user-data'
     | 'verify'
     | 'wait'
   readonly task?: TaskReport
@@ -337,14 +340,9 @@ export class GuestFinishService extends Service {
 
     if (!isRunning) {
       setup.at = 'start'
-      const started = await this.follow(() => this.guests.start(guest), `start of ${guestLabel(guest)}`, options)
-      if (started.isErr()) {
-        const isOpen = started.error.kind === 'outcome-unknown' || isAlreadyRunning(started.error)
-        const runs = isOpen && (await this.guests.status(guest)).unwrapOr('') === 'running'
-        if (!runs) return err(started.error)
-      }
-
-      completeStep(setup, started.unwrapOr(undefined))
+      const started = await this.powerOn(setup)
+      if (started.isErr()) return err(started.error)
+      completeStep(setup, started.value)
     }
 
     if (firstBoot !== undefined) {
@@ -358,6 +356,13 @@ export class GuestFinishService extends Service {
       completeStep(setup)
     }
 
+    if (finish.setupScript !== undefined) {
+      setup.at = 'user-data'
+      const ran = await runSetupScript(this.pve, guest, finish.setupScript, options)
+      if (ran.isErr()) return err(ran.error)
+      completeStep(setup)
+    }
+
     // A successful task does not prove that the guest runs (docs/proxmox/tasks.md, "Results").
     if (waitFor.length === 0) {
       setup.at = 'start'
@@ -368,6 +373,14 @@ export class GuestFinishService extends Service {
     setup.at = 'wait'
     const met = await this.waits.wait(guest, {conditions: waitFor, any: false, startedByUs: true}, options)
     return met.andTee(() => completeStep(setup)).map(({status}) => status)
+  }
+
+  private async powerOn({guest, options}: Setup): Promise<Result<TaskReport | undefined, Failure>> {
+    const started = await this.follow(() => this.guests.start(guest), `start of ${guestLabel(guest)}`, options)
+    if (started.isOk()) return started
+    const isOpen = started.error.kind === 'outcome-unknown' || isAlreadyRunning(started.error)
+    const runs = isOpen && (await this.guests.status(guest)).unwrapOr('') === 'running'
+    return runs ? ok(undefined) : started
   }
 
   /** Runs a step, and retries it if the response was lost or the guest was locked. Every step is idempotent. */
@@ -481,7 +494,7 @@ interface BrokenCreation {
 
 function nextStep(guest: FreshGuest, {isMarked, sharesName}: Finish, at: Setup['at'], cause: Failure): string {
   if (cause.details?.['reason'] === 'first-boot-failed') return recreateHint(guest)
-  const status = at === 'cloud-init' || at === 'wait' ? 'running' : 'stopped'
+  const status = ['cloud-init', 'user-data', 'wait'].includes(at) ? 'running' : 'stopped'
   if (isMarked === true && sharesName !== true) return finishHint({...guest, status})
   return `Finish the remaining steps yourself, or remove it: ${removal(guest)}`
 }

@@ -27,8 +27,8 @@ import {hasAgent} from '../../domain/restore-test/boot-watch.js'
 type Config = Readonly<Record<string, unknown>>
 
 const LOG_FILE = '/var/log/cloud-init-output.log'
-/** cloud-init runs only once, so `--if-not-exists` cannot repair a failure with these details. */
-const CANNOT_RESUME = {reason: 'first-boot-failed'}
+/** User data runs only once, so `--if-not-exists` cannot repair a failure with these details. */
+export const CANNOT_RESUME = {reason: 'first-boot-failed'}
 
 /**
  * Uploads the seed image of a stopped VM, and puts it in the place of the cloud-init drive. The VM must be fully
@@ -125,11 +125,13 @@ async function logCommand(pve: Pve, vm: GuestOnNode, options: WaitOptions): Prom
   return `homelab proxmox vm ${asRoot} tail -n 50 ${LOG_FILE}`
 }
 
-function stateOf({vmid}: GuestOnNode, {description}: Config): Unfinished['firstBoot'] {
+/** The state of the user data in a guest's marker. */
+export function stateOf({vmid}: GuestOnNode, {description}: Config): Unfinished['firstBoot'] {
   return readOrigin(description, vmid)?.unfinished?.firstBoot
 }
 
-function notesWithState({vmid}: GuestOnNode, {description}: Config, firstBoot: 'done' | 'failed'): GuestOptions {
+/** The option that records a state in the guest's marker. Empty without a marker. */
+export function notesWithState({vmid}: GuestOnNode, {description}: Config, firstBoot: 'done' | 'failed'): GuestOptions {
   const origin = readOrigin(description, vmid)
   if (origin?.unfinished === undefined) return {}
   return {description: withOrigin(description, vmid, {...origin, unfinished: {...origin.unfinished, firstBoot}})}

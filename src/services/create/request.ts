@@ -15,6 +15,7 @@ import type {ContainerSource, FetchOptions} from './container-source.js'
 import type {FirstBoot} from './cloud-init-wait.js'
 import type {NodeShell} from '../node/node-shell.js'
 import type {UnresolvedImage} from '../../domain/file/published-image.js'
+import type {SetupScript} from './setup-script.js'
 
 /** A request for one or more new guests. */
 export interface GuestCreateRequest {
@@ -38,6 +39,8 @@ export interface GuestCreateRequest {
   readonly start: boolean
   /** Boot a VM from a seed image. Requires `start`. */
   readonly firstBoot?: FirstBoot | undefined
+  /** Run a script in a container. Requires `start`. */
+  readonly setupScript?: SetupScript | undefined
   readonly waitFor: readonly WaitCondition[]
   readonly removeOnFailure: boolean
   /** True with `--no-wait`. Defaults that need a step after the creation task become warnings. */

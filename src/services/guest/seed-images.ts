@@ -19,7 +19,8 @@ export class SeedImages extends Service {
   private readonly tasks = this.pve.service(TaskService)
 
   /** The volume IDs of a VM's own seed images. Sends requests only for a VM whose creation was interrupted. */
-  async find({node, vmid}: GuestOnNode, config: Readonly<Record<string, unknown>>): Promise<string[]> {
+  async find({node, type, vmid}: GuestOnNode, config: Readonly<Record<string, unknown>>): Promise<string[]> {
+    if (type === 'lxc') return []
     const attached = attachedSeed(config)
     if (attached?.vmid === vmid) return [attached.volume]
     if (readOrigin(config['description'], vmid)?.unfinished?.firstBoot === undefined) return []

@@ -19,6 +19,7 @@ import type {GuestTools} from './guest-tools.js'
 import type {GuestRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
 import {runSnippetScript} from './snippets.js'
+import {runUserScript} from './user-script.js'
 
 type Program = (args: readonly string[], input: Input) => CommandResult
 type Programs = Readonly<Record<string, Program>>
@@ -37,7 +38,11 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
   const name = hostNameOf(guest)
   const machine: Machine = {
     name,
-    run: (words, input) => runNamedScript(world, vmid, words) ?? runProgram(machine, programs, words, input),
+    run(words, input) {
+      const header = parseScriptHeader(scriptOf(words)?.script ?? '')
+      if (header?.name === 'run-user-data') return runUserScript(machine, input())
+      return runNamedScript(world, vmid, words) ?? runProgram(machine, programs, words, input)
+    },
     readFile(path) {
       const {files} = systemOf(world, vmid)
       const all = {'/etc/hostname': `${name}\n`, '/etc/os-release': OS_RELEASE, ...files}

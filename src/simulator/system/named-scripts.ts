@@ -29,8 +29,13 @@ type Handler = (call: ScriptCall) => CommandResult | undefined
 /** A check passes by printing nothing. */
 const passCheck: Handler = () => success()
 
-/** How a Debian guest answers each script. `update-job` is an argument of `start-update-job`, and the other two are parts of a seed. */
-const HANDLERS: Readonly<Record<Exclude<ScriptName, 'install-agent' | 'report-status' | 'update-job'>, Handler>> = {
+/**
+ * How a Debian guest answers each script. `update-job` is an argument of `start-update-job`, `run-user-data` needs the
+ * machine's shell, and the other two are parts of a seed.
+ */
+const HANDLERS: Readonly<
+  Record<Exclude<ScriptName, 'install-agent' | 'report-status' | 'run-user-data' | 'update-job'>, Handler>
+> = {
   'check-http': passCheck,
   'check-port': passCheck,
   'check-systemd': passCheck,

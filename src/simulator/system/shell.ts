@@ -41,6 +41,8 @@ export interface Shell {
   readonly args: readonly string[]
   /** Values by name, including `?`. */
   readonly variables: Map<string, string>
+  /** True after `set -e`. */
+  stopsAtError?: boolean
 }
 
 /** Runs a script in a new shell: see `runInShell`. */
@@ -56,7 +58,8 @@ export function runScript(machine: Machine, script: string, args: readonly strin
 export function runInShell(shell: Shell, script: string, input: Input): CommandResult {
   let result = success()
   let [stdout, stderr] = ['', '']
-  for (const {after, tokens} of split(tokenize(script, shell), ['&&', '||', ';', '\n'])) {
+  const pipelines = split(tokenize(script, shell), ['&&', '||', ';', '\n'])
+  for (const [index, {after, tokens}] of pipelines.entries()) {
     const isSkipped = after === '&&' ? result.exitCode !== 0 : after === '||' && result.exitCode === 0
     if (isSkipped || tokens.length === 0) continue
     const [first, second] = tokens.map((token) => ('word' in token ? token.word : ''))
@@ -75,6 +78,8 @@ export function runInShell(shell: Shell, script: string, input: Input): CommandR
 
     stdout += result.stdout
     shell.variables.set('?', String(result.exitCode))
+    const isTested = ['&&', '||'].includes(pipelines[index + 1]?.after ?? '')
+    if (shell.stopsAtError && result.exitCode !== 0 && !isTested) break
   }
 
   return {exitCode: result.exitCode, stdout, stderr}
@@ -110,6 +115,11 @@ function runCommand(shell: Shell, words: readonly string[], input: Input): Comma
   const [, name, value = ''] = /^([a-z_]\w*)=(.*)$/is.exec(command) ?? []
   if (name !== undefined && args.length === 0) {
     shell.variables.set(name, value)
+    return success()
+  }
+
+  if (/^set -eu?$/.test(words.join(' '))) {
+    shell.stopsAtError = true
     return success()
   }
 

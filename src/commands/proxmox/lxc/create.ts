@@ -2,6 +2,9 @@ import {Args} from '@oclif/core'
 import {readContainerCreate} from '../../../cli/create/container.js'
 import {containerFlags} from '../../../cli/create/container-options.js'
 import {GuestCreateCommand} from '../../../cli/create/create-command.js'
+import {setupScriptOf} from '../../../cli/create/setup-script.js'
+import {readUserData} from '../../../cli/create/user-data-flag.js'
+import {parseUserScript} from '../../../domain/guest-config/user-data.js'
 import {CONTAINERS} from '../../../services/create/container.js'
 
 export default class LxcCreate extends GuestCreateCommand {
@@ -65,6 +68,10 @@ The settings of a new guest come from these sources, highest priority first: fla
   async run(): Promise<object> {
     const {args, flags} = await this.parse(LxcCreate)
     const request = await this.unwrap(readContainerCreate(args, flags, await this.settings(), this.input))
-    return this.create(CONTAINERS, request, flags)
+    const userData = await this.unwrap(readUserData(flags, this.runtime, parseUserScript))
+    if (userData === undefined) return this.create(CONTAINERS, request, flags)
+    const setupScript = await setupScriptOf(this, userData)
+    const orders = request.orders.map((order) => ({...order, request: {...order.request, start: true, setupScript}}))
+    return this.create(CONTAINERS, {...request, orders}, flags)
   }
 }

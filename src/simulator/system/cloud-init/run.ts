@@ -157,7 +157,7 @@ function isInstaller(script: string): boolean {
 }
 
 /** Only `false` and `exit N` fail, unless they are indented. As in a shell, `false` counts as the last command, or with `set -e`. */
-function scriptFails(script: string): boolean {
+export function scriptFails(script: string): boolean {
   let stopsAtError = false
   let hasFailed = false
   for (const line of script.split('\n')) {

@@ -91,7 +91,7 @@ const LAYERS = {
 /** The topic folders of cli, services, repositories and domain. A file may import its own topic and earlier ones. */
 const TOPICS = [
   ...['text', 'time', 'process', 'output', 'terminal', 'operation'],
-  ...['access', 'lookup', 'task', 'shell', 'guest', 'node', 'storage', 'cluster', 'entry'],
+  ...['access', 'all-contexts', 'lookup', 'task', 'shell', 'guest', 'node', 'storage', 'cluster', 'entry'],
   ...[
     'guest-config',
     'device',

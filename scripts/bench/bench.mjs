@@ -3,6 +3,7 @@
  *
  *     npm run bench                      everything
  *     npm run bench -- client            start-up, requests, placement, the simulator and uploads
+ *     npm run bench -- contexts          `vm list -A` over five servers with 200 ms of latency, compared with one
  *     npm run bench -- diff              the requests of `export` and `diff` for 200 guests
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
  *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
@@ -57,6 +58,7 @@ const NODES = 50
 const TARGETS = {
   '10,000 guests': 2.5,
   'as one file': 0.6,
+  'five servers': 1.5,
   '--version': 3.2,
   'vm list --json': 4.5,
   ...AUDIT_TARGETS,
@@ -146,8 +148,8 @@ function json(args) {
 const finished = (args) => timed([process.execPath, homelab, ...args])
 
 /** /cluster/resources of a large cluster, as Proxmox VE writes it. */
-function largeCluster() {
-  const guests = Array.from({length: GUESTS}, (_, i) => {
+function largeCluster(size = GUESTS) {
+  const guests = Array.from({length: size}, (_, i) => {
     const vmid = 100 + i
     const node = `pve${(i % NODES) + 1}`
     return {
@@ -291,6 +293,32 @@ async function requests(asked) {
   console.log(`\nRequests\n\n${table([['', 'all', 'of them waiting', ''], ...rows])}`)
 }
 
+async function allContexts() {
+  const own = await certificate()
+  const body = largeCluster(20)
+  const answerLate = (_, response) =>
+    setTimeout(() => response.writeHead(200, {'Content-Type': 'application/json'}).end(body), 200)
+  const servers = await Promise.all(Array.from({length: 5}, () => serve(own, answerLate)))
+  const token = {id: 'bench@pve!bench', secretEnv: 'BENCH_SECRET'}
+  const contexts = servers.map(({url}, i) => [`server${i}`, {endpoints: [url], fingerprint: own.fingerprint, token}])
+  const cases = [1, 5].map((count) => {
+    const folder = fs.mkdtempSync(path.join(scratch, 'contexts-'))
+    const config = {contexts: Object.fromEntries(contexts.slice(0, count))}
+    fs.writeFileSync(path.join(folder, 'config.yaml'), JSON.stringify(config), {mode: 0o600})
+    const env = {BENCH_SECRET: 'none', HOMELAB_CONFIG_DIR: folder}
+    return {argv: [process.execPath, homelab, 'proxmox', 'vm', 'list', '-A'], env}
+  })
+  try {
+    const [singleMs, fiveMs] = await interleaved(cases, runs)
+    const ratio = fiveMs / singleMs
+    console.log(
+      `\nvm list -A over five servers takes ${ratio.toFixed(2)} of the time over one: ${verdict('five servers', ratio)}`,
+    )
+  } finally {
+    for (const {server} of servers) server.close()
+  }
+}
+
 async function diffRequests() {
   const measured = await benchDiff({environment, homelab, root, scratch})
   const rows = measured.map(([name, all, perGuest, peak]) => [name, all, perGuest.toFixed(2), peak])
@@ -379,16 +407,17 @@ async function benchClient() {
 }
 
 async function main() {
-  const known = ['client', 'diff', 'audit', 'tasks', 'changes', 'pause', 'backups', ...SCENARIO_NAMES]
+  const known = ['client', 'contexts', 'diff', 'audit', 'tasks', 'changes', 'pause', 'backups', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
   const scale = Number(options.scale)
   if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
 
   const defaults =
-    options.against === undefined ? ['client', 'diff', 'audit', 'tasks', 'changes', 'backups'] : ['client']
+    options.against === undefined ? ['client', 'contexts', 'diff', 'audit', 'tasks', 'changes', 'backups'] : ['client']
   const chosen = positionals.length > 0 ? positionals : defaults
   if (chosen.includes('client')) await benchClient()
+  if (chosen.includes('contexts')) await allContexts()
   if (chosen.includes('diff')) await diffRequests()
   if (chosen.includes('audit')) await auditCosts()
   if (chosen.includes('tasks')) await taskWaits()

@@ -8,7 +8,7 @@ import {withoutOpenChoices} from './open-choices.js'
 import {booleanWithValue, takeJsonFields} from './flag-values.js'
 import {globalFlags, type GlobalFlags} from './global-flags.js'
 import {wantsErrorDocument, type OutputFormat, type View} from './output/format.js'
-import {render} from './output/render.js'
+import {render, type RenderOptions} from './output/render.js'
 import {reportFailure, reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
 import {terminalWidth, wrapProse} from './output/wrap.js'
@@ -39,6 +39,8 @@ import type {TaskReport} from '../domain/task/task.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {AroundWrite} from '../proxmox/engine.js'
 import type {Recording} from './history/recording.js'
+import type {Output} from './all-contexts/merge.js'
+import type {ContextPart} from './all-contexts/command.js'
 import type {Typed} from './ask-missing.js'
 import type {CommandLine} from './usage-errors.js'
 import type {Answers, Question} from './terminal/questions.js'
@@ -74,6 +76,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected readonly isRecorded: boolean = true
   /** True if the command logs its work itself, and so needs no line for each step. */
   protected readonly hasOwnLog: boolean = false
+  #part: ContextPart | undefined
   #recording: Promise<Recording> | undefined
   #flags: (ExistenceFlags & GlobalFlags & TableFlags) | undefined
   #jsonFields: readonly string[] | undefined
@@ -85,7 +88,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   #settings: Promise<Result<ContextSettings, Failure>> | undefined
   #connection: Promise<Connection> | undefined
   #pve: Promise<Pve> | undefined
-  readonly #connectionNotes = new ConnectionNotes((text) => this.note(text))
+  readonly #connectionNotes = new ConnectionNotes((text) => this.progress.note(text))
   readonly #closers: (() => Promise<void> | void)[] = []
   /** Warnings from tasks that succeeded. */
   readonly #warnings: string[] = []
@@ -109,7 +112,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** Values of the global flags. Available after `parse`. */
   protected get globals(): GlobalFlags {
     if (!this.#flags) throw new Error('parse() comes first')
-    return this.#flags
+    return this.#part === undefined ? this.#flags : {...this.#flags, 'no-input': true, quiet: true}
   }
 
   /** The fields that `--json a,b` selects. Available after `parse`. */
@@ -175,6 +178,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   async settings(): Promise<ContextSettings> {
+    if (this.#part !== undefined) return this.#part.context
     this.#settings ??= Promise.resolve(
       loadContext(this.environment, this.globals.context, (file) =>
         this.note(`ignoring contexts and images in ${file}; to approve the file: homelab config trust`),
@@ -222,12 +226,14 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const signal = this.interruption.requests
     const {debug} = this.globals
     const onSlowAnswer = (seconds: number) => this.#connectionNotes.slow(seconds)
-    return connect(context, {aroundWrite, debug, onSlowAnswer, prompt, runtime, signal, environment}).map(
-      (connection) => {
-        this.onClose(() => connection.close())
-        return connection
-      },
-    )
+    const onAnswer = () => this.#part?.watch.answered()
+    const isOneOfSeveral = this.#part !== undefined
+    const caller = {aroundWrite, debug, isOneOfSeveral, onAnswer, onSlowAnswer, prompt, runtime, signal, environment}
+    return connect(context, caller).map((connection) => {
+      this.onClose(() => connection.close())
+      this.#part?.watch.start()
+      return connection
+    })
   }
 
   async pve(): Promise<Pve> {
@@ -308,6 +314,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   /** Prints a note to stderr, unless `--quiet` is set. */
   note(text: string): void {
+    void this.#part?.warn(text)
     if (!this.globals.quiet) this.progress.note(text)
   }
 
@@ -323,11 +330,12 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   /** Prints a warning to stderr, unless `--quiet` is set. */
   async warning(text: string): Promise<void> {
+    if (this.#part !== undefined) return this.#part.warn(text)
     if (!this.globals.quiet) await reportLine('warning', text, this.runtime)
   }
 
   /** Prints an error to stderr, even with `--quiet`. @param withDocument also print it to stdout as JSON */
-  protected printError(failed: Failure, withDocument = false): Promise<void> {
+  printError(failed: Failure, withDocument = false): Promise<void> {
     return reportFailure(failed, this.runtime, withDocument)
   }
 
@@ -368,6 +376,11 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     this.#closers.push(close)
   }
 
+  /** Calls the functions that `onClose` has added. */
+  async close(): Promise<void> {
+    for (const close of this.#closers.splice(0).reverse()) await close()
+  }
+
   get format(): OutputFormat {
     const {jq, json, output} = this.globals
     if (json || jq !== undefined) return 'json'
@@ -392,7 +405,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       await this.catch(error as Error)
     } finally {
       this.interruption.unwatch()
-      for (const close of this.#closers.splice(0).reverse()) await close()
+      await this.close()
       await this.finally(failed as Error | undefined)
     }
 
@@ -542,9 +555,36 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     return remaining
   }
 
+  /** Runs the command for one of all contexts, without prompts or output. Call `close` afterwards. */
+  async runAsPart(part: ContextPart): Promise<Output> {
+    this.#part = part
+    const value = await this.run()
+    return {value, view: this.#view, exitCode: this.#exitCode}
+  }
+
+  /** Returns undefined without `--all-contexts`. */
+  async #runInAllContexts(): Promise<R | undefined> {
+    // `run` parses the command line too, so this is avoided where the flag is surely absent.
+    const mayHaveFlag = this.argv.some((word) => /^(-[a-z]*A|--all-contexts)/.test(word))
+    if (!mayHaveFlag || this.ctor.flags?.['all-contexts'] === undefined) return undefined
+    const {flags, raw} = await this.parse()
+    if (flags['all-contexts'] !== true) return undefined
+    const {runInAllContexts} = await import('./all-contexts/run.js')
+    const SameCommand = this.constructor as new (argv: string[], config: Interfaces.Config) => BaseCommand
+    const {exitCode, value, view} = await runInAllContexts(this, {
+      kind: /:(list|ls)$/.test(this.id ?? '') ? 'list' : 'report',
+      environment: this.environment,
+      renderOptions: this.#renderOptions(),
+      tokens: raw,
+      copy: () => new SameCommand([...this.argv], this.config),
+    })
+    this.endWith(exitCode)
+    return this.present(value as R, view)
+  }
+
   async #runRepeatably(): Promise<R> {
     try {
-      return await this.run()
+      return (await this.#runInAllContexts()) ?? (await this.run())
     } catch (error) {
       if (!(error instanceof CommandError) || !(await this.tolerates(error.failure))) throw error
       return this.present({changed: false} as R, {text: '', rows: []})
@@ -568,13 +608,9 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     for (const text of this.#warnings.splice(0)) await this.warning(text)
   }
 
-  async #emit(result: R): Promise<void> {
-    if (this.#flags) this.progress.stop()
-    await this.#printWarnings()
-    if (this.#resultErrors.length > 0 && (this.format !== 'table' || !isOutputMerged(this.runtime)))
-      for (const failed of this.#resultErrors) await this.printError(failed)
+  #renderOptions(): RenderOptions {
     const {stdout} = this.runtime
-    const text = await render(result, this.#view, {
+    return {
       format: this.format,
       header: !(this.#flags?.['no-header'] ?? false),
       signal: this.signal,
@@ -585,7 +621,16 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       ...(this.#jsonFields !== undefined && {fields: this.#jsonFields, command: this.ctor}),
       wide: this.#flags?.wide === true || this.#flags?.output === 'wide',
       colored: wantsColor(stdout, this.runtime.env),
-    })
+    }
+  }
+
+  async #emit(result: R): Promise<void> {
+    if (this.#flags) this.progress.stop()
+    await this.#printWarnings()
+    if (this.#resultErrors.length > 0 && (this.format !== 'table' || !isOutputMerged(this.runtime)))
+      for (const failed of this.#resultErrors) await this.printError(failed)
+    const {stdout} = this.runtime
+    const text = await render(result, this.#view, this.#renderOptions())
     const output = this.unwrap(text)
     if (output !== '') stdout.write(output)
     const rows = (this.#view.rows ?? result) as unknown

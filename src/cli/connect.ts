@@ -32,6 +32,9 @@ interface Caller {
   readonly signal: AbortSignal
   /** Print all requests to stderr. */
   readonly debug: boolean
+  /** True with `--all-contexts`, where a missing password is a failure of this context instead of a usage error. */
+  readonly isOneOfSeveral?: boolean
+  readonly onAnswer?: () => void
   readonly onSlowAnswer?: OnSlowResponse
   readonly aroundWrite?: AroundWrite | undefined
 }
@@ -67,13 +70,14 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
   return new ResultAsync(Promise.resolve(trustOf(context.trust)))
     .andThen((trust) => credentialsOf(context, caller).map((credentials) => ({credentials, trust})))
     .map(({credentials, trust}) => {
-      const {aroundWrite, debug, onSlowAnswer, runtime, signal, environment} = caller
+      const {aroundWrite, debug, onAnswer, onSlowAnswer, runtime, signal, environment} = caller
       return openConnection(
         {endpoints: context.endpoints, trust, ...(credentials !== undefined && {credentials})},
         {
           aroundWrite,
           clock: timingOf(runtime),
           endpointMemory: endpointCacheOf(context, environment),
+          onAnswer,
           onSlowAnswer,
           otp: askSecondFactor(caller.prompt),
           random: () => runtime.random(),
@@ -188,10 +192,16 @@ async function savedTicketOf(context: ContextSettings, username: string, environ
 async function withSavedTicket(
   context: ContextSettings,
   username: string,
-  {prompt, runtime, environment}: Caller,
+  {prompt, runtime, environment, isOneOfSeveral}: Caller,
 ): Promise<Result<Credentials, Failure>> {
   const saved = await savedTicketOf(context, username, environment)
   const known = saved.load(runtime.now())
+  if (known === undefined && isOneOfSeveral === true) {
+    return fail('authentication', `the password of ${username} is needed`, {
+      hint: 'to enter it: homelab proxmox node list',
+    })
+  }
+
   const password =
     known === undefined
       ? await prompt.secret(

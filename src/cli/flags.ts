@@ -247,3 +247,8 @@ export const textsFlag = (description: string, helpValue: string, helpGroup?: st
     multiple: true,
     multipleNonGreedy: true,
   })
+
+/** Only for lists and reports that change nothing. `BaseCommand` then runs the command once for each context. */
+export const allContextsFlag = {
+  'all-contexts': Flags.boolean({char: 'A', description: 'Show the results of all saved contexts together.'}),
+}

@@ -1,6 +1,6 @@
 import {BaseCommand} from '../cli/base-command.js'
 import {findingsText} from '../cli/doctor/text.js'
-import {choicesFlag, durationFlag} from '../cli/flags.js'
+import {allContextsFlag, choicesFlag, durationFlag} from '../cli/flags.js'
 import {paintFindings} from '../cli/output/findings.js'
 import {TestFiles} from '../cli/backup-test/history.js'
 import type {CheckedDiagnosis} from '../domain/doctor/finding.js'
@@ -36,6 +36,7 @@ export default class Doctor extends BaseCommand<DoctorReport> {
     check: choicesFlag({choices: CHECK_NAMES, description: 'Run only these cluster checks.'}),
     skip: choicesFlag({choices: CHECK_NAMES, description: 'Skip these cluster checks.'}),
     timeout: durationFlag({description: 'Timeout for each API request. Default: 8s.'}),
+    ...allContextsFlag,
   }
 
   override async run(): Promise<DoctorReport> {

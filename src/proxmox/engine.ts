@@ -21,6 +21,8 @@ export interface EngineDeps {
   /** Receives one log line per request, without secrets. */
   readonly onDebug?: ((line: string) => void) | undefined
   readonly endpointMemory?: EndpointCache | undefined
+  /** Called for every HTTP response, whatever its status. */
+  readonly onAnswer?: (() => void) | undefined
   readonly onSlowAnswer?: OnSlowResponse | undefined
   /** Aborts all requests. */
   readonly signal?: AbortSignal | undefined
@@ -338,6 +340,7 @@ export class Engine {
 
       if (problem) throw this.#error(problem, call, endpoint)
       this.#seen = true
+      this.#deps.onAnswer?.()
       this.endpoints.answered(
         endpoint,
         attempts.filter((attempt) => attempt.reason !== 'untrusted').map((attempt) => attempt.endpoint),

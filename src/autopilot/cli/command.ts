@@ -232,7 +232,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     return super.catch(error)
   }
 
-  protected override printError(failed: Failure, withDocument?: boolean): Promise<void> {
+  override printError(failed: Failure, withDocument?: boolean): Promise<void> {
     const {hint} = failed
     return super.printError(hint === undefined ? failed : {...failed, hint: this.withFile(hint)}, withDocument)
   }

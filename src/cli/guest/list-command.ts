@@ -1,5 +1,5 @@
 import {guestNoun, guestArgumentFor, type Guest} from '../../domain/guest.js'
-import {ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
+import {allContextsFlag, ipsFlag, nodeFilterFlag, selectorFlag} from '../flags.js'
 import {ListCommand, type FlagValues} from '../list-command.js'
 import {asList, asBytes, asPercent, asUptime} from '../output/human.js'
 import {GuestService} from '../../services/lookup/guests.js'
@@ -7,7 +7,7 @@ import {GuestService} from '../../services/lookup/guests.js'
 import type {GuestWithAddresses} from '../../services/guest/addresses.js'
 import type {Column} from '../output/columns.js'
 
-const listFlags = {...selectorFlag, ...nodeFilterFlag, ...ipsFlag}
+const listFlags = {...selectorFlag, ...nodeFilterFlag, ...ipsFlag, ...allContextsFlag}
 
 /** `vm list` and `lxc list`. One request, unless IP addresses are requested. */
 export abstract class GuestListCommand extends ListCommand<Guest, FlagValues<typeof listFlags>> {

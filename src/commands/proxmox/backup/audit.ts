@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {Result} from 'neverthrow'
 import {auditView} from '../../../cli/audit/text.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
+import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
 import {parseIgnoreRule} from '../../../domain/audit/ignore.js'
 import type {AuditReport} from '../../../domain/audit/report.js'
@@ -49,6 +49,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     }),
     templates: Flags.boolean({description: 'Also check the backups of VM and container templates.'}),
     timeout: durationFlag({description: 'Timeout for each API request. Default: 1m.'}),
+    ...allContextsFlag,
   }
 
   async run(): Promise<AuditReport> {

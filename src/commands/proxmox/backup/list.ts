@@ -2,7 +2,7 @@ import {Args, Flags} from '@oclif/core'
 import {backupColumns} from '../../../cli/backup/backup-command.js'
 import {backupPlaceFlags, backupPlaces} from '../../../cli/backup/place-flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
+import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
 import type {Backup} from '../../../domain/backup/backup.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
@@ -34,6 +34,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
       allowNo: true,
       description: 'Show only protected backups, or only unprotected ones.',
     }),
+    ...allContextsFlag,
   }
 
   async run(): Promise<Backup[]> {

@@ -1,3 +1,4 @@
+import {allContextsFlag} from '../../../cli/flags.js'
 import {ListCommand} from '../../../cli/list-command.js'
 import {asBytes, asPercent, asUptime} from '../../../cli/output/human.js'
 import {ClusterService} from '../../../services/cluster/status.js'
@@ -10,6 +11,8 @@ export default class NodeList extends ListCommand<ClusterNode> {
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --sort memoryUsedBytes:desc',
   ]
+
+  static override flags = allContextsFlag
 
   protected readonly noun = 'nodes'
   protected readonly columns = [

@@ -1,5 +1,6 @@
 import {Flags} from '@oclif/core'
 
+import {allContextsFlag} from '../../../cli/flags.js'
 import {ListCommand} from '../../../cli/list-command.js'
 import {nodeStorageColumns, storageColumns} from '../../../cli/storage/table.js'
 import {StorageService, type NodeStorageRow, type StorageRow} from '../../../services/storage/storages.js'
@@ -18,6 +19,7 @@ A storage has the status "partly" if only some of its nodes can use it. A storag
 
   static override flags = {
     'by-node': Flags.boolean({description: 'Show one line per storage and node.'}),
+    ...allContextsFlag,
   }
 
   protected readonly noun = 'storages'

@@ -1,0 +1,22 @@
+import type {Failure} from '../../domain/failure.js'
+import {shellWord} from '../../domain/text/shell-words.js'
+
+/** Makes the commands in a text act on this context instead of the current one. */
+export function withContextInHints(text: string, context: string): string {
+  const name = shellWord(context)
+  return text
+    .replaceAll(/\bhomelab(?= (?:proxmox|doctor|auth (?!login))\b)/g, () => `homelab -c ${name}`)
+    .replaceAll(/\bhomelab auth login(?!.* --name )/g, (login) => `${login} --name ${name}`)
+}
+
+/** Applies `withContextInHints` to every string of a JSON value. */
+export function withContextInFields<T extends object>(value: T, context: string): T {
+  const rewrite = (_key: string, field: unknown) =>
+    typeof field === 'string' ? withContextInHints(field, context) : field
+  return JSON.parse(JSON.stringify(value, rewrite)) as T
+}
+
+/** Names the context in the message and the hint of a failure. */
+export function failureIn(context: string, failed: Failure): Failure {
+  return withContextInFields({...failed, message: `${context}: ${failed.message}`}, context)
+}

@@ -1,0 +1,120 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
+
+import {systemClock} from '../../../src/domain/time/clock.js'
+import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+
+describe('--all-contexts', () => {
+  let home: TestCluster, attic: TestCluster, parents: TestCluster
+  let configDir: string
+
+  const run = (line: string, options: RunOptions = {}) => runCommand(line.split(' '), {configDir, ...options})
+  const contextsIn = (rows: {context: string}[]) => [...new Set(rows.map(({context}) => context))]
+
+  function configure(changesToParents: object = {}): void {
+    const contextOf = ({simulator}: TestCluster) => ({
+      endpoints: [simulator.url],
+      fingerprint: simulator.fingerprint,
+      token: {id: simulator.tokenId, secret: simulator.tokenSecret},
+    })
+    const contexts = {
+      home: contextOf(home),
+      attic: contextOf(attic),
+      parents: {...contextOf(parents), ...changesToParents},
+    }
+    fs.writeFileSync(path.join(configDir, 'config.yaml'), JSON.stringify({contexts}), {mode: 0o600})
+  }
+
+  /** Lets `parents` hang. Its two waits of five seconds pass as soon as no other server is being waited for. */
+  function runWithHang(line: string) {
+    parents.intercept = () => ({holdRequest: () => new Promise(() => {})})
+    const waiting = new Set<AbortSignal | undefined>()
+    async function sleep(ms: number, signal?: AbortSignal): Promise<void> {
+      if (ms !== 5000) return systemClock.sleep(ms, signal)
+      waiting.add(signal)
+      const isLast = () => waiting.size === 1 && parents.requests.length > 0
+      while (!signal?.aborted && !isLast()) await systemClock.sleep(5, signal)
+      waiting.delete(signal)
+    }
+
+    return run(line, {runtime: {sleep}})
+  }
+
+  before(async () => {
+    configDir = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-contexts-'))
+    home = await startCluster()
+    attic = await startCluster()
+    parents = await startCluster()
+    for (const cluster of [home, attic]) await cluster.run(['proxmox', 'backup', 'run', '100'])
+  })
+
+  beforeEach(() => {
+    parents.intercept = undefined
+    parents.requests.length = 0
+    configure()
+  })
+
+  after(async () => {
+    for (const cluster of [home, attic, parents]) await cluster.stop()
+    fs.rmSync(configDir, {recursive: true, force: true})
+  })
+
+  for (const topic of ['vm', 'lxc', 'node', 'storage', 'backup']) {
+    it(`prints the other servers in ${topic} list if one hangs`, async () => {
+      const listed = await runWithHang(`${topic} list -A --sort context --json`)
+      expect(listed.stderr).to.include('parents: no answer for 10 seconds')
+      expect(contextsIn(listed.json())).to.deep.equal(['attic', 'home'])
+      expect(listed.exitCode).to.equal(9)
+    })
+  }
+
+  for (const [line, exitCode] of [
+    ['backup audit', 10],
+    ['doctor --check snapshots', 9],
+  ] as const) {
+    it(`reports the other servers in ${line} if one hangs`, async () => {
+      const report = await runWithHang(`${line} -A --json`)
+      const [first, second, third] = report.json().results
+      for (const result of [first, second])
+        expect(result)
+          .to.include({ok: exitCode === 9})
+          .and.have.property('findings')
+      expect(third).to.nested.include({target: 'parents', ok: false, 'error.code': 'unreachable'})
+      expect(report.exitCode).to.equal(exitCode)
+    })
+  }
+
+  it('names the context in the hints of each section', async () => {
+    const {stdout} = await run('backup audit -A')
+    expect(stdout.split(/^== \w+ ==$/m)[2]).to.include('homelab -c attic proxmox')
+    expect(stdout).not.to.include('homelab proxmox')
+  })
+
+  for (const [what, changes] of Object.entries({
+    'a new fingerprint': {fingerprint: `${'AA:'.repeat(31)}AA`},
+    'a password': {token: undefined, user: 'root@pam'},
+    "another server's secret": {token: {id: 'root@pam!other', secretEnv: 'HOMELAB_TOKEN_SECRET'}},
+  })) {
+    it(`sends nothing to a server that needs ${what}`, async () => {
+      configure(changes)
+      const report = await run('doctor --check snapshots -A --json', {env: {...home.env, HOMELAB_CONTEXT: 'home'}})
+      expect(report.stderr).to.include('error: parents: ')
+      expect(report.json().summary).to.deep.equal({ok: 2, failed: 1})
+      expect(report.exitCode).to.equal(9)
+      expect(parents.requests).to.deep.equal([])
+    })
+  }
+
+  it('selects among the guests of all servers', async () => {
+    await attic.run(['proxmox', 'api', 'put', '/nodes/pve1/qemu/100/config', '-d', 'tags=rare'])
+    expect((await run('backup audit -A -l tag=rare --jq .results[].target')).stdout).to.equal('attic\n')
+    expect((await run('vm list -A --node absent')).exitCode).to.equal(5)
+  })
+
+  it('refuses --context and -o name', async () => {
+    for (const flag of ['-c home', '-o name']) expect((await run(`vm list -A ${flag}`)).exitCode).to.equal(2)
+  })
+})

@@ -20,7 +20,7 @@ jobs:
         part: [slow, system, standalone, conformance, soak, load]
     # The system tests use Debian's packages. They need root to start Docker and libvirt, and to create namespaces.
     container:
-      image: node:20-bookworm
+      image: node:24-bookworm
       options: --privileged --init --volume /tmp
     steps:
       - uses: actions/checkout@v5

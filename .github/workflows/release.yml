@@ -26,7 +26,7 @@ jobs:
           persist-credentials: false
       - uses: actions/setup-node@v5
         with:
-          node-version: 22
+          node-version: 24
           package-manager-cache: false
       - name: Check that the tag matches package.json
         run: test "$GITHUB_REF_NAME" = "v$(jq -r .version package.json)"

@@ -3,6 +3,7 @@ import {defined} from '../domain/defined.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import {exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../domain/time/clock.js'
+import {withContextInHints} from './all-contexts/hints.js'
 import {connect, loadContext} from './connect.js'
 import {withoutOpenChoices} from './open-choices.js'
 import {booleanWithValue, takeJsonFields} from './flag-values.js'
@@ -85,6 +86,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   #startedMs = 0
   #resultErrors: readonly Failure[] = []
   #isHandedOver = false
+  /** The name from `--context`, if a command without the flag would use another context. */
+  #otherContext: string | undefined
   #settings: Promise<Result<ContextSettings, Failure>> | undefined
   #connection: Promise<Connection> | undefined
   #pve: Promise<Pve> | undefined
@@ -179,12 +182,24 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   async settings(): Promise<ContextSettings> {
     if (this.#part !== undefined) return this.#part.context
-    this.#settings ??= Promise.resolve(
-      loadContext(this.environment, this.globals.context, (file) =>
-        this.note(`ignoring contexts and images in ${file}; to approve the file: homelab config trust`),
-      ),
-    )
+    this.#settings ??= this.#loadSettings()
     return this.unwrap(await this.#settings)
+  }
+
+  async #loadSettings(): Promise<Result<ContextSettings, Failure>> {
+    const {context} = this.globals
+    const settings = await loadContext(this.environment, context, (file) =>
+      this.note(`ignoring contexts and images in ${file}; to approve the file: homelab config trust`),
+    )
+    if (settings.isErr() || context === undefined) return settings
+    const usual = await loadContext(this.environment, this.runtime.env['HOMELAB_CONTEXT'], () => {})
+    if (usual.isErr() || usual.value.name !== context) this.#otherContext = context
+    return settings
+  }
+
+  /** Keeps a pasted hint from acting on a guest with the same name or VMID on the current server. */
+  #withContext(text: string): string {
+    return this.#otherContext === undefined ? text : withContextInHints(text, this.#otherContext)
   }
 
   protected async connection(): Promise<Connection> {
@@ -315,12 +330,12 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** Prints a note to stderr, unless `--quiet` is set. */
   note(text: string): void {
     void this.#part?.warn(text)
-    if (!this.globals.quiet) this.progress.note(text)
+    if (!this.globals.quiet) this.progress.note(this.#withContext(text))
   }
 
   /** Prints a part of the result that is not data to stderr; only in the format `table`, because the others include it. */
   remark(text: string): void {
-    if (this.format === 'table') this.runtime.stderr.write(`${printableLines(text)}\n`)
+    if (this.format === 'table') this.runtime.stderr.write(`${printableLines(this.#withContext(text))}\n`)
   }
 
   /** Prints details to stderr, with `--verbose`. */
@@ -331,12 +346,13 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** Prints a warning to stderr, unless `--quiet` is set. */
   async warning(text: string): Promise<void> {
     if (this.#part !== undefined) return this.#part.warn(text)
-    if (!this.globals.quiet) await reportLine('warning', text, this.runtime)
+    if (!this.globals.quiet) await reportLine('warning', this.#withContext(text), this.runtime)
   }
 
   /** Prints an error to stderr, even with `--quiet`. @param withDocument also print it to stdout as JSON */
   printError(failed: Failure, withDocument = false): Promise<void> {
-    return reportFailure(failed, this.runtime, withDocument)
+    const hint = failed.hint && this.#withContext(failed.hint)
+    return reportFailure({...failed, ...defined({hint})}, this.runtime, withDocument)
   }
 
   /** Warns if the server's clock differs from this machine's, for commands that compare ages. */
@@ -632,7 +648,9 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const {stdout} = this.runtime
     const text = await render(result, this.#view, this.#renderOptions())
     const output = this.unwrap(text)
-    if (output !== '') stdout.write(output)
+    // Other output can be data, such as a guest's notes, which must stay unchanged.
+    const hasFindings = this.format === 'table' && /(^doctor|:audit)$/.test(this.id ?? '')
+    if (output !== '') stdout.write(hasFindings ? this.#withContext(output) : output)
     const rows = (this.#view.rows ?? result) as unknown
     if (this.format === 'table' && this.#view.empty !== undefined && Array.isArray(rows) && rows.length === 0) {
       this.note(this.#view.empty)

@@ -114,6 +114,13 @@ describe('--all-contexts', () => {
     expect((await run('vm list -A --node absent')).exitCode).to.equal(5)
   })
 
+  it('names a single context in hints, unless it is the default', async () => {
+    const env = {HOMELAB_CONTEXT: 'home'}
+    expect((await run('-c attic vm show nope', {env})).stderr).to.include('homelab -c attic proxmox vm list')
+    expect((await run('-c attic doctor', {env})).stdout).to.include('homelab -c attic proxmox')
+    expect((await run('-c home vm show nope', {env})).stderr).to.include('homelab proxmox vm list')
+  })
+
   it('refuses --context and -o name', async () => {
     for (const flag of ['-c home', '-o name']) expect((await run(`vm list -A ${flag}`)).exitCode).to.equal(2)
   })

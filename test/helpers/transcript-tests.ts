@@ -52,18 +52,20 @@ export function playTranscripts(topics: 'refusals' | 'others'): void {
 
       const file = path.join(FOLDER, name)
       const scenes = readScenes(fs.readFileSync(file, 'utf8'))
-      const played: Scene[] = []
+      const recorded = new Map<Scene, string>()
       for (const scene of scenes) {
         it(scene.title, async () => {
           const text = await playScene(cluster, scene)
-          played.push({...scene, text})
-          if (!process.env['RECORD']) expectSame(text, scene.text)
+          if (process.env['RECORD']) recorded.set(scene, text)
+          else expectSame(text, scene.text)
         })
       }
 
       after(() => {
-        if (process.env['RECORD'] && played.length === scenes.length)
-          fs.writeFileSync(file, `${played.map(({title, text}) => `# ${title}\n${text}`).join('\n\n')}\n`)
+        if (recorded.size === 0) return
+        // A scene that failed, or that --grep left out, keeps its text.
+        const sections = scenes.map((scene) => `# ${scene.title}\n${recorded.get(scene) ?? scene.text}`)
+        fs.writeFileSync(file, `${sections.join('\n\n')}\n`)
       })
     })
   }

@@ -16,7 +16,7 @@ describe('the layout of the tests', () => {
   it('a unit test has the path of a source file or folder', () => {
     const names = fs
       .readdirSync(path.join(root, 'test/unit'), {recursive: true, encoding: 'utf8'})
-      .filter((file) => file.endsWith('.ts'))
+      .filter((file) => file.endsWith('.test.ts'))
       .map((file) => file.slice(0, file.indexOf('.')))
     expect(
       names.filter((name) => !hasSource(name)),

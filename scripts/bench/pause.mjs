@@ -56,7 +56,7 @@ function medianPause(docker, megabytes) {
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  const {TestDocker} = await import('../../test/helpers/docker.ts')
+  const {TestDocker} = await import('../../test/helpers/programs/docker.ts')
   const docker = new TestDocker()
   await docker.start()
   try {

@@ -61,7 +61,7 @@ const SUITES = {
   },
 
   slow() {
-    const scaled = containing('helpers/scale.js', [...filesOf('quick'), ...filesOf('integration')])
+    const scaled = containing('helpers/rounds/scale.js', [...filesOf('quick'), ...filesOf('integration')])
     return mocha(['--timeout=30m', ...filesOf('slow'), ...scaled], {env: {FULL_SCALE: '1'}})
   },
   system: () =>

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {runCommand, type RunningCommand, type RunOutcome} from '../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {runCommand, type RunningCommand, type RunOutcome} from '../helpers/cli/run-command.js'
 
 async function succeeds(command: RunningCommand): Promise<RunOutcome> {
   const outcome = await command

@@ -1,3 +1,3 @@
-import {describeDocuments} from '../helpers/documents.js'
+import {describeDocuments} from '../helpers/cli/documents.js'
 
 describe('the README', () => describeDocuments(['README.md']))

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {randomBytes} from 'node:crypto'
-import {runProcess} from '../helpers/run-process.js'
+import {runProcess} from '../helpers/cli/run-process.js'
 import {IS_SIMULATED, liveSetting, liveTarget, type LiveTarget} from './target.js'
 
 const TEMPLATE = liveSetting('TEMPLATE') ?? 'debian-12'

@@ -5,7 +5,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {defined} from '../../src/domain/defined.js'
 import {imageCatalogue} from '../../src/domain/template/image-catalogue.js'
-import {runProcess} from '../helpers/run-process.js'
+import {runProcess} from '../helpers/cli/run-process.js'
 import {IS_SIMULATED, liveSetting, liveTarget, type LiveTarget} from './target.js'
 
 const INSTALL_NGINX: Readonly<Record<string, string>> = {

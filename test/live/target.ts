@@ -1,4 +1,4 @@
-import {startCluster} from '../helpers/cluster.js'
+import {startCluster} from '../helpers/proxmox/cluster.js'
 
 const PREFIX = 'HOMELAB_LIVE_'
 const REQUIRED = ['ENDPOINTS', 'TOKEN_ID', 'TOKEN_SECRET']

@@ -5,8 +5,8 @@ import fs from 'node:fs'
 import http from 'node:http'
 import net, {type AddressInfo, type Server, type Socket} from 'node:net'
 import {fileURLToPath} from 'node:url'
-import {ConfigFolder} from '../helpers/config-folder.js'
-import {soakRounds} from '../helpers/soak.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
+import {soakRounds} from '../helpers/rounds/soak.js'
 
 const SERVICES = 480
 const SECONDS = soakRounds(30)

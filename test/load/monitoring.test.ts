@@ -6,7 +6,7 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-import {ConfigFolder} from '../helpers/config-folder.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
 
 const SERVICES = 1000
 const ROUNDS = 4

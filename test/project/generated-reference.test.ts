@@ -22,7 +22,7 @@ import {crossChecks} from '../../src/config/format/cross-checks.js'
 import {configurationSchema} from '../../src/config/format/schema.js'
 import {settingsOf} from '../../src/config/format/settings-of.js'
 import {PLACEMENT_POLICY} from '../../src/domain/placement/reach.js'
-import {StubAutopilot} from '../helpers/stub-autopilot.js'
+import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const read = (file: string) => fs.readFileSync(path.join(ROOT, file), 'utf8')

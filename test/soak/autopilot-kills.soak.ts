@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {autopilotKills} from '../helpers/autopilot-kills.js'
-import {soakRounds} from '../helpers/soak.js'
+import {autopilotKills} from './autopilot-kills.js'
+import {soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(20)
 

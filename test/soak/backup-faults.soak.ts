@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {guestFaultTrials} from '../helpers/fault-trials/guests.js'
 import {faultTrials, retentionTrials} from '../helpers/fault-trials/trials.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const SERVICES = soakRounds(30)
 

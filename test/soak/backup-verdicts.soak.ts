@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {runVerdictTrial, verdictTrials} from '../helpers/fault-trials/verdicts.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 /** 102 trials cover every combination of fault, destination and observer once. */
 const TRIALS = soakRounds(11)

@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
-import {selfSigned, type TestCertificate} from '../helpers/certificate.js'
-import {CopyLab} from '../helpers/copy-lab.js'
-import {S3Server} from '../helpers/s3-server.js'
+import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
+import {CopyLab} from '../helpers/backup/copy-lab.js'
+import {S3Server} from '../helpers/network/s3-server.js'
 
 const DAY_MS = 24 * 3_600_000
 

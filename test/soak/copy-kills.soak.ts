@@ -1,11 +1,11 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
-import {selfSigned} from '../helpers/certificate.js'
-import {copyKills, ROUTES, type CopyRoute} from '../helpers/copy-kills.js'
-import {CopyLab} from '../helpers/copy-lab.js'
-import {dice} from '../helpers/random-clusters.js'
-import {S3Server} from '../helpers/s3-server.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {selfSigned} from '../helpers/network/certificate.js'
+import {copyKills, ROUTES, type CopyRoute} from '../helpers/backup/copy-kills.js'
+import {CopyLab} from '../helpers/backup/copy-lab.js'
+import {dice} from '../helpers/placement/random-clusters.js'
+import {S3Server} from '../helpers/network/s3-server.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(25)
 /** One in five interruptions cuts the connection. Several destinations wait concurrently for the server to time out. */

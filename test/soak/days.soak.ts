@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {randomDay} from '../helpers/random-days.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {randomDay} from '../helpers/autopilot/trials/random-days.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(300)
 

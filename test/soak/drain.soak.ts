@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {drainTrials} from '../helpers/drain-trials.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {drainTrials} from '../helpers/placement/drain-trials.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(10)
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {hostileTrials} from '../helpers/hostile-folder.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {hostileTrials} from '../helpers/files/hostile-folder.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const TRIALS = soakRounds(100)
 

@@ -3,7 +3,7 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-import {describeAsRoot, TestDocker} from '../helpers/docker.js'
+import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 /** Built by `scripts/test/base-image.sh`. */

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fc from 'fast-check'
 
 import {loadSchema} from '../../src/schema/schema.js'
-import {live, operations} from '../helpers/random-operations.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {live, operations} from '../helpers/proxmox/random-operations.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 describe(`random histories (SOAK_SEED=${SEED})`, () => {
   for (const version of ['8.4', '9.2'] as const) {

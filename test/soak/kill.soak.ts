@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {killRounds} from '../helpers/kill-rounds.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {killRounds} from '../helpers/autopilot/trials/kill-rounds.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(20)
 

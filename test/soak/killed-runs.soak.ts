@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {killedRuns} from '../helpers/killed-runs.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {killedRuns} from '../helpers/autopilot/trials/killed-runs.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(20)
 

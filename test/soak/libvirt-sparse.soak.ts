@@ -4,8 +4,8 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
-import {describeAsRoot} from '../helpers/docker.js'
-import {LibvirtTestHost} from '../helpers/libvirt-host.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
+import {LibvirtTestHost} from '../helpers/programs/libvirt-host.js'
 
 const bin = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 const MIB = 2 ** 20

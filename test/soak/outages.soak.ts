@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {randomOutages} from '../helpers/random-outages.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {randomOutages} from '../helpers/autopilot/trials/random-outages.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(300)
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {tryPlans} from '../helpers/plan-trials.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {tryPlans} from '../helpers/placement/plan-trials.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const CLUSTERS = soakRounds(200)
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {drainTrial, explainTrial} from '../helpers/cluster-trials.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {drainTrial, explainTrial} from '../helpers/placement/cluster-trials.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(20)
 

@@ -1,6 +1,6 @@
-import {interruptedRestoreTest} from '../helpers/interrupted-restore-test.js'
-import {UpdateLab} from '../helpers/update-lab.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {interruptedRestoreTest} from '../helpers/autopilot/trials/interrupted-restore-test.js'
+import {UpdateLab} from '../helpers/updates/update-lab.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(20)
 

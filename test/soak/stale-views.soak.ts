@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {nameTrials} from '../helpers/name-trials.js'
-import {SEED, soakRounds} from '../helpers/soak.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {nameTrials} from '../helpers/guests/name-trials.js'
+import {SEED, soakRounds} from '../helpers/rounds/soak.js'
 
 const ROUNDS = soakRounds(5)
 const ORDERS = 20 * ROUNDS

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import {stringify} from 'yaml'
 import {HOST, release, UnraidLab} from '../helpers/autopilot/unraid-lab.js'
-import {describeAsRoot} from '../helpers/docker.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 
 const PROJECTS = '/boot/config/plugins/compose.manager/projects'
 const NOTES = '/mnt/user/appdata/notes'

@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {ANSIBLE_GUESTS, buildWithAnsible} from '../helpers/ansible.js'
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {ANSIBLE_GUESTS, buildWithAnsible} from '../helpers/programs/ansible.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 const VERSIONS = ['8.4', '9.2'] as const
 

@@ -6,8 +6,8 @@ import os from 'node:os'
 import path from 'node:path'
 import type {FaultSpec} from '../../src/simulator/faults/fault.js'
 import type {Answer} from '../../src/simulator/http/answer.js'
-import {startCluster, type SentRequest, type TestCluster} from '../helpers/cluster.js'
-import {ALLOW_SSH} from '../helpers/fake-ssh.js'
+import {startCluster, type SentRequest, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
 
 const HOUR_MS = 3_600_000
 const YEAR_MS = 365 * 24 * HOUR_MS

@@ -6,7 +6,7 @@ import {TrialHome} from '../helpers/fault-trials/home.js'
 import {filesOf, type TrialService} from '../helpers/fault-trials/services.js'
 import {faultTrials, retentionTrials} from '../helpers/fault-trials/trials.js'
 import {runVerdictTrial, verdictTrials} from '../helpers/fault-trials/verdicts.js'
-import {dice} from '../helpers/random-clusters.js'
+import {dice} from '../helpers/placement/random-clusters.js'
 import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 
 const SAMPLE = {seed: 1, trials: 8}

@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import type {Browser} from 'playwright-core'
 import type {GuestAudit} from '../../src/domain/audit/report.js'
 import {reportHtml} from '../../src/cli/backup-test/report.js'
-import {backup, hoursAgo} from '../helpers/audit-facts.js'
-import {backupTest} from '../helpers/backup-tests.js'
-import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/browser.js'
+import {backup, hoursAgo} from '../helpers/backup/audit-facts.js'
+import {backupTest} from '../helpers/backup/backup-tests.js'
+import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
 
 const MARKUP = `"'></title></pre><script>alert(1)</script><img src=x onerror=alert(1)>`
 const HOSTILE = `${MARKUP}\u202E\u001B[2J${'W'.repeat(300)}`

@@ -8,9 +8,9 @@ import {
   MARIADB_DATA,
   POSTGRES_DATA,
   waitInContainer,
-} from '../helpers/database-images.js'
-import {describeAsRoot, TestDocker} from '../helpers/docker.js'
-import {runCommand} from '../helpers/run-command.js'
+} from '../helpers/programs/database-images.js'
+import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {runCommand} from '../helpers/cli/run-command.js'
 
 /** `BACKUPS=10` runs the long version. */
 const BACKUPS = Number(process.env['BACKUPS'] ?? 2)

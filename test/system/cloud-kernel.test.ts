@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {bootCloudKernel} from '../helpers/cloud-kernel.js'
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {ImageServer} from '../helpers/image-server.js'
+import {bootCloudKernel} from '../helpers/programs/cloud-kernel.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {ImageServer} from '../helpers/network/image-server.js'
 
 type Config = Readonly<Record<string, string>>
 

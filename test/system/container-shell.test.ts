@@ -1,3 +1,3 @@
-import {describeRealShell} from '../helpers/real-shell.js'
+import {describeRealShell} from '../helpers/terminal/real-shell.js'
 
 describeRealShell('busybox ash')

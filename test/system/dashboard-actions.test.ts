@@ -10,8 +10,8 @@ import {actionsOf} from '../../src/autopilot/cli/actions.js'
 import type {StoredFinding} from '../../src/autopilot/core/state/catalog-records.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
-import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
-import {GOOD, UpdateLab} from '../helpers/update-lab.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
+import {GOOD, UpdateLab} from '../helpers/updates/update-lab.js'
 
 const ACTIONS = Object.keys(actionsOf({} as never, {} as never))
 

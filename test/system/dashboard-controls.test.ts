@@ -8,8 +8,8 @@ import os from 'node:os'
 import path from 'node:path'
 import {chromium, type Browser, type Page} from 'playwright-core'
 
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 
 describe('controls of the dashboard', () => {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-controls-'))

@@ -6,8 +6,8 @@ import os from 'node:os'
 import path from 'node:path'
 import type {Browser, BrowserContextOptions, Locator, Page} from 'playwright-core'
 
-import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/browser.js'
-import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
+import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 
 const HOSTILE = `<img src=x onerror=alert(1)> "a"\n'b' %0A\r$(id) é.jpg`
 const ALBUM = Array.from({length: 12}, (_, number) => `trip/${number}.jpg`)

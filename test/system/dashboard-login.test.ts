@@ -6,7 +6,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {chromium, type Browser, type Page} from 'playwright-core'
 
-import {PROGRAM, RUNTIME} from '../helpers/program.js'
+import {PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 
 describe('logging in to the dashboard from another website', () => {
   const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-login-'))

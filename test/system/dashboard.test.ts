@@ -10,17 +10,17 @@ import {chromium, type Browser, type BrowserContextOptions, type Page} from 'pla
 
 import {TestFiles} from '../../src/cli/backup-test/history.js'
 import type {AppEnvironment} from '../../src/config/locations.js'
-import {backupTest} from '../helpers/backup-tests.js'
+import {backupTest} from '../helpers/backup/backup-tests.js'
 import {loadSqlite} from '../../src/autopilot/core/state/sqlite.js'
 import {Catalog} from '../../src/autopilot/core/state/catalog.js'
 import {Database} from '../../src/autopilot/core/state/database.js'
 import {Messages} from '../../src/autopilot/core/state/messages.js'
 import {AutopilotState} from '../../src/autopilot/core/state/state.js'
 import {DAY_MS} from '../../src/domain/time/duration.js'
-import {expectUsable} from '../helpers/browser.js'
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {recordPast} from '../helpers/recorded-past.js'
-import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
+import {expectUsable} from '../helpers/programs/browser.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {recordPast} from '../helpers/autopilot/recorded-past.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 const PAGES = [

@@ -8,8 +8,8 @@ import {loadInto, moveLoaded} from '../../src/autopilot/platforms/databases/load
 import {waitForServer} from '../../src/autopilot/platforms/databases/ready.js'
 import {Shell} from '../../src/autopilot/platforms/databases/shell.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {postgresPrograms} from '../helpers/database-images.js'
-import {describeAsRoot} from '../helpers/docker.js'
+import {postgresPrograms} from '../helpers/programs/database-images.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 
 const NOBODY = 65_534
 /** Its rows violate the CHECK constraint once the function has been replaced, so its dump does not load. */

@@ -15,7 +15,7 @@ import {NODE_OPERATIONS, nodeCommand, type NodeCommand} from '../../src/domain/s
 import {shellLine} from '../../src/domain/text/shell-words.js'
 import {DeployedLab} from '../helpers/autopilot/deployed-lab.js'
 import {playScenario, SCENARIOS} from '../helpers/autopilot/gate-scenarios.js'
-import {freePort} from '../helpers/free-port.js'
+import {freePort} from '../helpers/network/free-port.js'
 
 describe('the forced command of a deployed SSH key', () => {
   let home: string

@@ -8,7 +8,7 @@ import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.j
 import {systemClock} from '../../src/domain/time/clock.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {describeAsRoot, TestDocker} from '../helpers/docker.js'
+import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 import {probe} from '../helpers/autopilot/probe.js'
 
 const RUN = '20260131-033000-aaaa'

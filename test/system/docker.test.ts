@@ -14,8 +14,8 @@ import {kindOf} from '../../src/autopilot/platforms/service-kinds.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {describeAsRoot, TestDocker, type TestImage} from '../helpers/docker.js'
-import {StubAutopilot} from '../helpers/stub-autopilot.js'
+import {describeAsRoot, TestDocker, type TestImage} from '../helpers/programs/docker.js'
+import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
 import {probe} from '../helpers/autopilot/probe.js'
 
 function valueOf<T>(result: Result<T, Failure>): T {

@@ -11,9 +11,9 @@ import {surveyFiles} from '../../src/autopilot/platforms/files/survey.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {StorageEstimates, type ServiceEstimate} from '../../src/autopilot/destinations/estimate/storage.js'
 import {listedFiles} from '../../src/autopilot/platforms/files/settings.js'
-import {memoryDatabase} from '../helpers/memory-database.js'
-import {StubAutopilot} from '../helpers/stub-autopilot.js'
-import {DEFAULTS} from '../helpers/autopilot-settings.js'
+import {memoryDatabase} from '../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../helpers/autopilot/stub-autopilot.js'
+import {DEFAULTS} from '../helpers/autopilot/autopilot-settings.js'
 
 const MIB = 1024 * 1024
 const DAY = 86_400_000

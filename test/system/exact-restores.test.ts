@@ -3,7 +3,7 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {checkExactRestores} from '../helpers/autopilot/exact-restores.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
 
 const RUNS = Number(process.env['RUNS'] ?? 2)
 

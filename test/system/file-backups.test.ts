@@ -16,8 +16,8 @@ import {systemClock} from '../../src/domain/time/clock.js'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
 import {missingFilesContract} from '../helpers/autopilot/missing-files.js'
-import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
-import {memoryDatabase} from '../helpers/memory-database.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
+import {memoryDatabase} from '../helpers/autopilot/memory-database.js'
 import {repairRepository} from '../helpers/autopilot/restic-repair.js'
 
 const MIB = 1024 * 1024

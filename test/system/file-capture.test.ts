@@ -11,7 +11,7 @@ import type {Component} from '../../src/autopilot/core/settings/component.js'
 import {isUnreachableFailure} from '../../src/autopilot/core/settings/run.js'
 import type {ServiceSettings} from '../../src/autopilot/core/settings/settings.js'
 import {removeLeftovers} from '../../src/autopilot/platforms/files/temporary.js'
-import {captureFiles, capturerOf, fileService, RUN, type ListedCapture} from '../helpers/file-capture.js'
+import {captureFiles, capturerOf, fileService, RUN, type ListedCapture} from '../helpers/autopilot/file-capture.js'
 
 const LAB = {destination: 'lab'}
 const LOCAL_SSH = 'for line; do :; done; exec sh -c "$line"'

@@ -9,9 +9,9 @@ import {json} from 'node:stream/consumers'
 import {stripVTControlCharacters} from 'node:util'
 import type {Browser, BrowserContext, Page} from 'playwright-core'
 
-import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/browser.js'
-import {HOMELAB, NOON} from '../helpers/program.js'
-import {PtySession} from '../helpers/pty.js'
+import {DESKTOP, expectUsable, launchChromium, PHONE} from '../helpers/programs/browser.js'
+import {HOMELAB, NOON} from '../helpers/cli/program.js'
+import {PtySession} from '../helpers/terminal/pty.js'
 
 const ENTER = '\r'
 const DOWN = '\u001B[B'

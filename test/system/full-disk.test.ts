@@ -4,8 +4,8 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
-import {runCommand} from '../helpers/run-command.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
+import {runCommand} from '../helpers/cli/run-command.js'
 
 const MIB = 2 ** 20
 

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {hostileTrials} from '../helpers/hostile-folder.js'
+import {hostileTrials} from '../helpers/files/hostile-folder.js'
 
 describe('a backup folder that an attacker can write to', () => {
   it('a tampered backup changes no other files, and is never reported as ok', async () => {

@@ -5,9 +5,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
-import {runAnsible} from '../helpers/ansible.js'
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {HOSTILE_HOST_NAMES, hostileGuests} from '../helpers/hostile-guests.js'
+import {runAnsible} from '../helpers/programs/ansible.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {HOSTILE_HOST_NAMES, hostileGuests} from '../helpers/guests/hostile-guests.js'
 
 const PROGRAM = fileURLToPath(new URL('../../bin/run.js', import.meta.url))
 

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {killedRuns} from '../helpers/killed-runs.js'
+import {killedRuns} from '../helpers/autopilot/trials/killed-runs.js'
 
 // `npm run test:long` does it 200 times.
 describe('killed backups and restores', () => {

@@ -11,9 +11,9 @@ import {loadDueDumps} from '../../src/autopilot/restore/restore-tests/dumps.js'
 import {DAY_MS} from '../../src/domain/time/duration.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {buildPostgresImage, postgresPrograms} from '../helpers/database-images.js'
-import {describeAsRoot, TestDocker} from '../helpers/docker.js'
-import {runCommand} from '../helpers/run-command.js'
+import {buildPostgresImage, postgresPrograms} from '../helpers/programs/database-images.js'
+import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
+import {runCommand} from '../helpers/cli/run-command.js'
 
 const NOBODY = 65_534
 

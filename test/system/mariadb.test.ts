@@ -13,8 +13,8 @@ import {
   MARIADB_DATA,
   MARIADB_READY,
   waitInContainer,
-} from '../helpers/database-images.js'
-import {describeAsRoot, TestDocker} from '../helpers/docker.js'
+} from '../helpers/programs/database-images.js'
+import {describeAsRoot, TestDocker} from '../helpers/programs/docker.js'
 
 const SCHEMA = `
 CREATE DATABASE \`other-äpp\`;

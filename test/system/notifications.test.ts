@@ -15,8 +15,8 @@ import {Secret} from '../../src/domain/text/secret.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
 import {newChannel} from '../../src/autopilot/notifications/channels/kind.js'
 import {CHANNELS} from '../../src/autopilot/notifications/channels/list.js'
-import {selfSigned, type TestCertificate} from '../helpers/certificate.js'
-import {freePort} from '../helpers/free-port.js'
+import {selfSigned, type TestCertificate} from '../helpers/network/certificate.js'
+import {freePort} from '../helpers/network/free-port.js'
 
 const secret = (text: string) => () => okAsync(new Secret(text))
 const programs = new Programs(process.env)

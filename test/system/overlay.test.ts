@@ -12,7 +12,7 @@ import {filesInTar, pipeInto} from '../../src/autopilot/platforms/files/unpack.j
 import {unpackingProgram} from '../../src/autopilot/core/programs/tar.js'
 import {succeeded} from '../helpers/autopilot/destination-contract.js'
 import {ResticLab, resticVersions} from '../helpers/autopilot/restic-lab.js'
-import {fileService} from '../helpers/file-capture.js'
+import {fileService} from '../helpers/autopilot/file-capture.js'
 
 const DUMP = '/_homelab/databases/db/dump.sql'
 

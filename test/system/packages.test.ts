@@ -7,7 +7,7 @@ import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import type {AvailableUpdate, Sighting} from '../../src/autopilot/core/settings/update.js'
 import {ProgramInstaller, type Execute} from '../../src/autopilot/updates/installer.js'
-import {FakeClock} from '../helpers/fake-clock.js'
+import {FakeClock} from '../helpers/time/fake-clock.js'
 
 const run = promisify(execFile)
 

@@ -4,8 +4,8 @@ import fs from 'node:fs'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
-import {ConfigFolder} from '../helpers/config-folder.js'
-import {runCommand} from '../helpers/run-command.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
+import {runCommand} from '../helpers/cli/run-command.js'
 
 /** Misbehaving plugins. */
 const BAD: Readonly<Record<string, string>> = {

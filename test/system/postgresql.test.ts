@@ -11,10 +11,10 @@ import {Programs} from '../../src/autopilot/core/programs/program.js'
 import type {DeclaredDatabase} from '../../src/autopilot/core/settings/database.js'
 import type {Failure} from '../../src/domain/failure.js'
 import {Secret} from '../../src/domain/text/secret.js'
-import {postgresPrograms} from '../helpers/database-images.js'
-import {describeAsRoot} from '../helpers/docker.js'
-import {freePort} from '../helpers/free-port.js'
-import {removeFolder} from '../helpers/remove-folder.js'
+import {postgresPrograms} from '../helpers/programs/database-images.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
+import {freePort} from '../helpers/network/free-port.js'
+import {removeFolder} from '../helpers/files/remove-folder.js'
 
 const NOBODY = 65_534
 const AS_NOBODY = ['setpriv', `--reuid=${NOBODY}`, `--regid=${NOBODY}`, '--clear-groups']

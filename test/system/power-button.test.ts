@@ -9,7 +9,7 @@ import {setTimeout as sleep} from 'node:timers/promises'
 
 import {SWITCHED_OFF, watchVm} from '../../src/domain/restore-test/vm-watch.js'
 import type {Clock} from '../../src/domain/time/clock.js'
-import {cloudKernelArguments} from '../helpers/cloud-kernel.js'
+import {cloudKernelArguments} from '../helpers/programs/cloud-kernel.js'
 
 const READ_DISK = 'dd if=/dev/vda of=/dev/null bs=1M count=12'
 /** Switches off at the first event of an input device. Nobody types, so that is the power button. */

@@ -3,9 +3,9 @@ import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
 import fs from 'node:fs'
 import https from 'node:https'
 import path from 'node:path'
-import {ConfigFolder} from '../helpers/config-folder.js'
-import {runCommand} from '../helpers/run-command.js'
-import {freePort} from '../helpers/free-port.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
+import {runCommand} from '../helpers/cli/run-command.js'
+import {freePort} from '../helpers/network/free-port.js'
 
 describe('presets for common services', () => {
   let folder: ConfigFolder

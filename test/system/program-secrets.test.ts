@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import {ConfigFolder} from '../helpers/config-folder.js'
-import {runCommand} from '../helpers/run-command.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
+import {runCommand} from '../helpers/cli/run-command.js'
 
 /** Secrets in the environment or the config file. Each has a unique value. */
 const SECRETS = {

@@ -29,5 +29,5 @@ if (require.main === module) {
   // Workers take the sources from the cache without checking all of them first.
   process.env.MOCHA_WORKER_ID = '0'
   require('../runner/load-sources.cjs')
-  require('../helpers/quick-key.ts').initQuickRepository(repository, password)
+  require('../helpers/backup/quick-key.ts').initQuickRepository(repository, password)
 }

@@ -4,8 +4,8 @@ import os from 'node:os'
 import path from 'node:path'
 import {NEW_NODE, OLD_CLUSTER} from '../helpers/autopilot/fire/clusters.js'
 import {Site} from '../helpers/autopilot/fire/site.js'
-import {removeFolder} from '../helpers/remove-folder.js'
-import {send} from '../helpers/resource-lab.js'
+import {removeFolder} from '../helpers/files/remove-folder.js'
+import {send} from '../helpers/resources/resource-lab.js'
 
 describe('a recovery that is killed while Proxmox VE restores a guest', function () {
   this.timeout(300_000)

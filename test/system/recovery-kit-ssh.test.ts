@@ -5,7 +5,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {sshInKit} from '../../src/autopilot/restore/kit/ssh.js'
 import {Programs} from '../../src/autopilot/core/programs/program.js'
-import {DEFAULTS} from '../helpers/autopilot-settings.js'
+import {DEFAULTS} from '../helpers/autopilot/autopilot-settings.js'
 
 describe('the recovery kit with real OpenSSH', () => {
   it('the kit includes the SSH settings and keys of a destination', async () => {

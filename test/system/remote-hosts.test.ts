@@ -4,8 +4,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import {failed, succeeded} from '../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {freePort} from '../helpers/free-port.js'
-import {quickenKeys} from '../helpers/quick-key.js'
+import {freePort} from '../helpers/network/free-port.js'
+import {quickenKeys} from '../helpers/backup/quick-key.js'
 
 describe('backups of other hosts', () => {
   let lab: FileLab

@@ -3,8 +3,8 @@ import {execFileSync} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
 
 import {demo} from '../../src/simulator/fixtures/demo.js'
-import {startCluster} from '../helpers/cluster.js'
-import {buildWholeCluster, ODD_GUESTS} from '../helpers/whole-cluster.js'
+import {startCluster} from '../helpers/proxmox/cluster.js'
+import {buildWholeCluster, ODD_GUESTS} from '../helpers/resources/whole-cluster.js'
 
 const SCHEMA = fileURLToPath(new URL('../../docs/resources.schema.json', import.meta.url))
 

@@ -1,5 +1,5 @@
-import {interruptedRestoreTest} from '../helpers/interrupted-restore-test.js'
-import {UpdateLab} from '../helpers/update-lab.js'
+import {interruptedRestoreTest} from '../helpers/autopilot/trials/interrupted-restore-test.js'
+import {UpdateLab} from '../helpers/updates/update-lab.js'
 
 describe('a restore test that is killed', () => {
   it('a killed restore test leaves no guests behind, and touches no other guests', async () => {

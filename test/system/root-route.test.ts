@@ -7,9 +7,9 @@ import path from 'node:path'
 import {setupCommand} from '../../src/domain/create/setup-script.js'
 import {nodeCommand} from '../../src/domain/shell/node-commands.js'
 import {shellLine} from '../../src/domain/text/shell-words.js'
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {ALLOW_SSH} from '../helpers/fake-ssh.js'
-import {freePort} from '../helpers/free-port.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
+import {freePort} from '../helpers/network/free-port.js'
 
 describe('root-only options, snippets and setup scripts through a real SSH server', () => {
   let home: string

@@ -8,7 +8,7 @@ import path from 'node:path'
 import {inflateSync} from 'node:zlib'
 import sinon from 'sinon'
 
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 
 /** Machine code that fills the upper half of the screen with red and the lower half with blue. */
 const PAINT = {

@@ -5,9 +5,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import type {Message} from '../../src/autopilot/core/settings/notification.js'
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {ConfigFolder} from '../helpers/config-folder.js'
-import {NOON, PROGRAM, RUNTIME} from '../helpers/program.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../helpers/cli/config-folder.js'
+import {NOON, PROGRAM, RUNTIME} from '../helpers/cli/program.js'
 
 describe('autopilot serve', () => {
   let cluster: TestCluster

@@ -6,9 +6,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {DAY_MS} from '../../src/domain/time/duration.js'
 import {RestServer} from '../helpers/autopilot/rest-server.js'
-import {putQuickRepository, QUICK_PASSWORD} from '../helpers/copy-lab.js'
-import {removeFolder} from '../helpers/remove-folder.js'
-import {runCommand} from '../helpers/run-command.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../helpers/backup/copy-lab.js'
+import {removeFolder} from '../helpers/files/remove-folder.js'
+import {runCommand} from '../helpers/cli/run-command.js'
 
 /** The tests continue one story, so they must run in order. */
 describe('pruning an append-only repository on its server', function () {

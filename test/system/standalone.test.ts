@@ -8,11 +8,11 @@ import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {fileURLToPath} from 'node:url'
-import {startCluster} from '../helpers/cluster.js'
-import {containerFolder} from '../helpers/container-folder.js'
-import {ALLOW_SSH} from '../helpers/fake-ssh.js'
-import {expectScreens} from '../helpers/screens.js'
-import {steady} from '../helpers/transcript.js'
+import {startCluster} from '../helpers/proxmox/cluster.js'
+import {containerFolder} from './container-folder.js'
+import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
+import {expectScreens} from '../helpers/terminal/screens.js'
+import {steady} from '../helpers/cli/transcript.js'
 
 const ROOT = fileURLToPath(new URL('../..', import.meta.url))
 

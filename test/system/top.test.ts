@@ -3,10 +3,10 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../helpers/cluster.js'
-import {PtySession} from '../helpers/pty.js'
-import {expectScreens} from '../helpers/screens.js'
-import {HOMELAB} from '../helpers/program.js'
+import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
+import {PtySession} from '../helpers/terminal/pty.js'
+import {expectScreens} from '../helpers/terminal/screens.js'
+import {HOMELAB} from '../helpers/cli/program.js'
 
 const DOWN = '\u001B[B'
 

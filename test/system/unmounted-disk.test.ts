@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {execFileSync, spawnSync} from 'node:child_process'
 import {FileLab} from '../helpers/autopilot/file-lab.js'
-import {describeAsRoot} from '../helpers/docker.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 
 describeAsRoot('a source disk that is unmounted during a backup', () => {
   let lab: FileLab

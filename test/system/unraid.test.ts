@@ -4,7 +4,7 @@ import path from 'node:path'
 import {HOST, PASSWORD, release, UnraidLab} from '../helpers/autopilot/unraid-lab.js'
 import {AUTOSTART, TEMPLATES} from '../helpers/autopilot/unraid-server.js'
 import {STOPPED} from '../helpers/autopilot/unraid-state.js'
-import {describeAsRoot} from '../helpers/docker.js'
+import {describeAsRoot} from '../helpers/programs/docker.js'
 
 const NOTES = '/mnt/user/appdata/notes'
 

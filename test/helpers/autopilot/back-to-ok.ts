@@ -5,7 +5,7 @@ import fs from 'node:fs'
 import type {FindingStatus, ServiceStatus} from '../../../src/autopilot/backup/catalog/status.js'
 import type {Message, Notification} from '../../../src/autopilot/core/settings/notification.js'
 import {FINDING_CODES, type FindingCode} from '../../../src/autopilot/core/state/catalog-records.js'
-import type {RunOutcome} from '../run-command.js'
+import type {RunOutcome} from '../cli/run-command.js'
 
 export const FAILURE_KINDS = [
   'failed backup',

@@ -19,9 +19,9 @@ import type {Database} from '../../../src/autopilot/core/state/database.js'
 import type {Failure} from '../../../src/domain/failure.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import type {Timing} from '../../../src/repositories/pve.js'
-import {DEFAULTS} from '../autopilot-settings.js'
-import {memoryDatabase} from '../memory-database.js'
-import {StubAutopilot} from '../stub-autopilot.js'
+import {DEFAULTS} from './autopilot-settings.js'
+import {memoryDatabase} from './memory-database.js'
+import {StubAutopilot} from './stub-autopilot.js'
 import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 
 /** Runs the backup jobs with the real drivers in a temporary folder. Each job gets a new `Autopilot`, as a command does. */

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
-import {runCommand, type RunOutcome} from '../run-command.js'
+import {runCommand, type RunOutcome} from '../cli/run-command.js'
 import {alertChannel, type Site} from './back-to-ok.js'
 
 /** An installation in a temporary folder, which backs up the folder `photos` to `main`. */

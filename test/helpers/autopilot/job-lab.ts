@@ -22,11 +22,11 @@ import {PRIMARY, targetsOf, type BackupTarget} from '../../../src/autopilot/core
 import type {Database} from '../../../src/autopilot/core/state/database.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import type {Failure} from '../../../src/domain/failure.js'
-import {DEFAULTS} from '../autopilot-settings.js'
-import {FakeClock} from '../fake-clock.js'
-import {memoryDatabase} from '../memory-database.js'
-import {dice} from '../random-clusters.js'
-import {StubAutopilot} from '../stub-autopilot.js'
+import {DEFAULTS} from './autopilot-settings.js'
+import {FakeClock} from '../time/fake-clock.js'
+import {memoryDatabase} from './memory-database.js'
+import {dice} from '../placement/random-clusters.js'
+import {StubAutopilot} from './stub-autopilot.js'
 import {memoryDrivers, MemorySource, MemoryStorage} from './memory-drivers.js'
 
 export const MINUTE_MS = 60_000

@@ -15,7 +15,7 @@ import type {BackupTarget} from '../../../src/autopilot/core/settings/target.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
-import {putQuickRepository, QUICK_PASSWORD} from '../copy-lab.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../backup/copy-lab.js'
 import {succeeded, type DataFault} from './destination-contract.js'
 import {repairRepository} from './restic-repair.js'
 

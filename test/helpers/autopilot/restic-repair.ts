@@ -1,7 +1,7 @@
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import {QUICK_PASSWORD} from '../copy-lab.js'
+import {QUICK_PASSWORD} from '../backup/copy-lab.js'
 
 /** Follows the repair steps that the autopilot prints for a damaged repository. */
 export function repairRepository(folder: string, searchPath = process.env['PATH']): void {

@@ -15,10 +15,10 @@ import type {
 } from '../../../src/autopilot/core/settings/settings.js'
 import {primaryTarget, type BackupTarget} from '../../../src/autopilot/core/settings/target.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import {DEFAULTS} from '../autopilot-settings.js'
-import {pveFor, type TestCluster} from '../cluster.js'
-import {fakeSsh} from '../fake-ssh.js'
-import {StubAutopilot} from '../stub-autopilot.js'
+import {DEFAULTS} from './autopilot-settings.js'
+import {pveFor, type TestCluster} from '../proxmox/cluster.js'
+import {fakeSsh} from '../network/fake-ssh.js'
+import {StubAutopilot} from './stub-autopilot.js'
 
 export const GUEST: Payload = {native: {hypervisor: 'proxmox'}}
 

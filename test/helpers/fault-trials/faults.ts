@@ -1,7 +1,7 @@
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import path from 'node:path'
-import type {Dice} from '../random-clusters.js'
+import type {Dice} from '../placement/random-clusters.js'
 import {diskIn, filesOf, type TrialPart, type TrialService} from './services.js'
 import {repairRepository} from '../autopilot/restic-repair.js'
 

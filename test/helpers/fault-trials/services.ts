@@ -4,7 +4,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {gunzipSync} from 'node:zlib'
 import {METADATA_FOLDER} from '../../../src/autopilot/core/drivers/metadata.js'
-import type {Dice} from '../random-clusters.js'
+import type {Dice} from '../placement/random-clusters.js'
 
 const OLD_FILES = 20
 

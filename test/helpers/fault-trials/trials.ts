@@ -4,8 +4,8 @@ import {FAULTS, type FaultPlace} from './faults.js'
 import {TrialHome, secondOf} from './home.js'
 import {contentsOf, liveOn, makeService, type TrialService} from './services.js'
 import type {Retained} from '../../../src/domain/backup/retention.js'
-import {dice, type Dice} from '../random-clusters.js'
-import {marksByDefinition, ZONES} from '../retention-rules.js'
+import {dice, type Dice} from '../placement/random-clusters.js'
+import {marksByDefinition, ZONES} from '../autopilot/trials/retention-rules.js'
 import type {Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 
 const HOUR_MS = 3_600_000

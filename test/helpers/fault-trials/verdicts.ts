@@ -2,7 +2,7 @@ import {isDeepStrictEqual} from 'node:util'
 import type {FindingCode, Backup} from '../../../src/autopilot/core/state/catalog-records.js'
 import type {Tamperer} from './replicas.js'
 import {DESTINATIONS, openSite, type DestinationName, type Role, type Site} from './sites.js'
-import {dice} from '../random-clusters.js'
+import {dice} from '../placement/random-clusters.js'
 
 /** What the autopilot says about a destination that had two replicas. */
 interface Verdict {

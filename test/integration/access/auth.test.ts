@@ -3,11 +3,11 @@ import fs from 'node:fs'
 import path from 'node:path'
 import type {ServerResponse} from 'node:http'
 
-import {selfSigned, type TestCertificate} from '../../helpers/certificate.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {httpsServer, type Received, type TestServer} from '../../helpers/https-server.js'
-import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {httpsServer, type Received, type TestServer} from '../../helpers/network/https-server.js'
+import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 
 describe('logging in', () => {
   let cluster: TestCluster

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const TOKEN = 'automation@pve!ci'
 

@@ -4,9 +4,9 @@ import {fileURLToPath} from 'node:url'
 
 import {parseRecordedUses, type RecordedUse} from '../../../src/domain/access/command-privileges.js'
 import {RECORDED_PRIVILEGES} from '../../../src/domain/access/recorded-privileges.js'
-import {commandIn, recordPrivileges} from '../../helpers/record-privileges.js'
-import {allCommands} from '../../helpers/run-command.js'
-import {readScenes, type Scene} from '../../helpers/transcript.js'
+import {commandIn, recordPrivileges} from './record-privileges.js'
+import {allCommands} from '../../helpers/cli/run-command.js'
+import {readScenes, type Scene} from '../../helpers/cli/transcript.js'
 
 type Release = keyof typeof RECORDED_PRIVILEGES
 

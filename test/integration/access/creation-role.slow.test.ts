@@ -6,7 +6,7 @@ import path from 'node:path'
 import {parseRecordedUses} from '../../../src/domain/access/command-privileges.js'
 import {creationGrants} from '../../../src/domain/access/creation-privileges.js'
 import {RECORDED_PRIVILEGES} from '../../../src/domain/access/recorded-privileges.js'
-import {CREATIONS, startCreationLab, type CreationLab} from '../../helpers/creation-cases.js'
+import {CREATIONS, startCreationLab, type CreationLab} from '../../helpers/guests/creation-cases.js'
 
 const TOKEN = 'automation@pve!ci'
 

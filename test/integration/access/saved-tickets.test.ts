@@ -2,10 +2,10 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand} from '../../helpers/run-command.js'
-import {answer} from '../../helpers/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
+import {answer} from '../../helpers/cli/transcript.js'
 
 const PASSWORD = 'demo-root-password'
 

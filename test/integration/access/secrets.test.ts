@@ -4,8 +4,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {PROGRAM, RUNTIME} from '../../helpers/program.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 
 const PASSWORD = 'correct-horse-battery'
 const WRONG_SECRET = '99999999-9999-4999-8999-999999999999'

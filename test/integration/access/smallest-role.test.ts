@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {keepState} from '../../helpers/needed-privileges.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {keepState} from '../../helpers/proxmox/needed-privileges.js'
 
 const COMMANDS = [
   'vm start scratch',

@@ -7,9 +7,9 @@ import path from 'node:path'
 import {text} from 'node:stream/consumers'
 import {parse} from 'yaml'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {startCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 
 const FILE = 'homelab-autopilot.yaml'
 

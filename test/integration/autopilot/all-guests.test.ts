@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {OTHER_VM} from '../../helpers/other-identity.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {OTHER_VM} from '../../helpers/guests/other-identity.js'
 
 interface Row {
   readonly name: string

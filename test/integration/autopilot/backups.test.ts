@@ -8,7 +8,7 @@ import {manifestText} from '../../../src/autopilot/destinations/archive/manifest
 import {SigningKey} from '../../../src/autopilot/destinations/signing.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('autopilot', () => {
   let cluster: TestCluster

@@ -14,9 +14,9 @@ import AutopilotServe from '../../../src/commands/autopilot/serve.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
-import {NEW_STORAGE, playNextRelease} from '../../helpers/next-release.js'
-import {runCommand} from '../../helpers/run-command.js'
-import {scaled} from '../../helpers/scale.js'
+import {NEW_STORAGE, playNextRelease} from '../../helpers/proxmox/next-release.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
+import {scaled} from '../../helpers/rounds/scale.js'
 
 const NIGHTS = scaled({small: 4, full: 60})
 const VMIDS = scaled({small: [101, 200], full: [101, 102, 103, 200, 201]})

@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const DAY_MS = 86_400_000
 

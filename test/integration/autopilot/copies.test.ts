@@ -7,7 +7,7 @@ import sinon from 'sinon'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const DAY_MS = 86_400_000
 

@@ -8,8 +8,8 @@ import path from 'node:path'
 import {text} from 'node:stream/consumers'
 
 import {makeCertificate} from '../../../src/simulator/http/certificate.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 const STATE = 'state/autopilot'
 const SERVICES = ['cron', 'sync'].map((name) => ({

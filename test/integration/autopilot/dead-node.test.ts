@@ -10,10 +10,10 @@ import {EVENT_GROUPS, type Message} from '../../../src/autopilot/core/settings/n
 import type {Channel} from '../../../src/autopilot/core/settings/settings.js'
 import {primaryTargets} from '../../../src/autopilot/core/settings/target.js'
 import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js'
-import {DEFAULTS} from '../../helpers/autopilot-settings.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {memoryDatabase} from '../../helpers/memory-database.js'
-import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 
 const MINUTE = 60
 const HOUR = 60 * MINUTE

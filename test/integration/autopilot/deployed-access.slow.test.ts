@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {parse} from 'yaml'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
-import type {RunOutcome} from '../../helpers/run-command.js'
+import type {RunOutcome} from '../../helpers/cli/run-command.js'
 
 const FILE = 'homelab-autopilot.yaml'
 const NODES = ['127.0.0.1', '127.0.0.2', '127.0.0.3']

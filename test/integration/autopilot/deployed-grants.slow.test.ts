@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import https from 'node:https'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
-import type {RunOutcome} from '../../helpers/run-command.js'
-import {clientOf, request} from '../../helpers/simulator-client.js'
+import type {RunOutcome} from '../../helpers/cli/run-command.js'
+import {clientOf, request} from '../../helpers/proxmox/simulator-client.js'
 
 const USER = 'homelab-autopilot@pve'
 const DB = {name: 'db', type: 'vm'}

@@ -5,11 +5,11 @@ import {Readable} from 'node:stream'
 import {setTimeout} from 'node:timers/promises'
 
 import {processIdentity} from '../../../src/config/process/identity.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {PUBLIC_KEY} from '../../helpers/autopilot/gate.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
-import type {RunOptions} from '../../helpers/run-command.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import type {RunOptions} from '../../helpers/cli/run-command.js'
 
 const KEY = 'A'.repeat(43)
 const SETTINGS = 'backup: {storage: nas}\nservices: [{name: dns, type: vm}]\n'

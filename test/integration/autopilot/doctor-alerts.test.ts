@@ -11,12 +11,12 @@ import {demo} from '../../../src/simulator/fixtures/demo.js'
 import type {FixtureStorage} from '../../../src/simulator/fixtures/fixture.js'
 import {queueCommand} from '../../../src/simulator/ha/resources.js'
 import type {FaultSpec} from '../../../src/simulator/faults/fault.js'
-import {DEFAULTS} from '../../helpers/autopilot-settings.js'
-import {selfSigned} from '../../helpers/certificate.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {HeldClock} from '../../helpers/held-clock.js'
-import {memoryDatabase} from '../../helpers/memory-database.js'
-import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
+import {selfSigned} from '../../helpers/network/certificate.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {HeldClock} from '../../helpers/time/held-clock.js'
+import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 
 const ROOT = {HOMELAB_TOKEN_ID: '', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: 'demo-root-password', HOMELAB_YES: '1'}
 const HOUR_SECONDS = 3600

@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {startCluster} from '../../helpers/cluster.js'
-import {runCommand, type RunOptions} from '../../helpers/run-command.js'
-import {answer} from '../../helpers/transcript.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {answer} from '../../helpers/cli/transcript.js'
 
 const DAY_MS = 86_400_000
 const PHOTOS = ['a.jpg', 'b.jpg', 'c.jpg', 'd.jpg', 'e.jpg', 'f.jpg']

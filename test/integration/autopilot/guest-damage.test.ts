@@ -2,8 +2,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
-import {addBackupServer} from '../../helpers/backup-server.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {addBackupServer} from '../../helpers/backup/backup-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('damage to guest backups', () => {
   let cluster: TestCluster

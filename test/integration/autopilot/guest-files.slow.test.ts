@@ -4,8 +4,8 @@ import path from 'node:path'
 import {expect} from 'chai'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {changeSystem} from '../../../src/simulator/system/disk.js'
-import {addBackupServer} from '../../helpers/backup-server.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {addBackupServer} from '../../helpers/backup/backup-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const CONTENT = Buffer.from('port=80\n\u00FF\u0000', 'latin1')
 const VMID = 100

@@ -3,8 +3,8 @@ import {randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand, type RunningCommand} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand, type RunningCommand} from '../../helpers/cli/run-command.js'
 
 /** A hypervisor whose guests are folders. The file `faults` can redefine each action. */
 const PLUGIN = String.raw`#!/bin/bash

@@ -10,7 +10,7 @@ import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
 import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
 import {DEFAULT_DATABASE} from '../../../src/autopilot/config/database-file.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 const NOTICE: StoredFinding = {
   id: 'aaa111',

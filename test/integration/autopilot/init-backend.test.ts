@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 import {parse} from 'yaml'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 describe('the backend that autopilot init writes', () => {
   let folder: ConfigFolder

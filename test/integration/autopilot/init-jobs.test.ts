@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 const FILE = 'homelab-autopilot.yaml'
 

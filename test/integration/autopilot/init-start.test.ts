@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {freePort} from '../../helpers/free-port.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {freePort} from '../../helpers/network/free-port.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 describe('autopilot init --start without a cluster', () => {
   let home: ConfigFolder

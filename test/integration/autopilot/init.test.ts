@@ -4,9 +4,9 @@ import type {ServiceEstimate} from '../../../src/autopilot/destinations/estimate
 import type {AppEnvironment} from '../../../src/config/locations.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {NodeStorage} from '../../../src/domain/storage/storage.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 describe('autopilot init with a config file for another cluster', () => {
   let trial: TestCluster

@@ -15,11 +15,11 @@ import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js
 import type {IgnoreRule} from '../../../src/domain/audit/ignore.js'
 import {nextDue} from '../../../src/domain/job/last-run.js'
 import {NodeRepository} from '../../../src/repositories/node/nodes.js'
-import {DEFAULTS} from '../../helpers/autopilot-settings.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {HeldClock} from '../../helpers/held-clock.js'
-import {memoryDatabase} from '../../helpers/memory-database.js'
-import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {HeldClock} from '../../helpers/time/held-clock.js'
+import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 
 const HOUR = 3600
 /** Only the audit's loop in the daemon sleeps this long. */

@@ -14,12 +14,12 @@ import {refreshTargets, verifyTarget} from '../../../src/autopilot/backup/verify
 import type {BackupSettings, DestinationSettings} from '../../../src/autopilot/core/settings/settings.js'
 import {copyTargets, primaryTarget} from '../../../src/autopilot/core/settings/target.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
-import {DEFAULTS} from '../../helpers/autopilot-settings.js'
+import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
 import {copyDestination, guestService, StorageLab} from '../../helpers/autopilot/storage-lab.js'
-import {pveFor, startCluster} from '../../helpers/cluster.js'
-import {memoryDatabase} from '../../helpers/memory-database.js'
-import {StubAutopilot} from '../../helpers/stub-autopilot.js'
-import {OTHER_VM} from '../../helpers/other-identity.js'
+import {pveFor, startCluster} from '../../helpers/proxmox/cluster.js'
+import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
+import {OTHER_VM} from '../../helpers/guests/other-identity.js'
 
 const DAY = 86_400
 const OPTIONS = {parallel: 1, signal: new AbortController().signal}

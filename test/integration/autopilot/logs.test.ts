@@ -6,8 +6,8 @@ import {DaemonLog} from '../../../src/autopilot/cli/log/file.js'
 import {DaemonRecords} from '../../../src/autopilot/core/state/daemons.js'
 import {Database} from '../../../src/autopilot/core/state/database.js'
 import {loadSqlite} from '../../../src/autopilot/core/state/sqlite.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 
 const LOG = 'state/autopilot/daemon.log'
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 describe('autopilot mute', () => {
   let home: ConfigFolder

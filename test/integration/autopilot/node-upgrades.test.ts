@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {NodeLab} from '../../helpers/node-lab.js'
+import {NodeLab} from './node-lab.js'
 
 describe('autopilot upgrade-nodes', () => {
   let lab: NodeLab

@@ -14,10 +14,10 @@ import {nextDue} from '../../../src/domain/job/last-run.js'
 import {NodeRepository} from '../../../src/repositories/node/nodes.js'
 import {demoBackups} from '../../../src/simulator/fixtures/demo-backups.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
-import {DEFAULTS} from '../../helpers/autopilot-settings.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {memoryDatabase} from '../../helpers/memory-database.js'
-import {StubAutopilot} from '../../helpers/stub-autopilot.js'
+import {DEFAULTS} from '../../helpers/autopilot/autopilot-settings.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
 
 const HOUR = 3600
 const {signal} = new AbortController()

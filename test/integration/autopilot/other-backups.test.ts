@@ -1,11 +1,11 @@
 import {setTimeout as sleep} from 'node:timers/promises'
 import {expect} from 'chai'
 import fc from 'fast-check'
-import {addBackupServer} from '../../helpers/backup-server.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
-import {scaled} from '../../helpers/scale.js'
+import {addBackupServer} from '../../helpers/backup/backup-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {scaled} from '../../helpers/rounds/scale.js'
 
 const DAY_SECONDS = 86_400
 const STORAGES = ['nas', 'pbs']

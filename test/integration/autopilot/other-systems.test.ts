@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {ALLOW_SSH, fakeSsh} from '../../helpers/fake-ssh.js'
-import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {ALLOW_SSH, fakeSsh} from '../../helpers/network/fake-ssh.js'
+import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 
 const CONTAINER = {
   Id: 'a1',

@@ -13,10 +13,10 @@ import {isUnreachableFailure} from '../../../src/autopilot/core/settings/run.js'
 import type {ServiceSettings} from '../../../src/autopilot/core/settings/settings.js'
 import {contentsOf, describeDestinationContract, succeeded} from '../../helpers/autopilot/destination-contract.js'
 import {copyDestination, GUEST, guestService, StorageLab} from '../../helpers/autopilot/storage-lab.js'
-import {startCluster} from '../../helpers/cluster.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
 import {formatSize} from '../../../src/domain/text/size.js'
-import {OTHER_VM} from '../../helpers/other-identity.js'
+import {OTHER_VM} from '../../helpers/guests/other-identity.js'
 
 const scratch = guestService('scratch', 'vm')
 const pinned = {...scratch, vmid: 103}

@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {volumeKey, type VolumeRecord} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {answer} from '../../helpers/transcript.js'
-import {send} from '../../helpers/resource-lab.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {answer} from '../../helpers/cli/transcript.js'
+import {send} from '../../helpers/resources/resource-lab.js'
 
 const DAY_SECONDS = 86_400
 const PBS = {server: '192.0.2.10', datastore: 'store', username: 'pve@pbs'}

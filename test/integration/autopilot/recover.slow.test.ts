@@ -7,9 +7,9 @@ import {setTimeout} from 'node:timers/promises'
 import {withMapping} from '../../../src/autopilot/restore/recover/finish.js'
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
-import type {RunOptions} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import type {RunOptions} from '../../helpers/cli/run-command.js'
 
 interface Report {
   readonly run: string

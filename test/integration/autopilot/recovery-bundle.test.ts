@@ -10,9 +10,9 @@ import {variablesOf} from '../../../src/autopilot/core/config-context.js'
 import {PRINT_FILES} from '../../../src/domain/shell/node-commands.js'
 import {parseNodeFiles, withoutSecrets} from '../../../src/autopilot/restore/bundle/node-files.js'
 import type {AppEnvironment} from '../../../src/config/locations.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {PROGRAM, RUNTIME} from '../../helpers/program.js'
-import {answer} from '../../helpers/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
+import {answer} from '../../helpers/cli/transcript.js'
 
 describe('the recovery bundle and the kit', () => {
   let cluster: TestCluster

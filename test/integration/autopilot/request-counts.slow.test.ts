@@ -2,9 +2,9 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {lab} from '../../helpers/lab.js'
-import {OTHER_VM} from '../../helpers/other-identity.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {lab} from '../../helpers/placement/lab.js'
+import {OTHER_VM} from '../../helpers/guests/other-identity.js'
 
 const GUESTS = 32
 /** Fewer than there are guests, so that a single request per guest exceeds it. */

@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import fc from 'fast-check'
-import {runCommand} from '../../helpers/run-command.js'
-import {scaled} from '../../helpers/scale.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
+import {scaled} from '../../helpers/rounds/scale.js'
 
 const DAY_MS = 86_400_000
 const NAMES = Array.from({length: 12}, (_, index) => `${index}.txt`)

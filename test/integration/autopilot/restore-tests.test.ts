@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {UpdateLab} from '../../helpers/update-lab.js'
+import {UpdateLab} from '../../helpers/updates/update-lab.js'
 
 /** Defects of a backup, and the result of its test. */
 const BROKEN: Readonly<

@@ -7,8 +7,8 @@ import {recoverGuest} from '../../../src/autopilot/platforms/proxmox/recover-gue
 import {nodeShell} from '../../../src/cli/node/node-shell.js'
 import {nodeCommand} from '../../../src/domain/shell/node-commands.js'
 import {guestService} from '../../helpers/autopilot/storage-lab.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
 
 const [HOME_ASSISTANT, WINDOWS, NAS, TALOS, MEDIA, VPN, UNLIMITED] = [100, 101, 102, 104, 200, 204, 205]
 const [ROUTER, DNS] = [103, 202]

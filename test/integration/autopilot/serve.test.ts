@@ -8,8 +8,8 @@ import sinon from 'sinon'
 import {CredentialFiles} from '../../../src/autopilot/server/dashboard/access/credentials.js'
 import {reachableHosts} from '../../../src/autopilot/cli/serve.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand, type RunOptions, type RunOutcome} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand, type RunOptions, type RunOutcome} from '../../helpers/cli/run-command.js'
 
 describe('autopilot serve', () => {
   let home: string

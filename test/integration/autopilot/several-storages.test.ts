@@ -1,9 +1,9 @@
 import {expect} from 'chai'
-import {addBackupServer} from '../../helpers/backup-server.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
-import {OTHER_VM} from '../../helpers/other-identity.js'
+import {addBackupServer} from '../../helpers/backup/backup-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {OTHER_VM} from '../../helpers/guests/other-identity.js'
 
 const FILE = 'homelab-autopilot.yaml'
 

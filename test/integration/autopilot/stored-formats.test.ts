@@ -3,7 +3,7 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {runCommand, type RunOutcome} from '../../helpers/run-command.js'
+import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
 
 const FIXTURE = 'test/fixtures/autopilot/version-0.1.0/installation.tar.gz'
 const NEXT_DAY = Date.UTC(2026, 11, 29)

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import {ok} from 'neverthrow'
 import sinon from 'sinon'
 import {RollbackRuns} from '../../../src/autopilot/updates/rollback.js'
-import {interruptedUpdate} from '../../helpers/interrupted-update.js'
-import {BAD_UPDATES, BREAKS, GOOD, UpdateLab} from '../../helpers/update-lab.js'
+import {interruptedUpdate} from '../../helpers/updates/interrupted-update.js'
+import {BAD_UPDATES, BREAKS, GOOD, UpdateLab} from '../../helpers/updates/update-lab.js'
 
 describe('autopilot update', () => {
   let lab: UpdateLab

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 const GIB = 1024 ** 3
 

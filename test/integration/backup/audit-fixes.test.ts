@@ -8,8 +8,8 @@ import {demo} from '../../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import {volumeKey, type PropertyRecord} from '../../../src/simulator/kernel/state.js'
 import {requestProblems} from '../../contract/request-validity.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {clientOf} from '../../helpers/simulator-client.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 const HOUR = 3600
 const DAY = 24 * HOUR

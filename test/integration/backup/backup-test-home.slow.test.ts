@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import type {BackupTest} from '../../../src/domain/restore-test/result.js'
 import type {BootFault} from '../../../src/simulator/faults/fault.js'
-import {backupTestLab, type BackupTestLab} from '../../helpers/backup-test-lab.js'
+import {backupTestLab, type BackupTestLab} from '../../helpers/backup/backup-test-lab.js'
 
 describe('backup test in an overcommitted home, with a token and without SSH', function () {
   this.timeout(120_000)

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {createHash} from 'node:crypto'
 import {once} from 'node:events'
-import {backupTestLab, type BackupTestLab} from '../../helpers/backup-test-lab.js'
-import {PROGRAM, RUNTIME} from '../../helpers/program.js'
+import {backupTestLab, type BackupTestLab} from '../../helpers/backup/backup-test-lab.js'
+import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 
 const ROUNDS = 20
 const COMMAND = 'backup test db proxy git --pool tests --poll-interval 50ms --yes'

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 import type {BackupTest} from '../../../src/domain/restore-test/result.js'
-import {backupTestLab, type BackupTestLab} from '../../helpers/backup-test-lab.js'
-import {runProcess} from '../../helpers/run-process.js'
+import {backupTestLab, type BackupTestLab} from '../../helpers/backup/backup-test-lab.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 
 describe('backup test', function () {
   this.timeout(120_000)

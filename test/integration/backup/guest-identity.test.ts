@@ -2,8 +2,8 @@ import {expect} from 'chai'
 
 import {EXIT_CODES} from '../../../src/domain/failure.js'
 import {uidOf} from '../../../src/domain/guest/identity.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
 
 const OTHER = 'rtime=1,uid=bbbbbbbbbbbbbbbbbbbb'
 

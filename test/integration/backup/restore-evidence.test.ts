@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {backupTestLab, type BackupTestLab} from '../../helpers/backup-test-lab.js'
+import {backupTestLab, type BackupTestLab} from '../../helpers/backup/backup-test-lab.js'
 
 describe('a restore that fails on the data', () => {
   let lab: BackupTestLab

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
 
 const GIB = 1024 ** 3
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {fullWords} from '../../../src/cli/main.js'
 import {meantFlag} from '../../../src/cli/usage-errors.js'
-import {allCommands, runCommand} from '../../helpers/run-command.js'
+import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 
 /** Commands that users of other tools might type, and the equivalent homelab command. */
 const MEANT: Readonly<Record<string, string>> = {

@@ -4,8 +4,8 @@ import os from 'node:os'
 import path from 'node:path'
 
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {runCommand, type RunOptions} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
 
 describe('--all-contexts', () => {
   let home: TestCluster, attic: TestCluster, parents: TestCluster

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {runCommand} from '../../helpers/run-command.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 interface ErrorDocument {
   readonly error: {readonly code: string; readonly message: string; readonly hint?: string; readonly exitCode: number}
@@ -167,7 +167,7 @@ describe('the behavior of every command', () => {
   })
 
   it('lists every problem of a configuration below the error', async () => {
-    const {ConfigFolder} = await import('../../helpers/config-folder.js')
+    const {ConfigFolder} = await import('../../helpers/cli/config-folder.js')
     const folder = new ConfigFolder()
     folder.write('config.yaml', 'contxts: {}\ncontexts: {a: {endpoints: [], x: 1}}\n')
     const outcome = await runCommand(['config', 'validate'], {configDir: folder.path})
@@ -178,7 +178,7 @@ describe('the behavior of every command', () => {
   })
 
   it('a current context that does not exist is invalid', async () => {
-    const {ConfigFolder} = await import('../../helpers/config-folder.js')
+    const {ConfigFolder} = await import('../../helpers/cli/config-folder.js')
     const folder = new ConfigFolder()
     folder.write('config.yaml', 'currentContext: lba\ncontexts: {lab: {endpoints: [https://pve1.lan:8006]}}\n')
     const outcome = await runCommand(['config', 'validate'], {configDir: folder.path})

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {runProcess} from '../../helpers/run-process.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 
 const PRINT_LIMIT = `
   import net from 'node:net'

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import {fileURLToPath} from 'node:url'
 
 import type {Column} from '../../../src/cli/output/columns.js'
-import {allCommands, commandConfig, runCommand} from '../../helpers/run-command.js'
+import {allCommands, commandConfig, runCommand} from '../../helpers/cli/run-command.js'
 
 const FLAGS = fileURLToPath(new URL('../../fixtures/command-flags.txt', import.meta.url))
 const COLUMNS = fileURLToPath(new URL('../../fixtures/command-columns.txt', import.meta.url))

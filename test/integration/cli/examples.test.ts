@@ -3,7 +3,7 @@ import fs from 'node:fs'
 
 import {parseCommandLine, unknownFlag} from '../../../src/domain/access/command-line.js'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {allCommands} from '../../helpers/run-command.js'
+import {allCommands} from '../../helpers/cli/run-command.js'
 
 /** Bash expands `!` from its history, even in double quotes, unless a space or `=` follows. */
 function expandsHistory(line: string): boolean {

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import type {RunOptions} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import type {RunOptions} from '../../helpers/cli/run-command.js'
 import {shellWord} from '../../../src/domain/text/shell-words.js'
 
 const CREATE = ['proxmox', 'vm', 'create', 'web', 'ubuntu-22.04']

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
 import {fullWords} from '../../../src/cli/main.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 const JQ = 'use --jq EXPR to format the output; --json shows the available fields'
 const METHOD = 'the method is part of the command: homelab proxmox api get|post|put|delete PATH'

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {FIRST_STEPS, TOPIC_GROUPS, TOPICS} from '../../../src/cli/help-topics.js'
 import {parseCommandLine} from '../../../src/domain/access/command-line.js'
-import {allCommands, runCommand} from '../../helpers/run-command.js'
+import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 
 describe('help topics', () => {
   it('every topic has a summary, and every summary belongs to a topic', async () => {

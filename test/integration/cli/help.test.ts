@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {allCommands, runCommand} from '../../helpers/run-command.js'
+import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 
 /** The headings of a help page, in their order. */
 const headings = (text: string) => text.split('\n').filter((line) => /^[A-Z][A-Z -]+$/.test(line))

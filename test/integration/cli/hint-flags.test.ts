@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {withOwnFlags} from '../../../src/autopilot/platforms/proxmox/hints.js'
 import {failure} from '../../../src/domain/failure.js'
-import {allCommands} from '../../helpers/run-command.js'
+import {allCommands} from '../../helpers/cli/run-command.js'
 
 const FLAG = /(?<![\w-])--[a-z][a-z\d-]*/g
 /** A suggested command ends with its sentence, its string, or where a shell or another program takes over. */

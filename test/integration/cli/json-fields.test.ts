@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {allCommands, runCommand} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {allCommands, runCommand} from '../../helpers/cli/run-command.js'
 
 async function fieldsInHelp(words: readonly string[]): Promise<string[]> {
   const {stdout} = await runCommand([...words, '--help'])

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {fullWords} from '../../../src/cli/main.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 describe('a context before the command', () => {
   const run = (line: string) => runCommand(line.split(' ').filter(Boolean))

@@ -3,9 +3,9 @@ import {execFile, spawnSync} from 'node:child_process'
 import fs from 'node:fs'
 import {promisify} from 'node:util'
 
-import {startCluster} from '../../helpers/cluster.js'
-import {lab} from '../../helpers/lab.js'
-import {PROGRAM, RUNTIME} from '../../helpers/program.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {lab} from '../../helpers/placement/lab.js'
+import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 
 describe('output that cannot be written', () => {
   for (const argv of [['--version'], ['help', 'exit-codes', '--json'], ['context', 'list', '--json']]) {

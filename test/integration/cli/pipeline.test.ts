@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import type {RunningCommand} from '../../helpers/run-command.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import type {RunningCommand} from '../../helpers/cli/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const AGAIN = ['--if-not-exists', '--start']
 

@@ -5,9 +5,9 @@ import path from 'node:path'
 import {promisify} from 'node:util'
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {HOMELAB} from '../../helpers/program.js'
-import {configuration} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {HOMELAB} from '../../helpers/cli/program.js'
+import {configuration} from '../../helpers/cli/run-command.js'
 
 describe('a script', () => {
   let cluster: TestCluster

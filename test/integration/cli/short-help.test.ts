@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {COMMON_FLAGS} from '../../../src/cli/common-flags.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 const help = async (id: string, flag: string) =>
   (await runCommand([...id.split(':'), flag], {terminalWidth: 80})).stdout

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {Typist} from '../../helpers/typist.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {Typist} from '../../helpers/terminal/typist.js'
 
 describe('top at a terminal', () => {
   let cluster: TestCluster

@@ -2,8 +2,8 @@ import type {Command} from '@oclif/core'
 import {expect} from 'chai'
 import fc from 'fast-check'
 import {BaseCommand} from '../../../src/cli/base-command.js'
-import {commandConfig} from '../../helpers/run-command.js'
-import {scaled} from '../../helpers/scale.js'
+import {commandConfig} from '../../helpers/cli/run-command.js'
+import {scaled} from '../../helpers/rounds/scale.js'
 
 /** Few words, so that they repeat each other and the values of flags. */
 const word = fc.constantFrom('db', 'git', 'web')

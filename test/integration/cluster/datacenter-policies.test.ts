@@ -11,8 +11,8 @@ import {createTask, NewGuestService} from '../../../src/services/create/submit.j
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {PlacementFactsService} from '../../../src/services/placement/facts.js'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {clientOf} from '../../helpers/simulator-client.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 const DAY = 24 * 3600
 const NO_DEADLINE = {deadline: Number.POSITIVE_INFINITY}

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 
 import type {CheckedDiagnosis} from '../../../src/domain/doctor/finding.js'
-import {selfSigned} from '../../helpers/certificate.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {selfSigned} from '../../helpers/network/certificate.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const DAYS = 40
 /** Time of day in seconds. */

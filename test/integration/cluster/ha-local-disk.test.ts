@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import type {FixtureStorage} from '../../../src/simulator/fixtures/fixture.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 
 const TANK: FixtureStorage = {
   storage: 'tank',

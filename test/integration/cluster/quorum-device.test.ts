@@ -2,8 +2,8 @@ import {expect} from 'chai'
 
 import {demo} from '../../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const host = '192.0.2.9:5403'
 /** Two nodes with a third vote from elsewhere. */

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {runProcess} from '../../helpers/run-process.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 
 describe('environment variables with Windows line endings', () => {
   it('a trailing carriage return in a variable is ignored', async () => {

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('a connection that is lost during a wait', () => {
   let cluster: TestCluster

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {setTimeout as sleep} from 'node:timers/promises'
 
 import type {Interruption} from '../../../src/simulator/http/server.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const refusal = (message: string) => ({status: 500, reason: message, body: JSON.stringify({data: null, message})})
 

@@ -2,9 +2,9 @@ import {expect} from 'chai'
 import path from 'node:path'
 import sinon from 'sinon'
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {NEW_KEY, NEW_STORAGE, playNextRelease} from '../../helpers/next-release.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {NEW_KEY, NEW_STORAGE, playNextRelease} from '../../helpers/proxmox/next-release.js'
 
 describe('an invented Proxmox VE 11.0', () => {
   let cluster: TestCluster

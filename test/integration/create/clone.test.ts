@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster, pveFor} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {planClone} from '../../../src/services/create/clone.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`cloning guests (${pveVersion})`, () => {

@@ -5,7 +5,7 @@ import path from 'node:path'
 
 import {ContainerSourceService} from '../../../src/services/create/container-source.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 const DEFAULTS = {ipconfig0: 'ip=dhcp', sshkeys: encodeURIComponent(KEY)}

@@ -3,8 +3,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {SCHEMA_RELEASE} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
 
 for (const [noun, source] of [
   ['vm', 'empty: true'],

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const DEBIAN = 'local:vztmpl/debian-12-standard_12.7-1_amd64.tar.zst'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'

@@ -1,12 +1,12 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster, pveFor} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster, pveFor} from '../../helpers/proxmox/cluster.js'
 import {CONTAINERS} from '../../../src/services/create/container.js'
 import {planGuests} from '../../../src/services/create/create.js'
 
 import type {ContainerCreateRequest} from '../../../src/services/create/request.js'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const DEBIAN = 'local:vztmpl/debian-12-standard_12.7-1_amd64.tar.zst'
 const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {drainTrial, explainTrial} from '../../helpers/cluster-trials.js'
+import {drainTrial, explainTrial} from '../../helpers/placement/cluster-trials.js'
 
 // Seeds that once went wrong; `npm run test:long` tries many more.
 describe('guests of random clusters', () => {

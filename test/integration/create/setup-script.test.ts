@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('lxc create --user-data', () => {
   let cluster: TestCluster

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {keepState} from '../../helpers/needed-privileges.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {keepState} from '../../helpers/proxmox/needed-privileges.js'
 
 const GIB = 2 ** 30
 const BROKEN = {status: 500, reason: 'broken on purpose', body: ''}

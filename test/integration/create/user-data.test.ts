@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {Tty} from '../../../src/simulator/console/tty.js'
-import {NewServer, withRoles} from '../../helpers/new-server.js'
+import {NewServer, withRoles} from '../../helpers/proxmox/new-server.js'
 
 const SECRET = 'tskey-hunter2'
 const SETUP = `#cloud-config\nwrite_files:\n  - {path: /etc/token, content: ${SECRET}, append: true}\n`

@@ -6,8 +6,8 @@ import os from 'node:os'
 import path from 'node:path'
 
 import type {EsxiVm} from '../../../src/simulator/import/esxi-host.js'
-import {startCluster, type SentRequest, type TestCluster} from '../../helpers/cluster.js'
-import {ovaFile, ovfDescriptor} from '../../helpers/ova.js'
+import {startCluster, type SentRequest, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ovaFile, ovfDescriptor} from '../../helpers/guests/ova.js'
 
 const GIB = 2 ** 30
 const SERVER = '192.0.2.30'

@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
-import {storageFixture} from '../../helpers/storage-fixture.js'
-import {RELEASES, type Release} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {storageFixture} from '../../helpers/proxmox/storage-fixture.js'
+import {RELEASES, type Release} from '../../helpers/proxmox/releases.js'
 
 describe('NICs', () => {
   let cluster: TestCluster

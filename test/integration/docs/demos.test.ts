@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {PtySession} from '../../helpers/pty.js'
+import {PtySession} from '../../helpers/terminal/pty.js'
 
 describe('the demos', () => {
   let folder: string

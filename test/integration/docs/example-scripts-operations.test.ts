@@ -6,9 +6,9 @@ import {parse} from 'yaml'
 
 import type {GuestConfig} from '../../../src/simulator/kernel/state.js'
 import {guestMachine} from '../../../src/simulator/system/machines.js'
-import {ExampleScripts} from '../../helpers/example-scripts.js'
-import {thisMachine} from '../../helpers/guest-system.js'
-import {HOMELAB} from '../../helpers/program.js'
+import {ExampleScripts} from '../../helpers/cli/example-scripts.js'
+import {thisMachine} from '../../helpers/guests/guest-system.js'
+import {HOMELAB} from '../../helpers/cli/program.js'
 
 /**
  * Simulated guests have no package managers, and cannot execute files. This `homelab` replaces the command of `lxc exec`:

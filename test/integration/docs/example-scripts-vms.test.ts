@@ -8,7 +8,7 @@ import {expect} from 'chai'
 import {untilHangup} from '../../../src/simulator/console/login-shell.js'
 import {Tty} from '../../../src/simulator/console/tty.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'
-import {ExampleScripts, SSH_KEY} from '../../helpers/example-scripts.js'
+import {ExampleScripts, SSH_KEY} from '../../helpers/cli/example-scripts.js'
 
 const RAW = Buffer.alloc(65_536, 7)
 const QCOW2 = Buffer.concat([Buffer.from('514649fb', 'hex'), RAW])

@@ -1,3 +1,3 @@
-import {describePages} from '../../helpers/documents.js'
+import {describePages} from '../../helpers/cli/documents.js'
 
 describePages('backup')

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ROOT_LOGIN} from '../../helpers/whole-cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ROOT_LOGIN} from '../../helpers/resources/whole-cluster.js'
 
 interface Scenario {
   /** The heading in the guide. An ellipsis stands for a variable part of the message. */

@@ -3,9 +3,9 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
 
 interface Entry {
   cause(): Promise<unknown>

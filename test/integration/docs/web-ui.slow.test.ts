@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {playScene, setStage} from '../../helpers/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {playScene, setStage} from '../../helpers/cli/transcript.js'
 
 const page = fs.readFileSync(new URL('../../../docs/guides/cluster/from-the-web-ui.md', import.meta.url), 'utf8')
 /** Menu, task and command of each row. */

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES, SCHEMA_RELEASE} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES, SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`config edit and diff, Proxmox VE ${pveVersion}`, () => {

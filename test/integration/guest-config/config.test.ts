@@ -2,10 +2,10 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import type {RunOptions} from '../../helpers/run-command.js'
-import {runProcess} from '../../helpers/run-process.js'
-import {RELEASES, SCHEMA_RELEASE} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import type {RunOptions} from '../../helpers/cli/run-command.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
+import {RELEASES, SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`config, Proxmox VE ${pveVersion}`, () => {

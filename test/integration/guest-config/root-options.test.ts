@@ -1,10 +1,10 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
-import {ROOT_LOGIN} from '../../helpers/whole-cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {ROOT_LOGIN} from '../../helpers/resources/whole-cluster.js'
 
 const MEDIA =
   'lxc create media debian-12 --vmid 700 --feature keyctl --mount /srv,mp=/srv --mount local-lvm:1,mp=/data --set dev0=/dev/dri/renderD128,gid=104 --start --if-not-exists'

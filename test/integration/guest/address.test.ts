@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import type {Json} from '../../../src/simulator/kernel/pve-error.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const MAC = 'BC:24:11:00:01:00'
 const address = (text: string, prefix: number) => ({

@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {seededRandom} from '../../helpers/inspected-service.js'
-import {scaled} from '../../helpers/scale.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {seededRandom} from '../../helpers/autopilot/inspected-service.js'
+import {scaled} from '../../helpers/rounds/scale.js'
 
 const VMID = 100
 const ROLLBACK = 'snapshot rollback db base --start --yes'

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {useTerminal} from '../../helpers/terminal.js'
+import {useTerminal} from '../../helpers/terminal/terminal.js'
 
 describe('deleting at a terminal', () => {
   const {cluster, open} = useTerminal()

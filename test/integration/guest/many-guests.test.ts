@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {lab, RequestCounter} from '../../helpers/lab.js'
-import {clientOf} from '../../helpers/simulator-client.js'
-import {RELEASES, type Release} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {lab, RequestCounter} from '../../helpers/placement/lab.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
+import {RELEASES, type Release} from '../../helpers/proxmox/releases.js'
 
 /** How many requests a connection sends to an endpoint at a time, at most (docs/proxmox/api.md, "Load"). */
 const MAX_REQUESTS = 8

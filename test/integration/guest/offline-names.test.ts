@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {allCommands} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {allCommands} from '../../helpers/cli/run-command.js'
 
 /** Values of required arguments, other than the guest. */
 const ARGUMENTS: Record<string, string> = {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {nameTrials} from '../../helpers/name-trials.js'
+import {nameTrials} from '../../helpers/guests/name-trials.js'
 
 // `npm run test:long` tries a thousand orders.
 describe('reused names and VMIDs', () => {

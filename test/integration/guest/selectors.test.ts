@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('selecting guests by name, by selector or with --all', () => {
   let cluster: TestCluster

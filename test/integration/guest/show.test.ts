@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('vm show and lxc show', () => {
   let cluster: TestCluster

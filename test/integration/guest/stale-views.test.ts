@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {lab} from '../../helpers/lab.js'
-import {clientOf} from '../../helpers/simulator-client.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {lab} from '../../helpers/placement/lab.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 /** GET requests that a command may send because the list of guests is out of date. */
 const ADDITIONAL = 2

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const UTF8 = {LANG: 'C.UTF-8', LC_ALL: '', TERM: 'xterm'}
 const POINTS = {'8.4': {hour: 70, week: 70}, '9.3': {hour: 60, week: 336}} as const

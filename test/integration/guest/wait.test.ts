@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const QUICK = ['--poll-interval', '5ms']
 

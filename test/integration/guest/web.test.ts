@@ -4,7 +4,7 @@ import os from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('--web', () => {
   let cluster: TestCluster

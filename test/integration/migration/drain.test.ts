@@ -4,8 +4,8 @@ import {tmpdir} from 'node:os'
 import path from 'node:path'
 
 import {systemClock, type Clock} from '../../../src/domain/time/clock.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 type Row = {vmid: number; node: string; status: string; template?: boolean}
 

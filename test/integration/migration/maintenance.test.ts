@@ -3,9 +3,9 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 import {queueCommand} from '../../../src/simulator/ha/resources.js'
 
 describe('maintenance of a node', () => {

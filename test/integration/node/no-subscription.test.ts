@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {startCluster} from '../../helpers/cluster.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('proxmox node no-subscription', () => {
   for (const [release, ceph] of [

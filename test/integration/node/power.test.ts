@@ -3,8 +3,8 @@ import {mkdtempSync, rmSync} from 'node:fs'
 import {tmpdir} from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`node power on Proxmox VE ${pveVersion}`, () => {

@@ -2,9 +2,9 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {lab, RequestCounter} from '../../helpers/lab.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {lab, RequestCounter} from '../../helpers/placement/lab.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 describe('resource files', () => {
   let cluster: TestCluster

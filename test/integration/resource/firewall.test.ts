@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 
 import type {Values} from '../../../src/domain/entry/kind.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {SCHEMA_RELEASE} from '../../helpers/releases.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 const CLUSTER = '/cluster/firewall'
 const NODE = '/nodes/pve1/firewall'

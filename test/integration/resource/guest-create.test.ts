@@ -5,8 +5,8 @@ import {expect} from 'chai'
 
 import type {ResourceReport} from '../../../src/services/resource/report.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 type Config = Record<string, unknown>
 

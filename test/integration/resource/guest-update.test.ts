@@ -3,8 +3,8 @@ import path from 'node:path'
 import {expect} from 'chai'
 
 import type {ResourceProblem, ResourceReport} from '../../../src/services/resource/report.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 const ODD = 'test/fixtures/odd-guests.json'
 const REFUSED = {status: 403, reason: 'Permission check failed', contentType: '', body: ''}

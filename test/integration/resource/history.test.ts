@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 const DB = '/nodes/pve1/qemu/100/config'
 

@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 
-import {startCluster} from '../../helpers/cluster.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
-import {differencesBetween, rawCluster} from '../../helpers/whole-cluster.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
+import {differencesBetween, rawCluster} from '../../helpers/resources/whole-cluster.js'
 
 /** Resources of every stage that depend on each other. */
 const FILES = `

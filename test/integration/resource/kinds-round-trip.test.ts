@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {
   addSecretReferences,
   buildReplicableGuest,
@@ -11,8 +11,8 @@ import {
   LAB_KINDS,
   LAB_SECRET,
   rawResources,
-} from '../../helpers/resource-lab.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+} from '../../helpers/resources/resource-lab.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 const AUDITOR = {HOMELAB_TOKEN_ID: 'auditor@pve!readonly', HOMELAB_TOKEN_SECRET: 'aaaaaaaa-0000-4000-8000-000000000002'}
 

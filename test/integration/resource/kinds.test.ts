@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {buildResources, LAB_ENV, LAB_SECRET, rawResources, send} from '../../helpers/resource-lab.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {buildResources, LAB_ENV, LAB_SECRET, rawResources, send} from '../../helpers/resources/resource-lab.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 const NO_RIGHTS = {
   HOMELAB_TOKEN_ID: 'automation@pve!separated',

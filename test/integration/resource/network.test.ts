@@ -5,8 +5,8 @@ import type {Values} from '../../../src/domain/entry/kind.js'
 import {demo, empty} from '../../../src/simulator/fixtures/demo.js'
 import type {Fixture} from '../../../src/simulator/fixtures/fixture.js'
 import type {SimulatorOptions} from '../../../src/simulator/start-simulator.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 const nic = (iface: string, priority: number) => ({
   iface,

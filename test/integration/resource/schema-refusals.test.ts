@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 
 import type {ResourceProblem} from '../../../src/services/resource/report.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {SCHEMA_RELEASE} from '../../helpers/releases.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {SCHEMA_RELEASE} from '../../helpers/proxmox/releases.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 describe('resource files that the schema rejects', () => {
   let cluster: TestCluster

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
 
 describe('a volume that two guests have attached', () => {
   let cluster: TestCluster

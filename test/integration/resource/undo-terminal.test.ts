@@ -4,9 +4,9 @@ import os from 'node:os'
 import path from 'node:path'
 import {setTimeout as sleep} from 'node:timers/promises'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {HOMELAB} from '../../helpers/program.js'
-import {PtySession} from '../../helpers/pty.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {HOMELAB} from '../../helpers/cli/program.js'
+import {PtySession} from '../../helpers/terminal/pty.js'
 
 const SET_MTU = 'proxmox network set vmbr0 --node pve1 --mtu 1400 --apply'
 const ADD_RULE = 'proxmox firewall rule add --direction in --action DROP --protocol tcp --port 23'

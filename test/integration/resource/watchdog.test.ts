@@ -4,7 +4,7 @@ import {setTimeout as sleep} from 'node:timers/promises'
 
 import {receiver, runWatchdog, type Job, type Reply} from '../../../src/cli/entry/watchdog.js'
 import {processRuntime} from '../../../src/cli/process/runtime.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 describe('the watchdog of a firewall change', () => {
   let cluster: TestCluster

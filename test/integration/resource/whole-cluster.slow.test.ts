@@ -1,10 +1,10 @@
 import {expect} from 'chai'
 
 import {demo} from '../../../src/simulator/fixtures/demo.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {addSecretReferences, LAB_ENV, send} from '../../helpers/resource-lab.js'
-import {ResourceFolder, writesDuring} from '../../helpers/resources.js'
-import {clientOf} from '../../helpers/simulator-client.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {addSecretReferences, LAB_ENV, send} from '../../helpers/resources/resource-lab.js'
+import {ResourceFolder, writesDuring} from '../../helpers/resources/resources.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 import {
   buildWholeCluster,
   differencesBetween,
@@ -12,7 +12,7 @@ import {
   rawCluster,
   ROOT_LOGIN,
   withoutGuests,
-} from '../../helpers/whole-cluster.js'
+} from '../../helpers/resources/whole-cluster.js'
 
 for (const pveVersion of ['8.4', '9.2'] as const) {
   for (const [name, fixture] of Object.entries({'a cluster with every kind': demo, 'unusual guests': ODD_GUESTS})) {

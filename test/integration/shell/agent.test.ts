@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`vm agent on ${pveVersion}`, () => {

@@ -4,9 +4,9 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {PtySession} from '../../helpers/pty.js'
-import {HOMELAB} from '../../helpers/program.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {PtySession} from '../../helpers/terminal/pty.js'
+import {HOMELAB} from '../../helpers/cli/program.js'
 
 const LEAVE = '\u001D'
 

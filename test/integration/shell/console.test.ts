@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 
 import type {RawStreams} from '../../../src/cli/process/runtime.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import type {RunningCommand, RunOptions} from '../../helpers/run-command.js'
-import {Typist} from '../../helpers/typist.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import type {RunningCommand, RunOptions} from '../../helpers/cli/run-command.js'
+import {Typist} from '../../helpers/terminal/typist.js'
 
 const LEAVE = '\u001D'
 const ROOT = {HOMELAB_TOKEN_ID: '', HOMELAB_USER: 'root@pam', HOMELAB_PASSWORD: 'demo-root-password'}

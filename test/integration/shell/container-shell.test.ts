@@ -3,8 +3,8 @@ import {expect} from 'chai'
 import type {Guest} from '../../../src/domain/guest.js'
 import {INIT_STATE_SCRIPT, parseInitState} from '../../../src/domain/restore-test/init-state.js'
 import {ContainerShellService} from '../../../src/services/shell/container-shell.js'
-import {pveFor, startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {describeRealShell} from '../../helpers/real-shell.js'
+import {pveFor, startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {describeRealShell} from '../../helpers/terminal/real-shell.js'
 
 describeRealShell('bash --norc')
 describeRealShell('dash')

@@ -4,11 +4,11 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import type {Json} from '../../../src/simulator/kernel/pve-error.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ALLOW_SSH, fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
-import {thisMachine} from '../../helpers/guest-system.js'
-import {runCommand, type RunOptions} from '../../helpers/run-command.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ALLOW_SSH, fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {thisMachine} from '../../helpers/guests/guest-system.js'
+import {runCommand, type RunOptions} from '../../helpers/cli/run-command.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const EVERY_BYTE = Buffer.from(Array.from({length: 256}, (_, i) => i))
 

@@ -3,10 +3,10 @@ import {createHash} from 'node:crypto'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
-import {thisMachine} from '../../helpers/guest-system.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {thisMachine} from '../../helpers/guests/guest-system.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const EVERY_BYTE = Buffer.from(Array.from({length: 256}, (_, i) => i))
 const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex')

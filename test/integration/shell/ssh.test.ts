@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 import {directEndpoint, hasRemoteCommand, setsOption} from '../../../src/domain/shell/ssh-command.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {fakeSsh, type FakeSsh} from '../../helpers/fake-ssh.js'
-import {RELEASES} from '../../helpers/releases.js'
-import {clientOf} from '../../helpers/simulator-client.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 const TIMEOUT = ['-o', 'ConnectTimeout=10']
 

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {type Simulator, startSimulator} from '../../../src/simulator/start-simulator.js'
-import {clientOf} from '../../helpers/simulator-client.js'
+import {clientOf} from '../../helpers/proxmox/simulator-client.js'
 
 /** The VM db of the demo runs and has an agent. */
 const AGENT = '/nodes/pve1/qemu/100/agent'

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {makeCsrfToken, makeTicket} from '../../../src/simulator/access/tickets.js'
 import {type Simulator, startSimulator} from '../../../src/simulator/start-simulator.js'
-import {request, type SentParams, type SimulatorReply} from '../../helpers/simulator-client.js'
+import {request, type SentParams, type SimulatorReply} from '../../helpers/proxmox/simulator-client.js'
 
 const DELAY_SECONDS = 3
 /** Virtual time goes on in such steps, with a pause of real time for what is on its way. */

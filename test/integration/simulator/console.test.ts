@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import tls from 'node:tls'
 
 import {startSimulator, type Simulator} from '../../../src/simulator/start-simulator.js'
-import {request} from '../../helpers/simulator-client.js'
+import {request} from '../../helpers/proxmox/simulator-client.js'
 
 const PATH = '/nodes/pve1/lxc/200'
 

@@ -4,8 +4,8 @@ import {tmpdir} from 'node:os'
 import path from 'node:path'
 
 import {type Simulator, startSimulator} from '../../../src/simulator/start-simulator.js'
-import {runCommand, type RunOutcome} from '../../helpers/run-command.js'
-import {clientOf, request} from '../../helpers/simulator-client.js'
+import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
+import {clientOf, request} from '../../helpers/proxmox/simulator-client.js'
 
 describe('simulator fault commands', () => {
   let configDir: string

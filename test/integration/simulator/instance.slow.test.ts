@@ -4,7 +4,7 @@ import {tmpdir} from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
 
-import {runProcess} from '../../helpers/run-process.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 
 describe('simulator commands', () => {
   let configDir: string

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {killRounds} from '../../helpers/kill-rounds.js'
+import {killRounds} from '../../helpers/autopilot/trials/kill-rounds.js'
 
 describe('a simulator that is killed', () => {
   it('a killed simulator keeps every acknowledged write, and stays consistent', async () => {

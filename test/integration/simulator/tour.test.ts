@@ -5,9 +5,9 @@ import path from 'node:path'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {forbidSsh} from '../../helpers/fake-ssh.js'
-import {runCommand, type RunOutcome} from '../../helpers/run-command.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {forbidSsh} from '../../helpers/network/fake-ssh.js'
+import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
 
 const LONGEST_PAUSE_MS = 5000
 

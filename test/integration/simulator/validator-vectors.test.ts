@@ -10,8 +10,8 @@ import {makeCertificate} from '../../../src/simulator/http/certificate.js'
 import {NodeServer} from '../../../src/simulator/http/server.js'
 import {Router} from '../../../src/simulator/kernel/router.js'
 import {openWorld} from '../../../src/simulator/kernel/world.js'
-import {request, type SimulatorReply} from '../../helpers/simulator-client.js'
-import {validatorVectors, type Vector} from '../../helpers/validator-vectors.js'
+import {request, type SimulatorReply} from '../../helpers/proxmox/simulator-client.js'
+import {validatorVectors, type Vector} from '../../helpers/proxmox/validator-vectors.js'
 
 import type {Routes} from '../../../src/simulator/kernel/call.js'
 

@@ -2,7 +2,7 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import {expect} from 'chai'
-import {useTerminal} from '../../helpers/terminal.js'
+import {useTerminal} from '../../helpers/terminal/terminal.js'
 
 describe('a cluster without a storage for images', () => {
   const {cluster, open} = useTerminal()

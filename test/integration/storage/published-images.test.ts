@@ -10,8 +10,8 @@ import {gzipSync} from 'node:zlib'
 import {imageReader} from '../../../src/cli/process/image-reader.js'
 import {parseUnresolvedImage, type PublishedImage} from '../../../src/domain/file/published-image.js'
 import {digestOf} from '../../../src/services/file/hashed-source.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 
 const RAW = randomBytes(600_000)
 const QCOW2 = Buffer.concat([Buffer.from('514649fb', 'hex'), RAW])

@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
-import {storagesFixture} from '../../helpers/storages-fixture.js'
-import {RELEASES, SCHEMA_RELEASE, type Release} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {storagesFixture} from './storages-fixture.js'
+import {RELEASES, SCHEMA_RELEASE, type Release} from '../../helpers/proxmox/releases.js'
 
 const GIB = 2 ** 30
 /** A backup server counts the notes in the size of a snapshot. */

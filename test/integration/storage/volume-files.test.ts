@@ -6,10 +6,10 @@ import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {stepsOn} from '../../helpers/guest-steps.js'
-import {storageFixture} from '../../helpers/storage-fixture.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {stepsOn} from '../../helpers/guests/guest-steps.js'
+import {storageFixture} from '../../helpers/proxmox/storage-fixture.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 const CONTENT = Buffer.from('an installer, or so\n'.repeat(5000))
 const SHA256 = createHash('sha256').update(CONTENT).digest('hex')

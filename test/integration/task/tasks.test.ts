@@ -1,7 +1,7 @@
 import {expect} from 'chai'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {shellWord} from '../../../src/domain/text/shell-words.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 
 for (const pveVersion of RELEASES) {
   describe(`tasks, Proxmox VE ${pveVersion}`, () => {

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {setTimeout as sleep} from 'node:timers/promises'
 
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
 const WARNING = 'no efidisk configured! Using temporary efivars disk.'
 

@@ -1,9 +1,9 @@
 import {expect} from 'chai'
 
 import {readProvenance} from '../../../src/domain/template/provenance.js'
-import {startCluster, type Interceptor, type TestCluster} from '../../helpers/cluster.js'
-import {ImageServer} from '../../helpers/image-server.js'
-import {RELEASES} from '../../helpers/releases.js'
+import {startCluster, type Interceptor, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ImageServer} from '../../helpers/network/image-server.js'
+import {RELEASES} from '../../helpers/proxmox/releases.js'
 import {withOutputTimes} from '../../../src/cli/output/times.js'
 
 const BROKEN = {answer: {status: 500, reason: 'disk quota exceeded', body: ''}}

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {seedIn} from '../../../src/simulator/storage/seed-image.js'
 import {parseUserData} from '../../../src/simulator/system/cloud-init/user-data.js'
-import {NewServer} from '../../helpers/new-server.js'
+import {NewServer} from '../../helpers/proxmox/new-server.js'
 
 describe('templates from the catalogue', () => {
   let server: NewServer

@@ -6,9 +6,9 @@ import path from 'node:path'
 import {expect} from 'chai'
 
 import {readOrigin, withOrigin} from '../../../src/domain/guest-config/origin.js'
-import {NewServer, withRoles} from '../../helpers/new-server.js'
-import {PROGRAM, RUNTIME} from '../../helpers/program.js'
-import {runProcess} from '../../helpers/run-process.js'
+import {NewServer, withRoles} from '../../helpers/proxmox/new-server.js'
+import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 import {officialImages} from '../../../src/domain/template/image-catalogue.js'
 
 const CREATE = 'vm create web debian-13'

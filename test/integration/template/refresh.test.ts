@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
 import {readProvenance} from '../../../src/domain/template/provenance.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ImageServer} from '../../helpers/image-server.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ImageServer} from '../../helpers/network/image-server.js'
 
 type Template = {vmid: number; name: string; node: string}
 

@@ -3,10 +3,10 @@ import fs from 'node:fs'
 import {isDeepStrictEqual} from 'node:util'
 
 import {parseCommandLine, type KnownCommand} from '../../../src/domain/access/command-line.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {allCommands} from '../../helpers/run-command.js'
-import {OTHER_CLUSTERS} from '../../helpers/transcript-tests.js'
-import {playScene, readScenes, setStage, type Scene} from '../../helpers/transcript.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {allCommands} from '../../helpers/cli/run-command.js'
+import {OTHER_CLUSTERS} from '../../helpers/cli/transcript-tests.js'
+import {playScene, readScenes, setStage, type Scene} from '../../helpers/cli/transcript.js'
 
 /** Command lines that are not repeated, with the reason. If a pattern needs an argument, the command's other lines count. */
 const EXCEPTIONS: readonly (readonly [line: RegExp, reason: string])[] = [

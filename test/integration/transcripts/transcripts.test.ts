@@ -1,4 +1,4 @@
-import {playTranscripts} from '../../helpers/transcript-tests.js'
+import {playTranscripts} from '../../helpers/cli/transcript-tests.js'
 
 /**
  * Commands on the demo cluster, what they changed there and what they answered, one file per topic. To add one, write `$ proxmox …` into a file; to record what is

@@ -7,8 +7,8 @@ import {backToOk, succeed} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
 import {RestServer} from '../../helpers/autopilot/rest-server.js'
 import {repairRepository} from '../../helpers/autopilot/restic-repair.js'
-import {putQuickRepository, QUICK_PASSWORD} from '../../helpers/copy-lab.js'
-import {describeAsRoot} from '../../helpers/docker.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../../helpers/backup/copy-lab.js'
+import {describeAsRoot} from '../../helpers/programs/docker.js'
 
 describeAsRoot('the way back to ok: disks and repositories', () => {
   let site: FolderSite

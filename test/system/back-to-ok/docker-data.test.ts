@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import {alertChannel, alertsOf, backToOk, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
-import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../../helpers/database-images.js'
-import {describeAsRoot, TestDocker} from '../../helpers/docker.js'
+import {buildPostgresImage, POSTGRES_DATA, waitInContainer} from '../../helpers/programs/database-images.js'
+import {describeAsRoot, TestDocker} from '../../helpers/programs/docker.js'
 
 const COMPOSE = `cd "$0" && if docker compose version >/dev/null 2>&1; then docker compose "$@"; else docker-compose "$@"; fi`
 const REMOVE_ALL = 'docker ps -aq | xargs -r docker rm --force; docker volume ls -q | xargs -r docker volume rm'

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import {alertChannel, alertsOf, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
-import {describeAsRoot, TestDocker} from '../../helpers/docker.js'
+import {describeAsRoot, TestDocker} from '../../helpers/programs/docker.js'
 
 describeAsRoot('outages of Docker', function () {
   this.timeout(180_000)

@@ -5,7 +5,7 @@ import fs from 'node:fs'
 import {DAY_MS} from '../../../src/domain/time/duration.js'
 import {backToOk, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
-import {putQuickRepository, QUICK_PASSWORD} from '../../helpers/copy-lab.js'
+import {putQuickRepository, QUICK_PASSWORD} from '../../helpers/backup/copy-lab.js'
 
 const PHOTOS = Array.from({length: 12}, (_, index) => `photos/${index}.jpg`)
 

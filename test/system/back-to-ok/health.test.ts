@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {alertsOf, backToOk, statusOf, succeed} from '../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../helpers/autopilot/folder-site.js'
-import {describeAsRoot, TestDocker} from '../../helpers/docker.js'
+import {describeAsRoot, TestDocker} from '../../helpers/programs/docker.js'
 
 describeAsRoot('the way back to ok: stopped containers', () => {
   const docker = new TestDocker()

@@ -5,9 +5,9 @@ import os from 'node:os'
 import path from 'node:path'
 
 import {AGENT_INSTALL_FAILED} from '../../../src/domain/guest-config/seed-scripts.js'
-import {startCluster, type TestCluster} from '../../helpers/cluster.js'
-import {ALLOW_SSH} from '../../helpers/fake-ssh.js'
-import {freePort} from '../../helpers/free-port.js'
+import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
+import {ALLOW_SSH} from '../../helpers/network/fake-ssh.js'
+import {freePort} from '../../helpers/network/free-port.js'
 import {CLOUD_IMAGE} from './machine.js'
 import {RealGuests} from './real-guests.js'
 

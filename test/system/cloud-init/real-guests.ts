@@ -10,7 +10,7 @@ import type {Interruption} from '../../../src/simulator/http/server.js'
 import type {GuestRecord} from '../../../src/simulator/kernel/state.js'
 import {dump} from '../../../src/simulator/qemu/cloudinit.js'
 import {parseNet} from '../../../src/simulator/qemu/config/network.js'
-import type {SentRequest, TestCluster} from '../../helpers/cluster.js'
+import type {SentRequest, TestCluster} from '../../helpers/proxmox/cluster.js'
 import {CLOUD_IMAGE, Machine} from './machine.js'
 
 const NO_AGENT = {status: 500, reason: 'QEMU guest agent is not running', body: '{"data":null}'}

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {once} from 'node:events'
-import {PROGRAM, RUNTIME} from '../../helpers/program.js'
+import {PROGRAM, RUNTIME} from '../../helpers/cli/program.js'
 import {EsxiLab} from './lab.js'
 
 describe('interrupted backups of ESXi VMs', () => {

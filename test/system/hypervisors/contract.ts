@@ -4,8 +4,8 @@ import http from 'node:http'
 import type {AddressInfo} from 'node:net'
 import path from 'node:path'
 import {systemClock} from '../../../src/domain/time/clock.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runCommand, type RunOutcome} from '../../helpers/run-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runCommand, type RunOutcome} from '../../helpers/cli/run-command.js'
 
 type Awaitable<T> = Promise<T> | T
 

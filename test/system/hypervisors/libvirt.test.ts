@@ -14,8 +14,8 @@ import {libvirt} from '../../../src/autopilot/platforms/libvirt/service.js'
 import type {Failure} from '../../../src/domain/failure.js'
 import {failed, succeeded} from '../../helpers/autopilot/destination-contract.js'
 import {FileLab} from '../../helpers/autopilot/file-lab.js'
-import {describeAsRoot} from '../../helpers/docker.js'
-import {LibvirtTestHost} from '../../helpers/libvirt-host.js'
+import {describeAsRoot} from '../../helpers/programs/docker.js'
+import {LibvirtTestHost} from '../../helpers/programs/libvirt-host.js'
 import {hypervisorContract} from './contract.js'
 
 const RUNS = ['20260131-033000-aaaa', '20260201-033000-bbbb'] as const

@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 import {QemuFolder} from './qemu-folder.js'
 import {hypervisorContract} from './contract.js'
 

@@ -1,6 +1,6 @@
 import path from 'node:path'
 import {NodeArchives} from '../../helpers/autopilot/fire/node-archives.js'
-import {startCluster} from '../../helpers/cluster.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
 import {hypervisorContract} from './contract.js'
 
 // Simulated disks have no contents. The serial number of the disk stands for them, because backups and snapshots include it.

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import net from 'node:net'
 import path from 'node:path'
 import readline from 'node:readline'
-import type {ConfigFolder} from '../../helpers/config-folder.js'
+import type {ConfigFolder} from '../../helpers/cli/config-folder.js'
 
 const DISK = 'system.qcow2'
 const TEXT = {offset: 2 ** 20, bytes: 20}

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {randomOutages} from '../../helpers/random-outages.js'
+import {randomOutages} from '../../helpers/autopilot/trials/random-outages.js'
 
 // `npm run test:long` tries ten thousand.
 describe('messages about random outages', () => {

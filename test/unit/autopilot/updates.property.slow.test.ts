@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {randomDay} from '../../helpers/random-days.js'
+import {randomDay} from '../../helpers/autopilot/trials/random-days.js'
 
 // `npm run test:long` tries ten thousand.
 describe('random orders of backup, restore, update, retention, kill, outage and damage', () => {

@@ -19,10 +19,10 @@ import type {Alert} from '../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {Monitor} from '../../../src/autopilot/monitoring/monitor.js'
 import {Updaters} from '../../../src/autopilot/platforms/updaters.js'
-import {StubAutopilot} from '../../helpers/stub-autopilot.js'
-import {FakeClock} from '../../helpers/fake-clock.js'
-import {memoryDatabase} from '../../helpers/memory-database.js'
-import {dice} from '../../helpers/random-clusters.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
+import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {dice} from '../../helpers/placement/random-clusters.js'
 
 const service: ServiceSettings = {
   name: 'shop',

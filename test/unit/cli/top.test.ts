@@ -5,7 +5,7 @@ import {topLines} from '../../../src/cli/top/view.js'
 import {watch} from '../../../src/cli/top/watch.js'
 import type {Guest} from '../../../src/domain/guest.js'
 import type {TaskSummary} from '../../../src/domain/task/task.js'
-import {Typist} from '../../helpers/typist.js'
+import {Typist} from '../../helpers/terminal/typist.js'
 
 const GIB = 1024 ** 3
 const guest = (vmid: number, name: string, more: Partial<Guest> = {}): Guest => ({

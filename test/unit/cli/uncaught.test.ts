@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {spawnSync} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
 
-const PROGRAM = fileURLToPath(new URL('../../helpers/uncaught-error.ts', import.meta.url))
+const PROGRAM = fileURLToPath(new URL('./uncaught-error.ts', import.meta.url))
 
 function run(...args: string[]) {
   const {status, stderr, stdout} = spawnSync(process.execPath, ['--import', 'tsx', PROGRAM, ...args], {

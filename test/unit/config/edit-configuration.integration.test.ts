@@ -15,7 +15,7 @@ import {editConfiguration} from '../../../src/config/edit-configuration.js'
 import {loadConfiguration} from '../../../src/config/load-configuration.js'
 import {failure} from '../../../src/domain/failure.js'
 import {Secret} from '../../../src/domain/text/secret.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 
 const TEXT = `# my clusters
 currentContext: lab # the one at home

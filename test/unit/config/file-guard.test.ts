@@ -8,8 +8,8 @@ import {approve, isApproved} from '../../../src/config/project-approval.js'
 import {resolveSecret} from '../../../src/config/resolve-secret.js'
 import {SavedTicket} from '../../../src/config/saved-ticket.js'
 import {Secret} from '../../../src/domain/text/secret.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {stubForeignOwner} from '../../helpers/foreign-owner.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {stubForeignOwner} from '../../helpers/files/foreign-owner.js'
 
 /** What another user may do to a file or its folder. */
 const TROUBLES: Readonly<Record<string, (path: string) => void>> = {

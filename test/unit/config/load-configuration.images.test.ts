@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {loadConfiguration, loadProjectFile} from '../../../src/config/load-configuration.js'
 import {parseText} from '../../../src/config/format/parse-text.js'
 import {approve} from '../../../src/config/project-approval.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 
 const folders = {file: '/etc/homelab/config.yaml', home: '/home/me'}
 const SHA = 'a'.repeat(64)

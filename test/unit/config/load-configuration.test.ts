@@ -8,8 +8,8 @@ import {loadConfiguration, loadProjectFile} from '../../../src/config/load-confi
 import {stateFolder} from '../../../src/config/locations.js'
 import {resolveContext} from '../../../src/config/resolve-context.js'
 import {approve} from '../../../src/config/project-approval.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {stubForeignOwner} from '../../helpers/foreign-owner.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {stubForeignOwner} from '../../helpers/files/foreign-owner.js'
 
 const USER = `currentContext: lab
 contexts:

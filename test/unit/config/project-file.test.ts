@@ -5,8 +5,8 @@ import path from 'node:path'
 
 import {saveNodeDefaults} from '../../../src/config/contexts.js'
 import {loadConfiguration} from '../../../src/config/load-configuration.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
-import {runProcess} from '../../helpers/run-process.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 
 describe('the search for project files', () => {
   let folder: ConfigFolder

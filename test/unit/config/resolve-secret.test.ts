@@ -6,7 +6,7 @@ import fs from 'node:fs'
 import {resolveSecret, type SecretEnvironment} from '../../../src/config/resolve-secret.js'
 import type {SecretSource} from '../../../src/config/configuration.js'
 import {Secret} from '../../../src/domain/text/secret.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 
 describe('resolving a secret', () => {
   let folder: ConfigFolder

@@ -4,7 +4,7 @@ import path from 'node:path'
 
 import {SavedTicket} from '../../../src/config/saved-ticket.js'
 import {Secret} from '../../../src/domain/text/secret.js'
-import {ConfigFolder} from '../../helpers/config-folder.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
 
 describe('the saved ticket of a password login', () => {
   const NOW = Date.parse('2026-01-02T03:04:05Z')

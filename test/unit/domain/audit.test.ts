@@ -18,7 +18,7 @@ import {
   task,
   WEB,
   type Scenario,
-} from '../../helpers/audit-facts.js'
+} from '../../helpers/backup/audit-facts.js'
 
 type Case = Scenario & {readonly options?: AuditOptions}
 

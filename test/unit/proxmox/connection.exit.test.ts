@@ -2,10 +2,10 @@ import {expect} from 'chai'
 import {spawn} from 'node:child_process'
 import {fileURLToPath} from 'node:url'
 
-import {selfSigned} from '../../helpers/certificate.js'
-import {answer, httpsServer} from '../../helpers/https-server.js'
+import {selfSigned} from '../../helpers/network/certificate.js'
+import {answer, httpsServer} from '../../helpers/network/https-server.js'
 
-const CLIENT = fileURLToPath(new URL('../../helpers/exit-client.ts', import.meta.url))
+const CLIENT = fileURLToPath(new URL('./exit-client.ts', import.meta.url))
 
 /** Runs the client and returns its output and exit code. */
 function runClient(...args: string[]): Promise<{said: string; code: number | null}> {

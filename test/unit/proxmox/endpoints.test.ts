@@ -9,9 +9,9 @@ import {openConnection, type Connection} from '../../../src/proxmox/connection.j
 import {endpointCacheFile} from '../../../src/proxmox/endpoint-memory-file.js'
 import type {LearnedEndpoints, EndpointCache} from '../../../src/proxmox/endpoint-memory.js'
 import type {ConnectionSettings} from '../../../src/proxmox/settings.js'
-import {authority, selfSigned, type TestCertificate} from '../../helpers/certificate.js'
-import {FakeClock} from '../../helpers/fake-clock.js'
-import {answer, httpsServer, type Handler, type TestServer} from '../../helpers/https-server.js'
+import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
+import {answer, httpsServer, type Handler, type TestServer} from '../../helpers/network/https-server.js'
 
 const SECRET = '8a5e7a3c-0000-4000-8000-secretsecret'
 

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import net from 'node:net'
 
 import {probeCertificate} from '../../../src/proxmox/fingerprint.js'
-import {authority, selfSigned, type TestCertificate} from '../../helpers/certificate.js'
-import {answer, httpsServer, type TestServer} from '../../helpers/https-server.js'
+import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
+import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'
 
 describe('probeCertificate', () => {
   let certificate: TestCertificate

@@ -4,9 +4,9 @@ import {inspect} from 'node:util'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
 import type {SecondFactorChallenge} from '../../../src/proxmox/second-factor.js'
-import {selfSigned, type TestCertificate} from '../../helpers/certificate.js'
-import {FakeClock} from '../../helpers/fake-clock.js'
-import {answer, httpsServer, type Received, type TestServer} from '../../helpers/https-server.js'
+import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
+import {answer, httpsServer, type Received, type TestServer} from '../../helpers/network/https-server.js'
 
 const PASSWORD = 'correct horse & battery'
 const HOUR = 3_600_000

@@ -3,8 +3,8 @@ import {expect} from 'chai'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
 import type {ConnectionSettings, Trust} from '../../../src/proxmox/settings.js'
-import {authority, selfSigned, type TestCertificate} from '../../helpers/certificate.js'
-import {answer, httpsServer, type TestServer} from '../../helpers/https-server.js'
+import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
+import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'
 
 const credentials: ConnectionSettings['credentials'] = {
   kind: 'token',

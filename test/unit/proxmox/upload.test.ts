@@ -9,8 +9,8 @@ import type {ByteSource} from '../../../src/domain/text/bytes.js'
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../src/proxmox/connection.js'
 import type {UploadForm} from '../../../src/proxmox/upload.js'
-import {selfSigned, type TestCertificate} from '../../helpers/certificate.js'
-import {answer, httpsServer} from '../../helpers/https-server.js'
+import {selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
+import {answer, httpsServer} from '../../helpers/network/https-server.js'
 
 const MIB = 2 ** 20
 const UPID = 'UPID:pve1:00000B39:000A4CE3:6B017633:imgcopy::root@pam:'

@@ -13,7 +13,7 @@ import {
   usesLocalStorage,
 } from '../../../src/repositories/failure.js'
 import {isAboutState} from '../../../src/repositories/failure-rules.js'
-import {validatorVectors} from '../../helpers/validator-vectors.js'
+import {validatorVectors} from '../../helpers/proxmox/validator-vectors.js'
 
 const ENDPOINT = 'https://pve1.lan:8006'
 

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {loadSchema} from '../../../src/schema/schema.js'
 import {validateParameters} from '../../../src/schema/validate.js'
 import {mergeParameters} from '../../contract/request-validity.js'
-import {validatorVectors, type Vector} from '../../helpers/validator-vectors.js'
+import {validatorVectors, type Vector} from '../../helpers/proxmox/validator-vectors.js'
 
 const vectors = validatorVectors()
 

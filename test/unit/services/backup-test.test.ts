@@ -17,8 +17,8 @@ import {GuestService} from '../../../src/services/lookup/guests.js'
 import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {TestGuestRemoval} from '../../../src/services/restore-test/removal.js'
 import {TaskService} from '../../../src/services/task/tasks.js'
-import {auditFacts, backup, WEB} from '../../helpers/audit-facts.js'
-import {StubPve} from '../../helpers/stub-pve.js'
+import {auditFacts, backup, WEB} from '../../helpers/backup/audit-facts.js'
+import {StubPve} from '../../helpers/proxmox/stub-pve.js'
 
 const taskFailure = (line: string) =>
   failure('task-failed', 'failed', {taskLog: [line], details: {exitStatus: 'failed'}})

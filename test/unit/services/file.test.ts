@@ -8,7 +8,7 @@ import {TaskRepository} from '../../../src/repositories/node/tasks.js'
 import {NodeStorageRepository, type Volume} from '../../../src/repositories/storage/node-storages.js'
 import {type FileTransfer, FileTransfers} from '../../../src/services/file/arrival.js'
 import {rankFileStorages, nodesOf, checkNodeAndStorage, unlistableStorages} from '../../../src/services/file/place.js'
-import {StubPve} from '../../helpers/stub-pve.js'
+import {StubPve} from '../../helpers/proxmox/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:imgcopy::root@pam:'
 const NO_HURRY = {deadline: 1e9}

@@ -13,9 +13,9 @@ import {JournalKeeper, type JournalStore} from '../../../src/services/migration/
 import {JournalledMoves, type JournalledMove} from '../../../src/services/migration/journalled-moves.js'
 import {MigrateService} from '../../../src/services/migration/migrate.js'
 import {DrainWatch} from '../../../src/services/migration/watch.js'
-import {DrainLab, GIB, type LabGuest, Mortal} from '../../helpers/drain-lab.js'
-import {FakeClock} from '../../helpers/fake-clock.js'
-import {StubPve} from '../../helpers/stub-pve.js'
+import {DrainLab, GIB, type LabGuest, Mortal} from '../../helpers/placement/drain-lab.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
+import {StubPve} from '../../helpers/proxmox/stub-pve.js'
 
 const full = failure('config-invalid', 'no space left on device')
 const NO_HURRY = {deadline: Number.MAX_SAFE_INTEGER}

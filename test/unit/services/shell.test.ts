@@ -12,8 +12,8 @@ import {Inventory} from '../../../src/services/lookup/inventory.js'
 import {AgentService} from '../../../src/services/shell/agent.js'
 import {ConsoleService, type ConsoleStreams} from '../../../src/services/shell/console.js'
 import {fileFailure, GuestFileService} from '../../../src/services/shell/files.js'
-import {FakeClock} from '../../helpers/fake-clock.js'
-import {StubPve} from '../../helpers/stub-pve.js'
+import {FakeClock} from '../../helpers/time/fake-clock.js'
+import {StubPve} from '../../helpers/proxmox/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:vncproxy:101:root@pam:'
 const vm: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}

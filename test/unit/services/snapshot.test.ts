@@ -15,8 +15,8 @@ import {SnapshotDeleteService} from '../../../src/services/snapshot/delete.js'
 import {SnapshotRollbackService} from '../../../src/services/snapshot/rollback.js'
 import type {Plan} from '../../../src/services/operation/plan.js'
 import {clockOf} from '../../../src/domain/time/zone.js'
-import type {FakeClock} from '../../helpers/fake-clock.js'
-import {StubPve} from '../../helpers/stub-pve.js'
+import type {FakeClock} from '../../helpers/time/fake-clock.js'
+import {StubPve} from '../../helpers/proxmox/stub-pve.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmsnapshot:101:root@pam:'

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {openApiWorld} from '../../helpers/api-world.js'
+import {openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 /** What Proxmox VE 8.4.1 refused, and how it said so: `LOGIN METHOD PATH PARAMETERS => REASON`. */
 const RECORDED = `

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 /** What a stand-alone server with Proxmox VE 9.2.11 answered, where 8.4 answers something else. */
 describe('a simulated Proxmox VE 9.2', () => {

@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {startBackupScheduler} from '../../../src/simulator/backup/scheduler.js'
 import type {FaultGround} from '../../../src/simulator/faults/cluster-faults.js'
 import {Faults} from '../../../src/simulator/faults/faults.js'
-import {type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const NODE = '/nodes/pve3'
 const EXTRACT = `${NODE}/vzdump/extractconfig`

@@ -4,7 +4,7 @@ import {loadSchema} from '../../../src/schema/schema.js'
 import {startBackupScheduler} from '../../../src/simulator/backup/scheduler.js'
 import {findFixture, loadFixture} from '../../../src/simulator/fixtures/load.js'
 import {openWorld} from '../../../src/simulator/kernel/world.js'
-import {type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const DISK = {memory: '64', name: 'web', net0: 'virtio=BC:24:11:00:00:01,bridge=vmbr0'}
 

@@ -4,7 +4,7 @@ import sinon from 'sinon'
 
 import {TermMessages} from '../../../src/simulator/console/term-messages.js'
 import {Tty} from '../../../src/simulator/console/tty.js'
-import {openApiWorld, type ApiWorld} from '../../helpers/api-world.js'
+import {openApiWorld, type ApiWorld} from '../../helpers/proxmox/api-world.js'
 
 interface Opened {
   readonly user: string

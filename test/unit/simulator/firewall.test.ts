@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {movedRules} from '../../../src/simulator/firewall/rules.js'
-import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const RULES = '/cluster/firewall/rules'
 

@@ -4,7 +4,7 @@ import {expect} from 'chai'
 
 import {startSimulator} from '../../../src/simulator/index.js'
 import {replay} from '../../conformance/replay.mjs'
-import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const VM = '/nodes/pve1/qemu/106'
 const CONTAINER = '/nodes/pve1/lxc/201'

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {type Cluster, openCluster} from '../../helpers/cluster-world.js'
+import {type Cluster, openCluster} from '../../helpers/proxmox/cluster-world.js'
 
 const ROOT = {user: 'root@pam'}
 

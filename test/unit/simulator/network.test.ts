@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {routes} from '../../../src/simulator/api/routes.js'
 import {frontDoorChecks} from '../../../src/simulator/front-door/checks.js'
 import {Router} from '../../../src/simulator/kernel/router.js'
-import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type Answer, type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 const NETWORK = '/nodes/pve1/network'
 

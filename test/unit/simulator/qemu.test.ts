@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 
 type Params = Readonly<Record<string, number | string>>
 

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {type ApiWorld, openApiWorld} from '../../helpers/api-world.js'
+import {type ApiWorld, openApiWorld} from '../../helpers/proxmox/api-world.js'
 import {allocateVolume} from '../../../src/simulator/storage/allocate.js'
 import {findVolume, formatDiskSize, renameVolume, usage} from '../../../src/simulator/storage/volumes.js'
 import {volumeKey} from '../../../src/simulator/kernel/state.js'

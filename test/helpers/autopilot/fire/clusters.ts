@@ -1,8 +1,8 @@
 import type {Fixture} from '../../../../src/simulator/fixtures/fixture.js'
-import type {TestCluster} from '../../cluster.js'
-import {send} from '../../resource-lab.js'
-import {clientOf} from '../../simulator-client.js'
-import {ODD_GUESTS} from '../../whole-cluster.js'
+import type {TestCluster} from '../../proxmox/cluster.js'
+import {send} from '../../resources/resource-lab.js'
+import {clientOf} from '../../proxmox/simulator-client.js'
+import {ODD_GUESTS} from '../../resources/whole-cluster.js'
 
 const TIB = 2 ** 40
 

@@ -6,7 +6,7 @@ import {fileURLToPath} from 'node:url'
 import {gzipSync} from 'node:zlib'
 import {volumeKey, type VolumeRecord} from '../../../../src/simulator/kernel/state.js'
 import type {Simulator} from '../../../../src/simulator/start-simulator.js'
-import {ALLOW_SSH} from '../../fake-ssh.js'
+import {ALLOW_SSH} from '../../network/fake-ssh.js'
 
 const SSH = fileURLToPath(new URL('ssh.mjs', import.meta.url))
 const PADDING_BYTES = 20_000

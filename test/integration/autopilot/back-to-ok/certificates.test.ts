@@ -5,7 +5,7 @@ import type {AddressInfo} from 'node:net'
 import {DAY_MS} from '../../../../src/domain/time/duration.js'
 import {alertsOf, statusOf, succeed} from '../../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../../helpers/autopilot/folder-site.js'
-import {selfSigned} from '../../../helpers/certificate.js'
+import {selfSigned} from '../../../helpers/network/certificate.js'
 
 describe('the way back to ok: a certificate that expires soon', () => {
   let site: FolderSite

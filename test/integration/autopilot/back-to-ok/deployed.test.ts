@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import path from 'node:path'
 import {alertChannel, backToOk, succeed, type Site} from '../../../helpers/autopilot/back-to-ok.js'
 import {DeployedLab} from '../../../helpers/autopilot/deployed-lab.js'
-import {addBackupServer} from '../../../helpers/backup-server.js'
-import {stepsOn} from '../../../helpers/guest-steps.js'
+import {addBackupServer} from '../../../helpers/backup/backup-server.js'
+import {stepsOn} from '../../../helpers/guests/guest-steps.js'
 
 describe('the way back to ok: a deployed autopilot', () => {
   let lab: DeployedLab

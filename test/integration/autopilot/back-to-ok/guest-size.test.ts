@@ -1,6 +1,6 @@
 import {backToOk, succeed} from '../../../helpers/autopilot/back-to-ok.js'
 import {FolderSite} from '../../../helpers/autopilot/folder-site.js'
-import {startCluster, type TestCluster} from '../../../helpers/cluster.js'
+import {startCluster, type TestCluster} from '../../../helpers/proxmox/cluster.js'
 
 describe('the way back to ok: the size of a guest', () => {
   let cluster: TestCluster

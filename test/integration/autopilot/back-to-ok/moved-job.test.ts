@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {alertsOf, backToOk, statusOf} from '../../../helpers/autopilot/back-to-ok.js'
 import {GuestSite} from '../../../helpers/autopilot/guest-site.js'
-import {addBackupServer} from '../../../helpers/backup-server.js'
-import {startCluster} from '../../../helpers/cluster.js'
+import {addBackupServer} from '../../../helpers/backup/backup-server.js'
+import {startCluster} from '../../../helpers/proxmox/cluster.js'
 
 describe('the way back to ok: a job that moves to another storage', () => {
   let site: GuestSite

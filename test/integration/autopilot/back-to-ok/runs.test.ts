@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import {alertChannel, alertsOf, backToOk, statusOf, succeed, type Site} from '../../../helpers/autopilot/back-to-ok.js'
-import {GOOD, UpdateLab} from '../../../helpers/update-lab.js'
+import {GOOD, UpdateLab} from '../../../helpers/updates/update-lab.js'
 
 describe('the way back to ok: backups and updates of a guest', () => {
   let lab: UpdateLab

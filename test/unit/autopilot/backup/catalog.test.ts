@@ -15,8 +15,8 @@ import {expiredReplicas} from '../../../../src/autopilot/backup/catalog/retentio
 import {selectBackup} from '../../../../src/autopilot/backup/catalog/selection.js'
 import {assess, isUsable, problemOf, verdict} from '../../../../src/autopilot/backup/catalog/verdict.js'
 import {primaryTarget} from '../../../../src/autopilot/core/settings/target.js'
-import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
-import {memoryDatabase} from '../../../helpers/memory-database.js'
+import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
 
 const HOUR_MS = 3_600_000
 const DAY_MS = 24 * HOUR_MS

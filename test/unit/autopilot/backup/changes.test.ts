@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {problemOf} from '../../../../src/autopilot/backup/catalog/verdict.js'
-import {InspectedService, seededRandom} from '../../../helpers/inspected-service.js'
-import {scaled} from '../../../helpers/scale.js'
+import {InspectedService, seededRandom} from '../../../helpers/autopilot/inspected-service.js'
+import {scaled} from '../../../helpers/rounds/scale.js'
 
 const SEEDS = Array.from({length: scaled({small: 25, full: 500})}, (_, index) => index + 1)
 

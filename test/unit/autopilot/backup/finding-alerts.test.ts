@@ -12,8 +12,8 @@ import {failure} from '../../../../src/domain/failure.js'
 import {SEVERITIES} from '../../../../src/domain/finding.js'
 import type {StoragePool} from '../../../../src/domain/node/physical-disk.js'
 import {DoctorService} from '../../../../src/services/doctor/doctor.js'
-import {memoryDatabase} from '../../../helpers/memory-database.js'
-import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 
 const pool = (health: string) => poolFindings([{name: 'tank', node: 'pve1', health} as StoragePool], String)
 const stopped = (part: string): Diagnosis => ({

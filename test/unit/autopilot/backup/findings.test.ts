@@ -5,7 +5,7 @@ import {refreshTargets, verifyTarget} from '../../../../src/autopilot/backup/ver
 import {runHistory} from '../../../../src/autopilot/core/runs/history.js'
 import {failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
-import {seededRandom} from '../../../helpers/inspected-service.js'
+import {seededRandom} from '../../../helpers/autopilot/inspected-service.js'
 
 describe('findings and alerts', () => {
   let lab: JobLab

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {clusterContext} from '../../../../src/autopilot/cli/cluster-context.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 const CONTEXTS = `currentContext: lab
 contexts:

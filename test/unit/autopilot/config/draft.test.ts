@@ -9,7 +9,7 @@ import type {AppEnvironment} from '../../../../src/config/locations.js'
 import {AutopilotInventory} from '../../../../src/autopilot/platforms/proxmox/discovery.js'
 import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const guest = (vmid: number, name: string, node: string, more: Partial<Guest> = {}): Guest => ({
   vmid,

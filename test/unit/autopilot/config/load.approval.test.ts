@@ -12,8 +12,8 @@ import {pluginsOf, type AutopilotSettings} from '../../../../src/autopilot/core/
 import {digestOf} from '../../../../src/config/autopilot-files.js'
 import {stateFolder} from '../../../../src/config/locations.js'
 import {approve} from '../../../../src/config/project-approval.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
-import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 
 describe('an approved project', () => {
   let home: ConfigFolder

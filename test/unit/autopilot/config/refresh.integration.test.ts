@@ -15,7 +15,7 @@ import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 interface Service {
   readonly name: string

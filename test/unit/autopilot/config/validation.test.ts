@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {loadAutopilot} from '../../../../src/autopilot/config/load.js'
 import {autopilotJsonSchema} from '../../../../src/autopilot/config/schema.js'
 import type {ConfigProblem} from '../../../../src/config/problem.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 interface JsonSchema {
   readonly anyOf?: readonly JsonSchema[]

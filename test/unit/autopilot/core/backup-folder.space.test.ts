@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import sinon from 'sinon'
 import {lowSpaceProblem} from '../../../../src/autopilot/core/backup-folder.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 describe('free space in a backup folder', () => {
   let folder: ConfigFolder

@@ -6,7 +6,7 @@ import fs from 'node:fs'
 import {programEnvironment, storageVariables} from '../../../../src/autopilot/core/programs/environment.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import {strictShellArguments} from '../../../../src/autopilot/core/programs/strict-shell.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 /** Blocks the event loop until a program has created a file, so that no timeout can fire before the program is ready. */
 function blockUntilExists(file: string): void {

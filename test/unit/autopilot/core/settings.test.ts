@@ -3,7 +3,7 @@ import {repositoryAddress, withoutLogin} from '../../../../src/autopilot/core/se
 import {newRunId} from '../../../../src/autopilot/core/settings/run.js'
 import {markOf, runIn} from '../../../../src/domain/backup/autopilot-mark.js'
 import {isSchedule, nextScheduled} from '../../../../src/domain/time/schedule.js'
-import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
+import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 
 describe('autopilot runs', () => {
   it('a run writes its ID into the notes of a backup', () => {

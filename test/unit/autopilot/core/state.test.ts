@@ -8,7 +8,7 @@ import {monitored} from '../../../../src/autopilot/core/settings/monitored.js'
 import {Database, type Row} from '../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
 import {loadSqlite} from '../../../../src/autopilot/core/state/sqlite.js'
-import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
+import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {DAY_MS, HOUR_MS, JobLab, MINUTE_MS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
 import type {Health} from '../../../../src/autopilot/core/settings/health.js'
 

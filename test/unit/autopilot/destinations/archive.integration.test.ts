@@ -13,7 +13,7 @@ import type {Receipt} from '../../../../src/autopilot/core/state/catalog-records
 import {isUnreachableFailure} from '../../../../src/autopilot/core/settings/run.js'
 import {SharedFolder} from '../../../../src/autopilot/destinations/shared-folder.js'
 import {failAsync, type Failure} from '../../../../src/domain/failure.js'
-import {ArchiveLab, flipByte, streamOf} from '../../../helpers/autopilot/archive-lab.js'
+import {ArchiveLab, flipByte, streamOf} from './archive-lab.js'
 import {
   contentsOf,
   describeDestinationContract,

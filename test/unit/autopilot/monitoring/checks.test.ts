@@ -6,7 +6,7 @@ import fc from 'fast-check'
 import {spawnSync} from 'node:child_process'
 import {NO_SYSTEMD, systemCheck} from '../../../../src/autopilot/monitoring/checks/systemd.js'
 import {testGuestName} from '../../../../src/domain/restore-test/test-guest.js'
-import {dangers, guests, isolationTrial} from '../../../helpers/isolation-trials.js'
+import {dangers, guests, isolationTrial} from './isolation-trials.js'
 
 const RUNS = Number(process.env['ISOLATION_RUNS'] ?? 1000)
 

@@ -3,7 +3,7 @@ import {okAsync} from 'neverthrow'
 import {ClusterHealth} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe('guests that are stopped for a backup', () => {
   it('a backup lock explains a stopped guest only while its node runs a backup', async () => {

@@ -5,8 +5,8 @@ import type {NodeStorage} from '../../../../src/domain/storage/storage.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {ClusterHealth} from '../../../../src/autopilot/monitoring/cluster-health.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const DAY = 86_400
 const storage = (name: string, node: string, more: Partial<NodeStorage> = {}): NodeStorage => ({

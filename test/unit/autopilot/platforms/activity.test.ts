@@ -3,7 +3,7 @@ import {ok} from 'neverthrow'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import {Checker} from '../../../../src/autopilot/monitoring/checks/checker.js'
 import {readActivity} from '../../../../src/autopilot/platforms/activity.js'
-import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 
 function read(type: string, {output = '', problem}: {output?: string; problem?: string}) {
   const limited = {run: async () => ok(output)}

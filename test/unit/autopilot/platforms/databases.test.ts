@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {backupVerdict, type ServiceStatus} from '../../../../src/autopilot/backup/catalog/status.js'
 import {checkService} from '../../../../src/autopilot/config/validation.js'
-import {InspectedService} from '../../../helpers/inspected-service.js'
+import {InspectedService} from '../../../helpers/autopilot/inspected-service.js'
 
 const DUMP = '/_homelab/databases/postgresql-db-1'
 

@@ -4,7 +4,7 @@ import path from 'node:path'
 import {checkPlugins, pluginOf} from '../../../../src/autopilot/config/plugins.js'
 import {runPlugin, type PluginRequest} from '../../../../src/autopilot/core/programs/plugin.js'
 import {Programs} from '../../../../src/autopilot/core/programs/program.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 const REQUEST: PluginRequest = {action: 'check', service: {name: 'db'}}
 

@@ -11,8 +11,8 @@ import {kindOf, SERVICES} from '../../../../src/autopilot/platforms/service-kind
 import type {Component} from '../../../../src/autopilot/core/settings/component.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import {fileCapturer} from '../../../../src/autopilot/platforms/files/capture.js'
-import {captureFiles, fileService, RUN} from '../../../helpers/file-capture.js'
-import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import {captureFiles, fileService, RUN} from '../../../helpers/autopilot/file-capture.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 
 describe('a component that cannot be backed up', () => {
   let folder: string

@@ -22,7 +22,7 @@ import {dockerService} from '../../../../src/autopilot/platforms/unraid/discover
 import {storage} from '../../../../src/autopilot/platforms/unraid/storage.js'
 import {DEFINITION_FILE, readDefinition} from '../../../../src/autopilot/platforms/unraid/definition.js'
 import {folderOnServer} from '../../../../src/autopilot/platforms/unraid/destinations.js'
-import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
+import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 import {stateFiles, STOPPED, type StateChanges} from '../../../helpers/autopilot/unraid-state.js'
 
 const stateOf = (changes?: StateChanges) => parseServerState(...stateFiles(changes))._unsafeUnwrap()

@@ -14,9 +14,9 @@ import {Programs} from '../../../../src/autopilot/core/programs/program.js'
 import type {ServiceSettings} from '../../../../src/autopilot/core/settings/settings.js'
 import {removeLeftovers} from '../../../../src/autopilot/platforms/files/temporary.js'
 import {failure} from '../../../../src/domain/failure.js'
-import {memoryDatabase} from '../../../helpers/memory-database.js'
-import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
-import {destinationWith} from '../../../helpers/stub-backups.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {destinationWith} from '../../../helpers/autopilot/stub-backups.js'
 import type {Backup} from '../../../../src/autopilot/core/state/catalog-records.js'
 
 const PHOTOS: ServiceSettings = {name: 'photos', type: 'generic', backup: true, paths: ['/photos'], exclude: []}

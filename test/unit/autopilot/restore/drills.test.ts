@@ -7,10 +7,10 @@ import type {Alert} from '../../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../../src/autopilot/notifications/outbox.js'
 import {RestoreTests} from '../../../../src/autopilot/restore/restore-tests/runs.js'
 import {Drills, type ManualStep} from '../../../../src/autopilot/restore/drills.js'
-import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
-import {memoryDatabase} from '../../../helpers/memory-database.js'
-import {dice} from '../../../helpers/random-clusters.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {dice} from '../../../helpers/placement/random-clusters.js'
 
 describe('drills', () => {
   const clock = Object.assign(new FakeClock(), {random: dice(1).next})

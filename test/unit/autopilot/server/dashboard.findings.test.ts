@@ -18,10 +18,10 @@ import type {AutopilotSettings} from '../../../../src/autopilot/core/settings/se
 import {targetsOf} from '../../../../src/autopilot/core/settings/target.js'
 import type {Database} from '../../../../src/autopilot/core/state/database.js'
 import {HealthRecords} from '../../../../src/autopilot/core/state/health-records.js'
-import {DEFAULTS} from '../../../helpers/autopilot-settings.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
-import {memoryDatabase} from '../../../helpers/memory-database.js'
-import {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import {memoryDatabase} from '../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 import {MemoryCredentials} from '../../../helpers/autopilot/memory-credentials.js'
 
 const NOW = Date.UTC(2026, 0, 31, 12)

@@ -18,7 +18,7 @@ import {UpdateRuns, type UpdateOptions} from '../../../../src/autopilot/updates/
 import {applyMinAgeToAll} from '../../../../src/autopilot/updates/age.js'
 import {fail, failure} from '../../../../src/domain/failure.js'
 import {DAY_MS, HOUR_MS, JobLab, MIB, RUN_OPTIONS, serviceNamed} from '../../../helpers/autopilot/job-lab.js'
-import type {StubAutopilot} from '../../../helpers/stub-autopilot.js'
+import type {StubAutopilot} from '../../../helpers/autopilot/stub-autopilot.js'
 
 const COMPOSE = {strategy: 'compose', snapshot: true, restart: false} as const
 const MIGRATED = {sizeBytes: 101 * MIB}

@@ -5,8 +5,8 @@ import path from 'node:path'
 import {TestFiles} from '../../../../src/cli/backup-test/history.js'
 import type {AppEnvironment} from '../../../../src/config/locations.js'
 import type {BackupTest} from '../../../../src/domain/restore-test/result.js'
-import {backup, hoursAgo} from '../../../helpers/audit-facts.js'
-import {backupTest} from '../../../helpers/backup-tests.js'
+import {backup, hoursAgo} from '../../../helpers/backup/audit-facts.js'
+import {backupTest} from '../../../helpers/backup/backup-tests.js'
 
 const CLUSTER = ['https://pve1:8006', 'https://pve2:8006']
 

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import {headlineOf, reportRows} from '../../../../src/cli/backup-test/report-rows.js'
 import {auditReport} from '../../../../src/domain/audit/report.js'
 import {NO_BACKUP, type BackupTest} from '../../../../src/domain/restore-test/result.js'
-import {auditFacts, backup, CONFIG, type Scenario} from '../../../helpers/audit-facts.js'
-import {backupTest} from '../../../helpers/backup-tests.js'
+import {auditFacts, backup, CONFIG, type Scenario} from '../../../helpers/backup/audit-facts.js'
+import {backupTest} from '../../../helpers/backup/backup-tests.js'
 
 describe('the rows of the backup test report', () => {
   const stateOf = (test: BackupTest | undefined, scenario?: Scenario) =>

@@ -4,7 +4,7 @@ import {withAddresses} from '../../../../src/cli/guest/addresses.js'
 import {failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {AddressService} from '../../../../src/services/guest/addresses.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe('addresses in a list', () => {
   const reasons = [undefined, 'agent-not-configured', 'agent-not-answering', 'other', 'other', 'other']

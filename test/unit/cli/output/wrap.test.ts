@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {render} from '../../../../src/cli/output/render.js'
 import {wrapProse} from '../../../../src/cli/output/wrap.js'
-import {runCommand} from '../../../helpers/run-command.js'
+import {runCommand} from '../../../helpers/cli/run-command.js'
 
 describe('word wrapping', () => {
   it('prose wraps between words and keeps its indentation', () => {

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import {editText} from '../../../../src/cli/process/editor.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 describe('editing text in an editor', () => {
   const edit = (env: Record<string, string>, [stdin, stderr] = [false, false], platform = 'linux') =>

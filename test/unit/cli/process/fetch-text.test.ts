@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 
 import {textFetcher} from '../../../../src/cli/process/fetch-text.js'
-import {authority, selfSigned, type TestAuthority} from '../../../helpers/certificate.js'
-import {httpsServer, type Handler, type TestServer} from '../../../helpers/https-server.js'
+import {authority, selfSigned, type TestAuthority} from '../../../helpers/network/certificate.js'
+import {httpsServer, type Handler, type TestServer} from '../../../helpers/network/https-server.js'
 
 describe('fetching text from the web', () => {
   let trusted: TestAuthority

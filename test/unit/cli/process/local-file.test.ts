@@ -6,7 +6,7 @@ import {Readable} from 'node:stream'
 
 import {localSink, localSource} from '../../../../src/cli/process/local-file.js'
 import type {Runtime} from '../../../../src/cli/process/runtime.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 describe('local files', () => {
   let folder: ConfigFolder

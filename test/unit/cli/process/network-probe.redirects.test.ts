@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {once} from 'node:events'
 import type {AddressInfo} from 'node:net'
 import {networkProbe} from '../../../../src/cli/process/network-probe.js'
-import {REDIRECT_CASES, redirectingServer} from '../../../helpers/redirect-cases.js'
+import {REDIRECT_CASES, redirectingServer} from '../../../helpers/network/redirect-cases.js'
 
 describe('waiting for a URL', () => {
   const server = redirectingServer()

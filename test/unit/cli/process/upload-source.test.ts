@@ -9,7 +9,7 @@ import {
   type UploadSource,
 } from '../../../../src/cli/process/upload-source.js'
 import type {InputStream, Runtime} from '../../../../src/cli/process/runtime.js'
-import {ConfigFolder} from '../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../helpers/cli/config-folder.js'
 
 describe('uploads from stdin', () => {
   let folder: ConfigFolder

@@ -2,8 +2,8 @@ import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import {backupServerPin} from '../../../../src/cli/storage/backup-server-pin.js'
 import type {Prompt} from '../../../../src/cli/terminal/prompt.js'
-import {selfSigned} from '../../../helpers/certificate.js'
-import {httpsServer} from '../../../helpers/https-server.js'
+import {selfSigned} from '../../../helpers/network/certificate.js'
+import {httpsServer} from '../../../helpers/network/https-server.js'
 
 describe('the certificate of a backup server', () => {
   it("a backup server's certificate is shown, and used only after confirmation", async () => {

@@ -9,7 +9,7 @@ import {
   type Retained,
   type Retention,
 } from '../../../../src/domain/backup/retention.js'
-import {marksByDefinition, prunings} from '../../../helpers/retention-rules.js'
+import {marksByDefinition, prunings} from '../../../helpers/autopilot/trials/retention-rules.js'
 
 const at = (text: string): Retained => ({time: Date.parse(text) / 1000, group: 'qemu/100'})
 const marks = (items: readonly Retained[], rules: string, timeZone = 'UTC'): string =>

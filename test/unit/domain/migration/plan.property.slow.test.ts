@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {tryPlans} from '../../../helpers/plan-trials.js'
+import {tryPlans} from '../../../helpers/placement/plan-trials.js'
 
 const PORTION = 40
 

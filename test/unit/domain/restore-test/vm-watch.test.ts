@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {SWITCHED_OFF, watchVm} from '../../../../src/domain/restore-test/vm-watch.js'
 import {MIB} from '../../../../src/domain/units.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 interface Behavior {
   readonly bytesAt?: (seconds: number) => number

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {until} from '../../../../src/domain/time/until.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 describe('until', () => {
   const late = (why: string): string => why

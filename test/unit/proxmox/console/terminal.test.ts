@@ -9,7 +9,7 @@ import {WebSocketServer, type WebSocket} from 'ws'
 import {Secret} from '../../../../src/domain/text/secret.js'
 import {openConnection, type Connection} from '../../../../src/proxmox/connection.js'
 import type {TerminalOptions} from '../../../../src/proxmox/console/terminal.js'
-import {selfSigned, type TestCertificate} from '../../../helpers/certificate.js'
+import {selfSigned, type TestCertificate} from '../../../helpers/network/certificate.js'
 
 const TICKET = 'PVEVNC:6B017633::c2VjcmV0+/='
 

@@ -4,7 +4,7 @@ import {failure} from '../../../../src/domain/failure.js'
 import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {compareReleases} from '../../../../src/services/access/release.js'
 import {Visibility} from '../../../../src/services/access/visibility.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe('the visibility of a login', () => {
   const missing = failure('not-found', 'VM "db" not found')

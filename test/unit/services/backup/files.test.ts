@@ -3,8 +3,8 @@ import {errAsync, okAsync} from 'neverthrow'
 import {failure} from '../../../../src/domain/failure.js'
 import {BackupDownloadRepository} from '../../../../src/repositories/storage/backup-download.js'
 import {BackupFileService, type FoundFile} from '../../../../src/services/backup/files.js'
-import {backup} from '../../../helpers/audit-facts.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {backup} from '../../../helpers/backup/audit-facts.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe('the download of a file from a backup', () => {
   it('a download stops at the listed size of its file', async () => {

@@ -5,8 +5,8 @@ import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {BackupRepository} from '../../../../src/repositories/storage/backups.js'
 import {BackupInventoryService} from '../../../../src/services/backup/find.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {WEB} from '../../../helpers/audit-facts.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {WEB} from '../../../helpers/backup/audit-facts.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const TIME = '2026-01-02T03:04:05Z'
 

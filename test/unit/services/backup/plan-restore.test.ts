@@ -6,7 +6,7 @@ import {BackupInventoryService} from '../../../../src/services/backup/find.js'
 import {RestorePreparation} from '../../../../src/services/backup/plan-restore.js'
 import type {RestoreRequest} from '../../../../src/services/backup/restore-request.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const GIB = 2 ** 30
 const VOLUME = 'pbs:backup/vm/101/2026-01-02T03:04:05Z'

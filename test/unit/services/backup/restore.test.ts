@@ -12,7 +12,7 @@ import {BackupRestoreService} from '../../../../src/services/backup/restore.js'
 import {SafetyCopies} from '../../../../src/services/backup/safety-copy.js'
 import {NewGuestService} from '../../../../src/services/create/submit.js'
 import {PowerService} from '../../../../src/services/guest/power.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmrestore:101:root@pam:'
 const task = {upid: UPID, outcome: 'ok', exitStatus: 'OK', durationSeconds: 1} as const

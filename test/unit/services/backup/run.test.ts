@@ -16,7 +16,7 @@ import {BackupVerification} from '../../../../src/services/backup/verify.js'
 import {BackupWatch} from '../../../../src/services/backup/watch.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StorageCheck} from '../../../../src/services/storage/check.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const guest = (vmid: number, node = 'a'): Guest => ({
   vmid,

@@ -10,7 +10,7 @@ import {BackupStorages} from '../../../../src/services/backup/choose-storage.js'
 import {BackupChangeService} from '../../../../src/services/backup/change.js'
 import {BackupRunService} from '../../../../src/services/backup/run.js'
 import {SafetyCopies} from '../../../../src/services/backup/safety-copy.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const restored: Backup = {

@@ -5,7 +5,7 @@ import {errAsync, okAsync} from 'neverthrow'
 import {failure} from '../../../../src/domain/failure.js'
 import {PoolRepository} from '../../../../src/repositories/cluster/pools.js'
 import {PoolService} from '../../../../src/services/cluster/pools.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe('pools', () => {
   it('pools are listed by name with their member counts', async () => {

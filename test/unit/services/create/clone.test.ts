@@ -8,7 +8,7 @@ import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {planClone} from '../../../../src/services/create/clone.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const source: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const nodes = ['a', 'b', 'c']

@@ -6,7 +6,7 @@ import type {GuestType} from '../../../../src/domain/guest.js'
 import {ConfigRepository} from '../../../../src/repositories/guest/config.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {GuestFinishService, type Finish} from '../../../../src/services/create/finish.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const GIB = 2 ** 30
 const no = failure('permission', 'no')

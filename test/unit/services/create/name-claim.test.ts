@@ -6,7 +6,7 @@ import {ConfigRepository} from '../../../../src/repositories/guest/config.js'
 import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {NameClaim} from '../../../../src/services/create/name-claim.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmdestroy:105:root@pam:'
 const guest = (vmid: number, name = 'web'): Guest => ({

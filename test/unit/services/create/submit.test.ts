@@ -5,7 +5,7 @@ import sinon from 'sinon'
 import {failure, type Failure} from '../../../../src/domain/failure.js'
 import {NewGuestRepository, GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {createTask, NewGuestService, type NewGuestRequest} from '../../../../src/services/create/submit.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 

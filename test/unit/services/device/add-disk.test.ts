@@ -7,7 +7,7 @@ import {ConfigRepository} from '../../../../src/repositories/guest/config.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {DiskPlaceService} from '../../../../src/services/device/add-disk.js'
 import {GuestService} from '../../../../src/services/lookup/guests.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const GIB = 2 ** 30
 const vm: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}

@@ -14,7 +14,7 @@ import type {CheckName} from '../../../../src/services/doctor/checks.js'
 import {DoctorService} from '../../../../src/services/doctor/doctor.js'
 import {Facts} from '../../../../src/services/doctor/facts.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 describe("doctor's requests", () => {
   const facts = new Facts(new StubPve(), {login: 'root@pam', timeoutMs: 100})

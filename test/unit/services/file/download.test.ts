@@ -8,7 +8,7 @@ import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {FileTransfers} from '../../../../src/services/file/arrival.js'
 import {FileDownloadService, type UrlRequest} from '../../../../src/services/file/download.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const ADDRESS = 'https://x.lan/a.iso'
 const SUM = {algorithm: 'sha256', value: '00'} as const

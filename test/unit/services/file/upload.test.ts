@@ -10,8 +10,8 @@ import {FileTransfers} from '../../../../src/services/file/arrival.js'
 import {FileUploadService, type UploadRequest} from '../../../../src/services/file/upload.js'
 import type {ApplyOptions} from '../../../../src/services/operation/plan.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const UPID = 'UPID:a:00000001:00000001:6B017633:imgcopy::root@pam:'
 const BYTES = Buffer.from('0123456789')

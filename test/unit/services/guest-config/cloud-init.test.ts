@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import {okAsync} from 'neverthrow'
 import {CloudInitService} from '../../../../src/services/guest-config/cloud-init.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {AccessRepository} from '../../../../src/repositories/access/access.js'
 
 describe('CloudInitService', () => {

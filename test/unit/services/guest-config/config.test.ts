@@ -8,7 +8,7 @@ import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {isDescribed} from '../../../../src/schema/release.js'
 import {ReleaseGate} from '../../../../src/services/access/release.js'
 import {ConfigService, type ConfigChange, type ConfigRequest} from '../../../../src/services/guest-config/config.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const lost = failure('outcome-unknown', 'lost')

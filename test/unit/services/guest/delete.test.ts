@@ -14,7 +14,7 @@ import {VolumeFileService} from '../../../../src/services/file/files.js'
 import {DeleteService, type DeletionOptions} from '../../../../src/services/guest/delete.js'
 import {PowerService} from '../../../../src/services/guest/power.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const db: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'stopped', template: false, tags: []}
 const UPID = 'UPID:a:00000001:00000001:6B017633:qmdestroy:101:root@pam:'

@@ -7,7 +7,7 @@ import {GuestRepository} from '../../../../src/repositories/guest/guests.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {UnlockService} from '../../../../src/services/guest/unlock.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const WEB: Guest = {vmid: 100, name: 'web', type: 'qemu', node: 'pve2', status: 'running', template: false, tags: []}
 const MIGRATION: TaskSummary = {

@@ -10,8 +10,8 @@ import {JobRepository} from '../../../../src/repositories/cluster/jobs.js'
 import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {JobHistoryService} from '../../../../src/services/job/history.js'
-import {auditFacts, hoursAgo, task} from '../../../helpers/audit-facts.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {auditFacts, hoursAgo, task} from '../../../helpers/backup/audit-facts.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 /** Answers of a real Proxmox VE 9.2 node, on which 18 jobs were due in the same minute. */
 const RECORDED: {case: string; path: string; data: {t: string}[]}[] = fs

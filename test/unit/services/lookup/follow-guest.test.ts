@@ -5,7 +5,7 @@ import {failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {followingMigration} from '../../../../src/services/lookup/follow-guest.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const web: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const gone = failure('not-found', 'gone', {details: {status: 500, reason: 'guest-not-there'}})

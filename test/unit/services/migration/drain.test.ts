@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {drainTrials} from '../../../helpers/drain-trials.js'
+import {drainTrials} from '../../../helpers/placement/drain-trials.js'
 
 describe('drains that are killed at random points', () => {
   it('killed drains end like uninterrupted ones, guests return to their nodes, and none is started twice or lost', async () => {

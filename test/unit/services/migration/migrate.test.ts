@@ -9,8 +9,8 @@ import {HaRepository} from '../../../../src/repositories/cluster/ha.js'
 import {ReleaseGate} from '../../../../src/services/access/release.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {MigrateService} from '../../../../src/services/migration/migrate.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const vm: Guest = {vmid: 101, name: 'web', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const container: Guest = {...vm, type: 'lxc'}

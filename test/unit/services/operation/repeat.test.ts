@@ -7,8 +7,8 @@ import type {TaskSummary} from '../../../../src/domain/task/task.js'
 import {isGuestLockTimeout} from '../../../../src/repositories/failure.js'
 import {TaskRepository} from '../../../../src/repositories/node/tasks.js'
 import {findLostTask, retryIfLocked, retryIfLost, startTask} from '../../../../src/services/operation/repeat.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 /** Answers one after the other, and counts how many were asked for. */
 function answering(...answers: ResultAsync<string, Failure>[]) {

@@ -8,7 +8,7 @@ import {MappingRepository, type ResourceMapping} from '../../../../src/repositor
 import {NodeRepository} from '../../../../src/repositories/node/nodes.js'
 import {NodeStorageRepository} from '../../../../src/repositories/storage/node-storages.js'
 import {ReachCheck, type ReachNeeds} from '../../../../src/services/placement/reach.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const NODES = ['a', 'b', 'c']
 const state = {storage: 's', content: [], enabled: true, active: true, shared: false}

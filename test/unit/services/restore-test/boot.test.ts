@@ -8,7 +8,7 @@ import {PowerService} from '../../../../src/services/guest/power.js'
 import {BootService} from '../../../../src/services/restore-test/boot.js'
 import {AgentService} from '../../../../src/services/shell/agent.js'
 import {ConsoleService} from '../../../../src/services/shell/console.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const VM: Guest = {type: 'qemu', vmid: 900_000, node: 'pve1', status: 'running', template: false, tags: []}
 

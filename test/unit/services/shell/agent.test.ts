@@ -4,7 +4,7 @@ import {failure, type Failure} from '../../../../src/domain/failure.js'
 import type {Guest} from '../../../../src/domain/guest.js'
 import {AgentRepository, type CommandState} from '../../../../src/repositories/guest/agent.js'
 import {AgentService} from '../../../../src/services/shell/agent.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {ReleaseGate} from '../../../../src/services/access/release.js'
 

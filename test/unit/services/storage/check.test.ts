@@ -8,7 +8,7 @@ import {VolumeFinder} from '../../../../src/services/file/find.js'
 import {ReachCheck} from '../../../../src/services/placement/reach.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StorageCheck, type SpaceNeed} from '../../../../src/services/storage/check.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const lvm: StorageState = {
   storage: 'lvm',

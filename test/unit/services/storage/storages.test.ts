@@ -8,7 +8,7 @@ import {NodeStorageRepository} from '../../../../src/repositories/storage/node-s
 import {StorageRepository} from '../../../../src/repositories/storage/storages.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {StorageService} from '../../../../src/services/storage/storages.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const definition = (storage: string, more: Partial<StorageDefinition> = {}): StorageDefinition => ({
   storage,

@@ -5,7 +5,7 @@ import {AccessRepository} from '../../../../src/repositories/access/access.js'
 import {TaskRepository, type TaskFilter} from '../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {TaskListService, type TaskQuery} from '../../../../src/services/task/list.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const QUERY: TaskQuery = {nodes: [], states: [], limit: 10} as unknown as TaskQuery
 const task = (node: string, hour: number, state: string) =>

@@ -5,7 +5,7 @@ import {explainedReasons} from '../../../../src/domain/task/cause.js'
 import {outcomeOf, type TaskSummary} from '../../../../src/domain/task/task.js'
 import {TaskWhyService, type TaskExplanation} from '../../../../src/services/task/why.js'
 import {shellWord} from '../../../../src/domain/text/shell-words.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 import {TaskService} from '../../../../src/services/task/tasks.js'
 import {Inventory} from '../../../../src/services/lookup/inventory.js'
 

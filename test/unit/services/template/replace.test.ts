@@ -10,7 +10,7 @@ import {Inventory} from '../../../../src/services/lookup/inventory.js'
 import {makePlan} from '../../../../src/services/operation/plan.js'
 import type {MadeTemplate} from '../../../../src/services/template/make.js'
 import {datedName, TemplateReplacement} from '../../../../src/services/template/replace.js'
-import {StubPve} from '../../../helpers/stub-pve.js'
+import {StubPve} from '../../../helpers/proxmox/stub-pve.js'
 
 const NAME = 'debian-12'
 const old = {vmid: 9000, name: NAME, type: 'qemu', node: 'a', status: 'stopped', template: true, tags: []} as const

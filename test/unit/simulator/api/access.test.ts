@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {totpCode} from '../../../../src/simulator/access/secrets.js'
-import {type ApiWorld, openApiWorld} from '../../../helpers/api-world.js'
+import {type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 describe('simulated users, groups, roles and tokens', () => {
   let api: ApiWorld

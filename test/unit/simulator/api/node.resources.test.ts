@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {hasBridge} from '../../../../src/simulator/guest/power.js'
 import {commitSdn} from '../../../../src/simulator/network/sdn-state.js'
-import {type Cluster, openCluster} from '../../../helpers/cluster-world.js'
+import {type Cluster, openCluster} from '../../../helpers/proxmox/cluster-world.js'
 
 describe('the resources of a simulated node', () => {
   let cluster: Cluster

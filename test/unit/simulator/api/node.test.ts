@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import {startGuestsAtBoot} from '../../../../src/simulator/bulk/start-at-boot.js'
-import {type Answer, type ApiWorld, openApiWorld} from '../../../helpers/api-world.js'
+import {type Answer, type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 describe('a simulated node', () => {
   let api: ApiWorld

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {upgradeWorld} from '../../../../src/simulator/fixtures/load.js'
 import {identityIn} from '../../../../src/simulator/guest/identity.js'
-import {type ApiWorld, openApiWorld} from '../../../helpers/api-world.js'
+import {type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 for (const [type, vmid] of [
   ['qemu', 103],

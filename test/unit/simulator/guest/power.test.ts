@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
-import {openApiWorld} from '../../../helpers/api-world.js'
-import {type Cluster, openCluster, type Params} from '../../../helpers/cluster-world.js'
+import {openApiWorld} from '../../../helpers/proxmox/api-world.js'
+import {type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 
 const VM = 'qemu/100'
 const CONTAINER = 'lxc/200'

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {openApiWorld, type ApiWorld} from '../../../helpers/api-world.js'
+import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 describe('the lock of a shared storage', () => {
   let api: ApiWorld

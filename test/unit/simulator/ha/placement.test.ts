@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {routes} from '../../../../src/simulator/api/routes.js'
 import {startHighAvailability} from '../../../../src/simulator/ha/start.js'
-import {type ApiWorld, openApiWorld} from '../../../helpers/api-world.js'
+import {type ApiWorld, openApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 describe('simulated HA guests with a positive affinity', () => {
   let api: ApiWorld

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {type Asked, type Cluster, openCluster, type Params} from '../../../helpers/cluster-world.js'
+import {type Asked, type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 
 const noVm = "Configuration file 'nodes/n1/qemu-server/100.conf' does not exist"
 const noCt = "Configuration file 'nodes/n1/lxc/200.conf' does not exist"

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import fc from 'fast-check'
 
 import {loadSchema} from '../../../../src/schema/schema.js'
-import {live, operations, type Operation} from '../../../helpers/random-operations.js'
+import {live, operations, type Operation} from '../../../helpers/proxmox/random-operations.js'
 
 const schema = loadSchema('8.4')
 

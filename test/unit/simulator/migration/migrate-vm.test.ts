@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 
-import {type Cluster, openCluster, type Params} from '../../../helpers/cluster-world.js'
+import {type Cluster, openCluster, type Params} from '../../../helpers/proxmox/cluster-world.js'
 
 const ROOT = {user: 'root@pam'}
 

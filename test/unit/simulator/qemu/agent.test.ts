@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {openApiWorld, type ApiWorld} from '../../../helpers/api-world.js'
-import {openCluster} from '../../../helpers/cluster-world.js'
+import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
+import {openCluster} from '../../../helpers/proxmox/cluster-world.js'
 import type {Json} from '../../../../src/simulator/kernel/pve-error.js'
 
 /** The VM db runs and has an agent. */

@@ -5,7 +5,7 @@ import {bootState} from '../../../../src/simulator/system/boot.js'
 import {guestMachine} from '../../../../src/simulator/system/machines.js'
 import {SKIP_NETWORK_WAIT} from '../../../../src/domain/restore-test/units.js'
 import {changeSystem} from '../../../../src/simulator/system/disk.js'
-import {openApiWorld, type ApiWorld} from '../../../helpers/api-world.js'
+import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 describe('the boot of a simulated guest', () => {
   let api: ApiWorld

@@ -11,7 +11,7 @@ import {isoImage} from '../../../../src/domain/text/iso9660.js'
 import {execute} from '../../../../src/simulator/qemu/agent/agent.js'
 import {checksumListAt} from '../../../../src/simulator/storage/cloud-images.js'
 import {readSeed} from '../../../../src/simulator/storage/seed-image.js'
-import {openApiWorld, type ApiWorld} from '../../../helpers/api-world.js'
+import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
 
 const NODE = '/nodes/pve1'
 const VM = `${NODE}/qemu/100`

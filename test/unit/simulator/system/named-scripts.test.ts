@@ -7,8 +7,8 @@ import {ProgramInstaller} from '../../../../src/autopilot/updates/installer.js'
 import {fail} from '../../../../src/domain/failure.js'
 import {namedScript} from '../../../../src/domain/shell/script-name.js'
 import {guestMachine, nodeMachine} from '../../../../src/simulator/system/machines.js'
-import {openApiWorld, type ApiWorld} from '../../../helpers/api-world.js'
-import {FakeClock} from '../../../helpers/fake-clock.js'
+import {openApiWorld, type ApiWorld} from '../../../helpers/proxmox/api-world.js'
+import {FakeClock} from '../../../helpers/time/fake-clock.js'
 
 describe('named scripts in the simulator', () => {
   let api: ApiWorld

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import type {Component} from '../../../../../src/autopilot/core/settings/component.js'
-import {InspectedService} from '../../../../helpers/inspected-service.js'
+import {InspectedService} from '../../../../helpers/autopilot/inspected-service.js'
 
 const NOTICE = 'component-missing notice run0'
 const PROBLEM = 'component-missing problem run0'

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import type {FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
-import {InspectedService} from '../../../../helpers/inspected-service.js'
+import {InspectedService} from '../../../../helpers/autopilot/inspected-service.js'
 
 for (const hasChecksums of [true, false]) {
   describe(`files that come back, ${hasChecksums ? 'with' : 'without'} checksums`, () => {

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
-import {InspectedService, seededRandom} from '../../../../helpers/inspected-service.js'
-import {scaled} from '../../../../helpers/scale.js'
+import {InspectedService, seededRandom} from '../../../../helpers/autopilot/inspected-service.js'
+import {scaled} from '../../../../helpers/rounds/scale.js'
 
 /** Builds the services of an ordinary home, in which nothing is lost. Each function makes the changes of one day. */
 function ordinaryHome(seed: number, hasChecksums: boolean): Map<InspectedService, (day: number) => void> {

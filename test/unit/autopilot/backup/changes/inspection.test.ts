@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 import type {FileEntry} from '../../../../../src/autopilot/core/state/catalog-records.js'
-import {InspectedService, seededRandom} from '../../../../helpers/inspected-service.js'
-import {scaled} from '../../../../helpers/scale.js'
+import {InspectedService, seededRandom} from '../../../../helpers/autopilot/inspected-service.js'
+import {scaled} from '../../../../helpers/rounds/scale.js'
 
 const messages = (service: InspectedService) => service.open.map(({message}) => message)
 const kinds = (service: InspectedService) => service.open.map(({code, severity}) => `${code} ${severity}`)

@@ -20,7 +20,7 @@ import {drain} from '../../../../../src/autopilot/core/programs/streams.js'
 import {Transfers} from '../../../../../src/autopilot/core/runs/transfers.js'
 import {transferText, type TransferStatus} from '../../../../../src/autopilot/core/settings/transfer.js'
 import {processIdentity} from '../../../../../src/config/process/identity.js'
-import {ConfigFolder} from '../../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 const MIB = 2 ** 20
 const PHOTOS = {name: 'photos', action: 'backing up'}

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 
 import {DaemonRecords} from '../../../../../src/autopilot/core/state/daemons.js'
 import {processIdentity} from '../../../../../src/config/process/identity.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 
 /** Above the highest process ID that Linux can assign. */
 const ENDED_PROCESS = 2 ** 22 + 1

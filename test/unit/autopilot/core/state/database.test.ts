@@ -6,7 +6,7 @@ import {loadSqlite} from '../../../../../src/autopilot/core/state/sqlite.js'
 import {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {StoredValue} from '../../../../../src/autopilot/core/state/stored-value.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 
 const DISK = new StoredValue<string>('disk')
 

@@ -8,10 +8,10 @@ import {failure, type Failure} from '../../../../../src/domain/failure.js'
 import {BackupInventoryService} from '../../../../../src/services/backup/find.js'
 import {StorageEstimates} from '../../../../../src/autopilot/destinations/estimate/storage.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {StubPve} from '../../../../helpers/stub-pve.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 const MIB = 1024 * 1024
 const DAY = 86_400_000

@@ -21,10 +21,10 @@ import {BackupInventoryService} from '../../../../../src/services/backup/find.js
 import {BackupRunService} from '../../../../../src/services/backup/run.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {TaskService} from '../../../../../src/services/task/tasks.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {copyDestination, GUEST, guestService} from '../../../../helpers/autopilot/storage-lab.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
-import {StubPve} from '../../../../helpers/stub-pve.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 const guest: Guest = {vmid: 101, name: 'db', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const db = guestService('db', 'vm', {storage: 'nas'})

@@ -4,9 +4,9 @@ import {sourceVariables} from '../../../../../src/autopilot/destinations/restic/
 import {repositoryLogin, variablesFromShell} from '../../../../../src/autopilot/destinations/restic/login.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {Secret} from '../../../../../src/domain/text/secret.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {ConfigFolder} from '../../../../helpers/config-folder.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 
 const SHELL = {
   AWS_SECRET_ACCESS_KEY: 'a',

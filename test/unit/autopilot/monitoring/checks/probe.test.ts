@@ -15,7 +15,7 @@ import type {HealthCheck} from '../../../../../src/autopilot/core/settings/healt
 import {lookupWith} from '../../../../../src/autopilot/core/programs/lookup.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
 import {makeCertificate} from '../../../../../src/simulator/http/certificate.js'
-import {REDIRECT_CASES, redirectingServer} from '../../../../helpers/redirect-cases.js'
+import {REDIRECT_CASES, redirectingServer} from '../../../../helpers/network/redirect-cases.js'
 import {probe} from '../../../../helpers/autopilot/probe.js'
 
 const LIMIT = {timeoutMs: 300_000}

@@ -2,7 +2,7 @@ import {expect} from 'chai'
 import {accountFor} from '../../../../../src/autopilot/platforms/databases/load.js'
 import {Shell} from '../../../../../src/autopilot/platforms/databases/shell.js'
 import {Programs} from '../../../../../src/autopilot/core/programs/program.js'
-import {ConfigFolder} from '../../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 /** Replaces `id` on a host whose login is `$LOGIN_UID`. */
 const ID = `#!/bin/sh

@@ -18,7 +18,7 @@ import {readConsistently} from '../../../../../src/autopilot/platforms/files/con
 import {payloadOf} from '../../../../../src/autopilot/platforms/files/packing.js'
 import {listedFiles} from '../../../../../src/autopilot/platforms/files/settings.js'
 import {failed, succeeded} from '../../../../helpers/autopilot/destination-contract.js'
-import {fileService} from '../../../../helpers/file-capture.js'
+import {fileService} from '../../../../helpers/autopilot/file-capture.js'
 
 type Contents = Record<string, string>
 

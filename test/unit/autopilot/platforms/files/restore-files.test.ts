@@ -15,7 +15,7 @@ import type {ServiceSettings} from '../../../../../src/autopilot/core/settings/s
 import type {ServiceFiles} from '../../../../../src/autopilot/platforms/files/kind.js'
 import {fileRestorer} from '../../../../../src/autopilot/platforms/files/restore-files.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 import type {Backup} from '../../../../../src/autopilot/core/state/catalog-records.js'
 
 type Entry = Partial<Header> & Pick<Header, 'name'>

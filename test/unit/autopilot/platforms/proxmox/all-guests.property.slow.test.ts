@@ -13,7 +13,7 @@ import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import type {Guest, GuestType} from '../../../../../src/domain/guest.js'
 import {resolveGuest} from '../../../../../src/services/lookup/guests.js'
 import type {Pve} from '../../../../../src/repositories/pve.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 
 const FILE = '/etc/homelab-autopilot.yaml'
 const READING = {file: FILE, home: '/', env: {}, uid: 0, signal: new AbortController().signal, timeZone: 'UTC'}

@@ -9,11 +9,11 @@ import type {Guest} from '../../../../../src/domain/guest.js'
 import {GuestRepository} from '../../../../../src/repositories/guest/guests.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {TaskListService} from '../../../../../src/services/task/list.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
 import {serviceNamed} from '../../../../helpers/autopilot/job-lab.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
-import {StubPve} from '../../../../helpers/stub-pve.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 const guest = (vmid: number, name: string | undefined, more: Partial<Guest> = {}): Guest => ({
   vmid,

@@ -17,7 +17,7 @@ import {Inventory} from '../../../../../src/services/lookup/inventory.js'
 import {makePlan} from '../../../../../src/services/operation/plan.js'
 import {AgentService} from '../../../../../src/services/shell/agent.js'
 import {TaskListService} from '../../../../../src/services/task/list.js'
-import {StubPve} from '../../../../helpers/stub-pve.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 const guest = (vmid: number, tags: readonly string[] = [], more: Partial<Guest> = {}): Guest => ({
   vmid,

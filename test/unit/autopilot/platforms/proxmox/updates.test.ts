@@ -16,8 +16,8 @@ import {SnapshotCreateService} from '../../../../../src/services/snapshot/create
 import {SnapshotDeleteService} from '../../../../../src/services/snapshot/delete.js'
 import {SnapshotRollbackService} from '../../../../../src/services/snapshot/rollback.js'
 import {SnapshotService} from '../../../../../src/services/snapshot/snapshots.js'
-import {FakeClock} from '../../../../helpers/fake-clock.js'
-import {StubPve} from '../../../../helpers/stub-pve.js'
+import {FakeClock} from '../../../../helpers/time/fake-clock.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 const guest: Guest = {vmid: 101, name: 'shop', type: 'qemu', node: 'a', status: 'running', template: false, tags: []}
 const RUN = '20260102-030405-abcd'

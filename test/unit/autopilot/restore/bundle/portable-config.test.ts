@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import {parse} from 'yaml'
 import {portableConfig} from '../../../../../src/autopilot/restore/bundle/portable-config.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {ConfigFolder} from '../../../../helpers/config-folder.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 describe('the config file in an encrypted recovery bundle', () => {
   let folder: ConfigFolder

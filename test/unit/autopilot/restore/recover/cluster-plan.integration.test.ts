@@ -9,10 +9,10 @@ import type {Desired} from '../../../../../src/domain/resource/resource.js'
 import {ExportService} from '../../../../../src/services/resource/export.js'
 import {exportFiles} from '../../../../../src/services/resource/stored-export.js'
 import type {Fixture} from '../../../../../src/simulator/fixtures/fixture.js'
-import {pveFor, startCluster, type TestCluster} from '../../../../helpers/cluster.js'
-import {send} from '../../../../helpers/resource-lab.js'
-import {clientOf} from '../../../../helpers/simulator-client.js'
-import {buildWholeCluster, ODD_GUESTS, rawCluster} from '../../../../helpers/whole-cluster.js'
+import {pveFor, startCluster, type TestCluster} from '../../../../helpers/proxmox/cluster.js'
+import {send} from '../../../../helpers/resources/resource-lab.js'
+import {clientOf} from '../../../../helpers/proxmox/simulator-client.js'
+import {buildWholeCluster, ODD_GUESTS, rawCluster} from '../../../../helpers/resources/whole-cluster.js'
 
 const GIB = 2 ** 30
 

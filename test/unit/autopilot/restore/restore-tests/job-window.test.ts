@@ -5,7 +5,7 @@ import {isUnreachableFailure} from '../../../../../src/autopilot/core/settings/r
 import {JobRepository} from '../../../../../src/repositories/cluster/jobs.js'
 import {TaskRepository} from '../../../../../src/repositories/node/tasks.js'
 import {Inventory} from '../../../../../src/services/lookup/inventory.js'
-import {StubPve} from '../../../../helpers/stub-pve.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
 
 const GIB = 1024 ** 3
 

@@ -21,11 +21,11 @@ import type {BackupTarget} from '../../../../../src/autopilot/core/settings/targ
 import type {Database} from '../../../../../src/autopilot/core/state/database.js'
 import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {failure, type Failure} from '../../../../../src/domain/failure.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {FakeClock} from '../../../../helpers/fake-clock.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
-import {destinationWith} from '../../../../helpers/stub-backups.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {FakeClock} from '../../../../helpers/time/fake-clock.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {destinationWith} from '../../../../helpers/autopilot/stub-backups.js'
 
 const SECOND = 1000
 const db: ServiceSettings = {

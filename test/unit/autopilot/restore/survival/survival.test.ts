@@ -23,12 +23,12 @@ import {Survival} from '../../../../../src/autopilot/restore/survival/survival.j
 import {targetsOf} from '../../../../../src/autopilot/core/settings/target.js'
 import {Secret} from '../../../../../src/domain/text/secret.js'
 import {BackupAuditService} from '../../../../../src/services/audit/audit.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
-import {dice, type Dice} from '../../../../helpers/random-clusters.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
-import {StubPve} from '../../../../helpers/stub-pve.js'
-import {scaled} from '../../../../helpers/scale.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {dice, type Dice} from '../../../../helpers/placement/random-clusters.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {StubPve} from '../../../../helpers/proxmox/stub-pve.js'
+import {scaled} from '../../../../helpers/rounds/scale.js'
 
 const ROUNDS = Number(process.env['SOAK_ROUNDS'] ?? scaled({small: 100, full: 1000}))
 

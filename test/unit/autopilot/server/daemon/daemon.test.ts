@@ -22,8 +22,8 @@ import {RestoreTests} from '../../../../../src/autopilot/restore/restore-tests/r
 import {RollbackRuns} from '../../../../../src/autopilot/updates/rollback.js'
 import {UpdateRuns} from '../../../../../src/autopilot/updates/update.js'
 import {memoryDrivers, MemoryStorage} from '../../../../helpers/autopilot/memory-drivers.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
 
 const START = Date.UTC(2026, 0, 31)
 const HOUR_MS = 3_600_000

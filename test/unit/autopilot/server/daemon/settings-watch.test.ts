@@ -6,9 +6,9 @@ import {SettingsWatch} from '../../../../../src/autopilot/server/daemon/settings
 import {digestOf} from '../../../../../src/config/autopilot-files.js'
 import type {AppEnvironment} from '../../../../../src/config/locations.js'
 import {approve} from '../../../../../src/config/project-approval.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {ConfigFolder} from '../../../../helpers/config-folder.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
 
 describe('a changed config file', () => {
   let home: ConfigFolder

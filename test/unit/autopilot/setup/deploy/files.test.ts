@@ -1,8 +1,8 @@
 import {expect} from 'chai'
 import fs from 'node:fs'
 import {filesToDeploy} from '../../../../../src/autopilot/setup/deploy/files.js'
-import {DEFAULTS} from '../../../../helpers/autopilot-settings.js'
-import {ConfigFolder} from '../../../../helpers/config-folder.js'
+import {DEFAULTS} from '../../../../helpers/autopilot/autopilot-settings.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 describe('the files that deploy copies into the container', () => {
   let folder: ConfigFolder

@@ -1,6 +1,6 @@
 import {expect} from 'chai'
 import {adoptedContainer, deployedContainer, markContainer} from '../../../../../src/autopilot/setup/deploy/identity.js'
-import {pveFor, startCluster, type TestCluster} from '../../../../helpers/cluster.js'
+import {pveFor, startCluster, type TestCluster} from '../../../../helpers/proxmox/cluster.js'
 
 const PROXY = 201
 

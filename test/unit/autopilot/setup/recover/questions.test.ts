@@ -4,7 +4,7 @@ import path from 'node:path'
 import sinon from 'sinon'
 import {sourceQuestions} from '../../../../../src/autopilot/setup/recover/questions.js'
 import type {AppEnvironment} from '../../../../../src/config/locations.js'
-import {ConfigFolder} from '../../../../helpers/config-folder.js'
+import {ConfigFolder} from '../../../../helpers/cli/config-folder.js'
 
 describe('the backup folders that recover offers', () => {
   let folder: ConfigFolder

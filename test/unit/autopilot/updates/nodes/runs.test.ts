@@ -7,10 +7,10 @@ import {AutopilotState} from '../../../../../src/autopilot/core/state/state.js'
 import {NodeUpgrades, type UpgradingNodes} from '../../../../../src/autopilot/updates/nodes/runs.js'
 import type {Alert} from '../../../../../src/autopilot/core/alert.js'
 import {Outbox} from '../../../../../src/autopilot/notifications/outbox.js'
-import {StubAutopilot} from '../../../../helpers/stub-autopilot.js'
-import {FakeClock} from '../../../../helpers/fake-clock.js'
-import {memoryDatabase} from '../../../../helpers/memory-database.js'
-import {RULES} from '../../../../helpers/upgrade-trials.js'
+import {StubAutopilot} from '../../../../helpers/autopilot/stub-autopilot.js'
+import {FakeClock} from '../../../../helpers/time/fake-clock.js'
+import {memoryDatabase} from '../../../../helpers/autopilot/memory-database.js'
+import {RULES} from '../../../../helpers/updates/upgrade-trials.js'
 
 const MINUTE = 60_000
 const members = ['pve1', 'pve2', 'pve3'].map((node) => ({node, online: true}))

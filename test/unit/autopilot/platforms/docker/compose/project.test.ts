@@ -12,7 +12,7 @@ import {readProject} from '../../../../../../src/autopilot/platforms/docker/comp
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import {kindOf} from '../../../../../../src/autopilot/platforms/service-kinds.js'
 import {withHooks} from '../../../../../../src/autopilot/platforms/files/hooks.js'
-import {capturerOf, fileService, RUN} from '../../../../../helpers/file-capture.js'
+import {capturerOf, fileService, RUN} from '../../../../../helpers/autopilot/file-capture.js'
 
 /** A service as `docker compose config` of release 2.26 prints it. */
 const CONFIG = `name: paperless

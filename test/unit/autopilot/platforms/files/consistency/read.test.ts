@@ -5,7 +5,7 @@ import path from 'node:path'
 import {okAsync} from 'neverthrow'
 import {Programs} from '../../../../../../src/autopilot/core/programs/program.js'
 import {INCOMPLETE, skippedFiles} from '../../../../../../src/autopilot/destinations/restic/direct-selection.js'
-import {capturerOf, fileService, RUN} from '../../../../../helpers/file-capture.js'
+import {capturerOf, fileService, RUN} from '../../../../../helpers/autopilot/file-capture.js'
 
 describe('a source that changes while it is read', () => {
   let home: string

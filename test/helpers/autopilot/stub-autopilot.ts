@@ -1,0 +1,61 @@
+import {Autopilot, type Installation} from '../../../src/autopilot/core/autopilot.js'
+import {Catalog} from '../../../src/autopilot/core/state/catalog.js'
+import type {AutopilotSettings} from '../../../src/autopilot/core/settings/settings.js'
+import type {Database} from '../../../src/autopilot/core/state/database.js'
+import {HealthRecords} from '../../../src/autopilot/core/state/health-records.js'
+import {AutopilotState} from '../../../src/autopilot/core/state/state.js'
+import type {Timing} from '../../../src/repositories/pve.js'
+import {fail} from '../../../src/domain/failure.js'
+import {DEFAULTS} from './autopilot-settings.js'
+import {FakeClock} from '../time/fake-clock.js'
+import {WIRING} from '../../../src/autopilot/wiring.js'
+
+/** A class of anything; only its instances matter. */
+type Type<T> = abstract new (...args: never[]) => T
+
+/** An installation for tests: without a cluster, and with parts that `with` replaces. */
+export class StubAutopilot extends Autopilot {
+  readonly #replaced = new Map<unknown, object>()
+
+  /** With a `database`, the installation gets a working catalog and state, unless the test passes its own. */
+  constructor({
+    database,
+    ...installation
+  }: {readonly [K in keyof Installation]?: unknown} & {readonly database?: Database}) {
+    const settings = (installation.settings ?? DEFAULTS) as AutopilotSettings
+    const timing = (installation.timing ?? new FakeClock()) as Timing
+    const now = (): number => timing.now()
+    super({
+      outbox: WIRING.outbox,
+      updaters: WIRING.updaters,
+      checkKind: WIRING.checkKind,
+      readActivity: async () => undefined,
+      settings,
+      timing,
+      signal: new AbortController().signal,
+      folderUse: 'read',
+      state: database && new AutopilotState(database, now, process.pid),
+      catalog: database && new Catalog(database, now),
+      health: database ? new HealthRecords(database) : {last: () => new Map()},
+      connect: async () => fail('unreachable', 'no cluster'),
+      login: async () => 'root@pam',
+      ssh: async () => undefined,
+      waitOptions: () => ({deadline: Number.POSITIVE_INFINITY}),
+      ...installation,
+    } as Installation)
+  }
+
+  /** Replaces a dependency. */
+  with<T extends object>(type: Type<T>, replacement: {[K in keyof T]?: unknown}): this {
+    this.#replaced.set(type, replacement)
+    return this
+  }
+
+  override part<T>(type: new (autopilot: Autopilot) => T): T {
+    return (this.#replaced.get(type) as T | undefined) ?? super.part(type)
+  }
+
+  override fresh(): Autopilot {
+    return this
+  }
+}

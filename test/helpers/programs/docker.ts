@@ -1,0 +1,155 @@
+import {execFileSync, spawn, type ChildProcess} from 'node:child_process'
+import {once} from 'node:events'
+import fs from 'node:fs'
+import net from 'node:net'
+import os from 'node:os'
+import path from 'node:path'
+import type {Suite} from 'mocha'
+import {setTimeout as sleep} from 'node:timers/promises'
+import {removeFolder} from '../files/remove-folder.js'
+import {freePort} from '../network/free-port.js'
+
+/** A test that is skipped fails the whole run. */
+export const describeAsRoot = (name: string, tests: (this: Suite) => void): void => {
+  if (process.getuid?.() === 0) describe(name, tests)
+  else process.stderr.write(`${name} are not tested: a daemon needs root\n`)
+}
+
+/** The behavior of an image in the test registry. */
+export interface TestImage {
+  /** A line for the shell of busybox. */
+  readonly runs: string
+  /** A command that succeeds if the container is healthy. */
+  readonly health?: string
+  readonly version: string
+}
+
+/** A Docker daemon and a registry of their own, in a temporary folder. */
+export class TestDocker {
+  readonly folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-docker-'))
+  readonly environment = {
+    ...process.env,
+    PATH: `${process.env.PATH}:/usr/sbin`,
+    DOCKER_HOST: `unix://${this.at('socket')}`,
+    DOCKER_CONFIG: this.at('config'),
+  }
+  #daemon: ChildProcess | undefined
+  #registry: ChildProcess | undefined
+  #port = 0
+
+  at(name: string): string {
+    return path.join(this.folder, name)
+  }
+
+  /**
+   * With `COMPOSE_PLUGIN=FILE`, `docker compose` is this program.
+   * @param launcher a command that runs the daemon, for example in another mount namespace
+   */
+  async start([launcher, ...words]: readonly [string, ...string[]] = ['env']): Promise<void> {
+    const plugin = process.env['COMPOSE_PLUGIN']
+    if (plugin !== undefined) {
+      fs.mkdirSync(this.at('config/cli-plugins'), {recursive: true})
+      fs.symlinkSync(plugin, this.at('config/cli-plugins/docker-compose'))
+    }
+
+    const options = ['--iptables=false', '--ip6tables=false', '--bridge=none', '--storage-driver=vfs']
+    const places = ['data-root', 'exec-root', 'pidfile'].map((name) => `--${name}=${this.at(name)}`)
+    const log = fs.openSync(this.at('log'), 'a')
+    const stdio = ['ignore', log, log] as const
+    this.#daemon = spawn(
+      launcher,
+      [...words, 'dockerd', ...options, ...places, `--host=${this.environment.DOCKER_HOST}`],
+      {
+        env: this.environment,
+        stdio: [...stdio],
+      },
+    )
+    this.#port = await freePort()
+    const storage = `{filesystem: {rootdirectory: ${this.at('registry')}}}`
+    fs.writeFileSync(
+      this.at('registry.yml'),
+      `{version: 0.1, storage: ${storage}, http: {addr: "127.0.0.1:${this.#port}"}}`,
+    )
+    this.#registry = spawn('docker-registry', ['serve', this.at('registry.yml')], {stdio: [...stdio]})
+    this.#makeRoot()
+    for (;;) {
+      if (fs.existsSync(this.at('socket')) && (await answers(this.#port))) return
+      if (this.#daemon.exitCode !== null || this.#registry.exitCode !== null)
+        throw new Error(fs.readFileSync(this.at('log'), 'utf8').slice(-2000))
+      await sleep(50)
+    }
+  }
+
+  async stop(): Promise<void> {
+    await this.stopRegistry()
+    try {
+      const containers = this.run('docker', 'ps', '--all', '--quiet').split('\n').filter(Boolean)
+      if (containers.length > 0) this.run('docker', 'rm', '--force', ...containers)
+    } finally {
+      await ended(this.#daemon)
+      removeFolder(this.folder)
+    }
+  }
+
+  stopRegistry(): Promise<void> {
+    return ended(this.#registry)
+  }
+
+  run(command: string, ...args: readonly string[]): string {
+    return execFileSync(command, args, {encoding: 'utf8', env: this.environment, stdio: ['ignore', 'pipe', 'pipe']})
+  }
+
+  /** The name of an image in the registry, for Compose files. */
+  image(name: string): string {
+    return `127.0.0.1:${this.#port}/${name}`
+  }
+
+  /** Publishes an image under the registry's second host name, so that the local tag stays unchanged. */
+  publish(name: string, {health, runs, version}: TestImage): void {
+    const registryTag = `localhost:${this.#port}/${name}`
+    const changes = [
+      'ENTRYPOINT ["/busybox", "sh", "-c"]',
+      `CMD ${JSON.stringify([runs])}`,
+      `LABEL org.opencontainers.image.version=${version}`,
+      ...(health === undefined ? [] : [`HEALTHCHECK --interval=100ms --retries=2 CMD ["/busybox", "${health}"]`]),
+    ]
+    this.run('docker', 'import', ...changes.flatMap((line) => ['--change', line]), this.at('root.tar'), registryTag)
+    this.run('docker', 'push', '--quiet', registryTag)
+    this.run('docker', 'image', 'rm', registryTag)
+  }
+
+  /** Returns the version of the image that Compose would start. */
+  version(name: string): string {
+    const format = '{{index .Config.Labels "org.opencontainers.image.version"}}'
+    return this.run('docker', 'image', 'inspect', '--format', format, this.image(name)).trim()
+  }
+
+  /** Deletes an image from the registry. */
+  withdraw(name: string): void {
+    fs.rmSync(this.at(`registry/docker/registry/v2/repositories/${name}`), {recursive: true, maxRetries: 10})
+  }
+
+  /** busybox, with its libraries where it is not static. */
+  #makeRoot(): void {
+    const script = `program=$(command -v busybox) && mkdir root && cp "$program" root/busybox
+      for library in $(ldd "$program" | grep -o '/[^ ]*'); do cp --parents "$library" root; done
+      tar --create --file root.tar --directory root .`
+    execFileSync('sh', ['-c', script], {cwd: this.folder, stdio: 'ignore'})
+  }
+}
+
+async function answers(port: number): Promise<boolean> {
+  const socket = net.connect(port, '127.0.0.1')
+  const connected = await once(socket, 'connect').then(
+    () => true,
+    () => false,
+  )
+  socket.destroy()
+  return connected
+}
+
+async function ended(child: ChildProcess | undefined): Promise<void> {
+  if (child === undefined || child.exitCode !== null || child.signalCode !== null) return
+  child.kill()
+  await once(child, 'exit')
+}

@@ -351,8 +351,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   /** Prints an error to stderr, even with `--quiet`. @param withDocument also print it to stdout as JSON */
   printError(failed: Failure, withDocument = false): Promise<void> {
-    const hint = failed.hint && this.#withContext(failed.hint)
-    return reportFailure({...failed, ...defined({hint})}, this.runtime, withDocument)
+    // A missing privilege must be granted with an administrator's context, not with this one.
+    if (failed.hint === undefined || failed.kind === 'permission')
+      return reportFailure(failed, this.runtime, withDocument)
+    return reportFailure({...failed, hint: this.#withContext(failed.hint)}, this.runtime, withDocument)
   }
 
   /** Warns if the server's clock differs from this machine's, for commands that compare ages. */

@@ -121,6 +121,12 @@ describe('--all-contexts', () => {
     expect((await run('-c home vm show nope', {env})).stderr).to.include('homelab proxmox vm list')
   })
 
+  it('does not tell a login to grant itself a missing privilege', async () => {
+    configure({token: {id: 'automation@pve!separated', secret: 'aaaaaaaa-0000-4000-8000-000000000003'}})
+    const {stderr} = await run('-c parents api get /cluster/status', {env: {HOMELAB_CONTEXT: 'home'}})
+    expect(stderr).to.include('homelab proxmox acl add')
+  })
+
   it('refuses --context and -o name', async () => {
     for (const flag of ['-c home', '-o name']) expect((await run(`vm list -A ${flag}`)).exitCode).to.equal(2)
   })

@@ -32,6 +32,9 @@ interface NativeScript {
   readonly commands: readonly NativeLine[]
 }
 
+/** The JSON output of a change, for one target or several. `P` is the content of a plan, and `D` its result. */
+export type ChangeOutput<P, D> = D | NativeScript | Preview<P> | Results<D> | Results<Preview<P>>
+
 /** A target with its plan, or with the reason why it will not be changed. */
 export interface PlannedTarget<T, P extends object, D extends TaskResult> {
   readonly target: T
@@ -81,6 +84,8 @@ export interface ChangeText<P extends object, D extends TaskResult, T = unknown>
   readonly answer?: string
   /** The field that `-o name` prints, if it is not the name. */
   readonly nameKey?: string
+  /** Converts each of several results to its row for `-o csv`, `-o name` and similar formats. */
+  readonly row?: ((result: object) => object) | undefined
   /** Problems that remain although the change was made. They are printed as warnings, and the exit code is 9. */
   problems?(result: D): readonly string[]
   /** The last line about several targets. */
@@ -108,7 +113,7 @@ export async function runChanges<T, P extends object, D extends TaskResult>(
   change: ChangeTargets<T, P, D>,
   flags: ChangeFlags,
   text: ChangeText<NoInfer<P>, NoInfer<D>, NoInfer<T>>,
-): Promise<object> {
+): Promise<ChangeOutput<P, D>> {
   return new Change(command, change, flags, text).carryOut()
 }
 
@@ -133,7 +138,7 @@ class Change<T, P extends object, D extends TaskResult> {
     private readonly text: ChangeText<P, D, T>,
   ) {}
 
-  async carryOut(): Promise<object> {
+  async carryOut(): Promise<ChangeOutput<P, D>> {
     const {change, command, flags, text} = this
     const {'dry-run': isPreview = false, 'print-native': isNative = false, yes: isAgreed = false} = flags
     const [only] = change.several ? [] : change.targets
@@ -180,25 +185,32 @@ class Change<T, P extends object, D extends TaskResult> {
   }
 
   /** Prints the changes in the order in which they would be made. */
-  private async preview(): Promise<object> {
+  private async preview(): Promise<Preview<P> | Results<Preview<P>>> {
     const {change, command, text} = this
     const stages = await this.stages()
     const isStaged = stages.length > 1
     const lines: string[] = []
-    const previews: TargetResult<object>[] = []
+    const previews: TargetResult<Preview<P>>[] = []
     for (const [index, {targets, title}] of stages.entries()) {
       if (isStaged && title !== undefined) lines.push(`${title}:`)
       for (const {plan, target, text: shown} of targets.flatMap((item) => this.#planned.get(item) ?? [])) {
         const turn = isStaged && {stage: index + 1}
-        const preview = plan.map((value) => ({dryRun: true, ...change.about?.(target), ...turn, ...value.preview}))
+        const preview = plan.map((value) => ({
+          dryRun: true as const,
+          ...change.about?.(target),
+          ...turn,
+          ...value.preview,
+        }))
         previews.push(targetResult(change.nameOf(target), preview))
         lines.push(shown)
       }
     }
 
     const view = {text: lines.join('\n'), ...defined({nameKey: text.nameKey})}
-    if (change.several) return showResults(command, previews, change.targets.length, view)
-    return command.present(valuesOf(previews)[0] ?? {}, view)
+    if (change.several) return showResults(command, previews, change.targets.length, view, {row: text.row})
+    const [only] = valuesOf(previews)
+    // Only an interruption leaves a single target without a plan.
+    return command.present(only ?? ({} as Preview<P>), view)
   }
 
   private async stages(): Promise<readonly Stage<T, D>[]> {
@@ -218,7 +230,7 @@ class Change<T, P extends object, D extends TaskResult> {
     return this.text.done(done, this.#seconds.get(done) ?? 0)
   }
 
-  private async makeOne(target: T): Promise<object> {
+  private async makeOne(target: T): Promise<D> {
     const {command, flags, text} = this
     const changes = this.#planned.get(target)?.plan.map((plan) => plan.changes)
     if (changes?.unwrapOr(false) === true && text.progress !== undefined) command.progress.start(text.progress)
@@ -240,7 +252,7 @@ class Change<T, P extends object, D extends TaskResult> {
     return upids.join('\n')
   }
 
-  private async makeAll(): Promise<object> {
+  private async makeAll(): Promise<Results<D>> {
     const {change, command, flags, text} = this
     const {targets} = change
     const status = (): string => `${text.progress}: ${this.#done.size} of ${targets.length}`
@@ -267,7 +279,7 @@ class Change<T, P extends object, D extends TaskResult> {
   }
 
   /** Prints the result for each target. After Ctrl-C this includes running tasks, and the exit code is that of an interruption. */
-  private async report(ended: readonly TargetResult<D>[]): Promise<object> {
+  private async report(ended: readonly TargetResult<D>[]): Promise<Results<D>> {
     const {change, command, flags, text} = this
     const done = await Promise.all(
       ended.map(async (outcome) =>
@@ -291,10 +303,11 @@ class Change<T, P extends object, D extends TaskResult> {
     if (!isStopped) command.checkWarnings(flags, tasksOf(values), resultsOf(done, requested))
     const lines = done.map((outcome) => (outcome.ok ? this.doneText(outcome.value) : failedText(outcome)))
     const last = text.summary?.(resultsOf(done, requested), started.length)
-    const shown = showResults(command, done, requested, {
+    const view = {
       text: requested === 0 ? '' : this.output([...lines, last ?? []].flat(), values),
       ...defined({nameKey: text.nameKey}),
-    })
+    }
+    const shown = showResults(command, done, requested, view, {row: text.row})
     // With `--no-wait`, the text has already gone to stderr.
     if (flags.wait === false && command.format === 'table') command.repeatOnStderr([])
     await this.reportProblems(values)
@@ -341,7 +354,7 @@ export function applyOptions(command: BaseCommand, flags: ChangeFlags): ApplyOpt
   return {...command.waitOptions(flags), detach: flags.wait === false}
 }
 
-function showNative(command: BaseCommand, commands: readonly NativeLine[]): object {
+function showNative(command: BaseCommand, commands: readonly NativeLine[]): NativeScript {
   return command.present({commands}, {text: nativeScript(commands), verbatim: true})
 }
 

@@ -35,19 +35,28 @@ export function previewsOf<P extends object>(
   return planned.map((outcome) => (outcome.ok ? {...outcome, value: {dryRun: true, ...outcome.value}} : outcome))
 }
 
-/** Prints the result for each target, and sets the exit code. @param more further fields of the JSON document */
+interface ShowOptions {
+  readonly exitCode?: number
+  /** Further fields of the JSON document. */
+  readonly more?: object
+  /** Converts a result to its row, for formats that print rows. */
+  readonly row?: ((result: object) => object) | undefined
+}
+
+/** Prints the result for each target, and sets the exit code. */
 export function showResults<T extends object>(
   command: BaseCommand,
   done: readonly TargetResult<T>[],
   requested: number,
   view: Pick<View, 'nameKey' | 'text'>,
-  {exitCode = exitCodeOfResults(done, requested), more = {}}: {readonly exitCode?: number; readonly more?: object} = {},
-): object {
+  {exitCode = exitCodeOfResults(done, requested), more = {}, row}: ShowOptions = {},
+): Results<T> {
   const {stopped} = command.interruption
   command.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCode)
   command.repeatOnStderr(targetErrors(done))
   const document = resultsOf(done, requested)
-  return command.present<object, object>({...more, ...document}, {...view, rows: document.results})
+  const rows = row === undefined ? document.results : document.results.map((result) => row(result))
+  return command.present<Results<T>, object>({...more, ...document}, {...view, rows})
 }
 
 /** Starts a message with its target, unless it already starts with that guest's label. */

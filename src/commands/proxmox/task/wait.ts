@@ -2,13 +2,15 @@ import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {alwaysWaitFlags, warningsFlag} from '../../../cli/flags.js'
 import {notify, NOTIFY_HELP, notifyFlag} from '../../../cli/task/notify.js'
-import {exitCodeOfResults, failedText, showResults} from '../../../cli/output/results.js'
+import {exitCodeOfResults, failedText, showResults, type Results} from '../../../cli/output/results.js'
 import type {TaskReport} from '../../../domain/task/task.js'
 import {readUpid} from '../../../domain/task/upid.js'
 import {fanOut, type TargetResult} from '../../../services/operation/fan-out.js'
 import {TaskService} from '../../../services/task/tasks.js'
 
-export default class TaskWait extends BaseCommand {
+type TaskWaitOutput = Results<TaskReport> | TaskReport
+
+export default class TaskWait extends BaseCommand<TaskWaitOutput> {
   static override summary = 'Wait for tasks to finish.'
   static override description = `By default, the command waits until all the tasks that you name have finished. With --any, the command returns when the first task succeeds or fails, and reports the remaining tasks as skipped.
 
@@ -32,7 +34,7 @@ ${NOTIFY_HELP}`
     'fail-fast': Flags.boolean({description: 'Stop waiting as soon as any task fails.'}),
   }
 
-  async run(): Promise<object> {
+  async run(): Promise<TaskWaitOutput> {
     const {argv, flags} = await this.parse(TaskWait)
     const upids = [...new Set(argv as string[])]
     for (const upid of upids) this.unwrap(readUpid(upid))

@@ -7,6 +7,7 @@ import {
   runChanges,
   confirm,
   type ChangeFlags,
+  type ChangeOutput,
   type ChangeTargets,
   type ChangeText,
   type PlannedTarget,
@@ -45,10 +46,10 @@ export type AskWhen = 'always' | 'never' | 'selection'
 export type GuestPlan<Preview extends object, Change extends GuestChange> = PlannedTarget<Guest, Preview, Change>
 
 /** One change to a list of guests. `Preview` is the content of a guest's plan, and `Change` its result. */
-interface GuestAction<Preview extends object, Change extends GuestChange>
+export interface GuestAction<Preview extends object, Change extends GuestChange>
   extends
     Pick<ChangeTargets<Guest, Preview, Change>, 'plan' | 'review' | 'several' | 'stages' | 'targets'>,
-    Pick<ChangeText<Preview, Change, Guest>, 'done' | 'planned' | 'question'> {
+    Pick<ChangeText<Preview, Change, Guest>, 'done' | 'planned' | 'question' | 'row'> {
   /** The verb for messages, e.g. `stop` in "stop 3 VMs". */
   readonly verb: string
   /** Past participle for the results, e.g. `stopped`. */
@@ -64,7 +65,7 @@ export async function selectGuests(
   command: BaseCommand,
   type: GuestType | undefined,
   names: readonly string[],
-  flags: GuestActionFlags,
+  flags: ChangeFlags & FlagValues<typeof selectorFlags>,
   {templates = false} = {},
 ): Promise<readonly Guest[]> {
   const guests = await command.use(GuestService)
@@ -77,18 +78,34 @@ export async function selectGuests(
 /** Plans the change of each guest, and prints the plans for `--dry-run`. Otherwise applies them and reports the results. */
 export async function changeGuests<Preview extends object, Change extends GuestChange>(
   command: BaseCommand,
-  flags: GuestActionFlags,
-  {done, past, planned, question, verb, ...change}: GuestAction<Preview, Change>,
-): Promise<object> {
+  flags: ChangeFlags,
+  {done, past, planned, question, row, verb, ...change}: GuestAction<Preview, Change>,
+): Promise<ChangeOutput<Preview, Change>> {
   const about = (guest: Guest) => ({action: verb, ...guestOnNode(guest), status: guest.status})
   return runChanges<Guest, Preview, Change>(command, {...change, nameOf, about}, flags, {
     planned,
     refused: ({message}, guest) => `would not ${verbInProse(verb)} ${guestLabel(guest)}: ${message}`,
     done,
+    row,
     summary: (results, started) => summaryLine(results, started, past),
     ...(change.several && {progress: verbInProse(verb)}),
     ...(question !== undefined && {question}),
   })
+}
+
+/** Asks for the name of the guest, or for the number of guests, so that pressing Enter by mistake does no harm. */
+export async function confirmByName(
+  command: BaseCommand,
+  type: GuestType | undefined,
+  question: (what: string) => string,
+  plans: readonly {readonly target: Guest}[],
+): Promise<void> {
+  const [first] = plans
+  if (first === undefined) return
+  const isSingle = plans.length === 1
+  const {name, vmid} = first.target
+  const what = isSingle ? guestLabel(first.target) : `${plans.length} ${guestNoun(type)}s`
+  await confirm(command, question(what), {}, isSingle ? (name ?? String(vmid)) : String(plans.length))
 }
 
 /** Spells an action as a verb. Command names and JSON keep `shutdown`. */
@@ -137,9 +154,6 @@ export abstract class GuestActionCommand<
   /** Checks the change of one guest; sends only GET requests. */
   protected abstract plan(guest: Guest, flags: Flags): PromiseLike<Result<Plan<Preview, Change>, Failure>>
 
-  /** Checks all plans before anything is shown or changed; can end the command. */
-  protected review?(plans: readonly GuestPlan<Preview, Change>[], flags: Flags): Promise<void>
-
   override async run(): Promise<object> {
     const parsed = await this.parse()
     const read = this.read(parsed.argv as string[], parsed.flags as unknown as Flags)
@@ -161,7 +175,6 @@ export abstract class GuestActionCommand<
       plan: async (guest) => this.plan(guest, flags),
       planned: (preview, guest) => this.planned(guest, preview, flags),
       done: (changed) => this.sentence(changed),
-      ...(this.review !== undefined && {review: async (plans) => this.review?.(plans, flags)}),
       ...(asks && {question: (plans) => this.question(plans, flags)}),
     })
   }
@@ -226,21 +239,8 @@ export abstract class GuestActionCommand<
       this.read !== GuestActionCommand.prototype.read
     return isComplete ? [] : [{key: 'name', ask: `Which ${guestNoun(this.selectedType)}?`}]
   }
-
-  /** Asks for the name of the guest, or for the number of guests, so that pressing Enter by mistake does no harm. */
-  protected async confirmByName(
-    question: (what: string) => string,
-    plans: readonly GuestPlan<Preview, Change>[],
-  ): Promise<void> {
-    const [first] = plans
-    if (first === undefined) return
-    const isSingle = plans.length === 1
-    const {name, vmid} = first.target
-    const what = isSingle ? guestLabel(first.target) : `${plans.length} ${guestNoun(this.selectedType)}s`
-    await confirm(this, question(what), {}, isSingle ? (name ?? String(vmid)) : String(plans.length))
-  }
 }
 
-export function isSelection({all, selector}: Pick<GuestActionFlags, 'all' | 'selector'>): boolean {
+export function isSelection({all = false, selector}: Partial<FlagValues<typeof selectorFlags>>): boolean {
   return all || (selector ?? []).length > 0
 }

@@ -7,6 +7,7 @@ import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJob
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
 import {ifExistsFlag, durationFlag, nativeFlag} from '../flags.js'
 import {
+  confirmByName,
   isSelection,
   GuestActionCommand,
   guestActionFlags,
@@ -89,7 +90,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
       if (plan.isOk()) for (const line of deletedItems(plan.value.preview, flags.purge)) this.note(`  ${line}`)
     }
 
-    await this.confirmByName((what) => `Delete ${what}? This cannot be undone.`, plans)
+    await confirmByName(this, this.selectedType, (what) => `Delete ${what}? This cannot be undone.`, plans)
   }
 }
 

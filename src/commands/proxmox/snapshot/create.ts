@@ -1,8 +1,13 @@
 import {Flags} from '@oclif/core'
-import {guestActionFlags, type GuestActionFlags, isSelection} from '../../../cli/guest/action-command.js'
-import {SnapshotActionCommand} from '../../../cli/snapshot/action-command.js'
+import {BaseCommand} from '../../../cli/base-command.js'
 import {keepExistingFlag, nativeFlag, textFlag} from '../../../cli/flags.js'
-import {guestsAndSnapshot} from '../../../cli/snapshot/removal-command.js'
+import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
+import {
+  changeSnapshots,
+  guestsAndSnapshot,
+  type AboutSnapshot,
+  type SnapshotOutput,
+} from '../../../cli/snapshot/change.js'
 import {localClock} from '../../../cli/snapshot/local-clock.js'
 import {defined} from '../../../domain/defined.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
@@ -10,15 +15,9 @@ import {DEFAULT_NAME_PATTERN} from '../../../domain/snapshot/snapshot.js'
 import {SnapshotCreateService, type SnapshotPreview, type CreatedSnapshot} from '../../../services/snapshot/create.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
-interface CreateFlags extends GuestActionFlags {
-  readonly name?: string
-  readonly description?: string
-  readonly ram: boolean
-  readonly 'if-not-exists'?: boolean
-  readonly automatic?: boolean
-}
+type SnapshotCreateOutput = SnapshotOutput<SnapshotPreview, CreatedSnapshot>
 
-export default class SnapshotCreate extends SnapshotActionCommand<CreateFlags, CreatedSnapshot, SnapshotPreview> {
+export default class SnapshotCreate extends BaseCommand<SnapshotCreateOutput> {
   static override summary = 'Take snapshots of VMs and containers.'
   static override description = `Pass one or more guests, followed by the snapshot name. You can also set the snapshot name with --name. If you pass a single guest and no snapshot name, the snapshot is named ${DEFAULT_NAME_PATTERN}.
 
@@ -30,6 +29,7 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
     '<%= config.bin %> <%= command.id %> -l tag=prod nightly-{date}',
     '<%= config.bin %> <%= command.id %> web db dns --name lab-{vmid}',
   ]
+  static override strict = false
   static override args = guestsAndSnapshot
   static override flags = {
     ...guestActionFlags,
@@ -53,55 +53,58 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
   }
 
   /** The type whose fields the help names. */
-  declare readonly resultType: Omit<CreatedSnapshot, 'snapshot'> & {readonly guest?: string}
+  declare readonly resultType: AboutSnapshot<CreatedSnapshot>
 
-  protected readonly verb = 'take a snapshot of'
-  protected readonly past = 'snapshotted'
-  #namedByWord = false
-  #several = false
+  async run(): Promise<SnapshotCreateOutput> {
+    const {argv, flags} = await this.parse(SnapshotCreate)
+    const words = argv as string[]
+    const selection = isSelection(flags)
+    const endsWithName = flags.name === undefined && words.length > (selection ? 0 : 1)
+    const guestNames = endsWithName ? words.slice(0, -1) : words
+    const name = (endsWithName ? words.at(-1) : flags.name) ?? DEFAULT_NAME_PATTERN
+    const guests = await selectGuests(this, undefined, guestNames, flags)
+    if (endsWithName) await this.refuseGuestName(name)
 
-  protected override read(words: readonly string[], flags: CreateFlags) {
-    const {name} = flags
-    this.#namedByWord = name === undefined && words.length > (isSelection(flags) ? 0 : 1)
-    return this.#namedByWord
-      ? {names: words.slice(0, -1), words: words.slice(-1), flags}
-      : {names: words, words: name === undefined ? [] : [name], flags}
+    const ramMode = selection || guests.length > 1 ? 'possible' : 'required'
+    const request = defined({
+      name,
+      description: flags.description,
+      ram: flags.ram ? ramMode : 'no',
+      automatic: flags.automatic,
+      keepExisting: flags['if-not-exists'],
+    } as const)
+    const service = await this.use(SnapshotCreateService)
+    return changeSnapshots<SnapshotPreview, CreatedSnapshot>(this, flags, {
+      verb: 'take a snapshot of',
+      past: 'snapshotted',
+      targets: guests,
+      several: selection || guestNames.length > 1,
+      plan: (guest) => service.plan(guest, request, localClock(this.runtime)),
+      planned: plannedText,
+      done: createdText,
+    })
   }
 
-  protected override async prepare(guests: readonly Guest[]): Promise<void> {
-    this.#several = guests.length > 1
-    const [word = ''] = this.words
-    if (this.#namedByWord && (await (await this.use(GuestService)).find(undefined, word)).isOk()) {
+  private async refuseGuestName(word: string): Promise<void> {
+    const guests = await this.use(GuestService)
+    const found = await guests.find(undefined, word)
+    if (found.isOk()) {
       this.fail('usage', `"${word}" is a guest: do you want to snapshot it, or use it as the snapshot name?`, {
         hint: `To snapshot that guest, pass the snapshot name with --name. To use it as the name: --name ${word}`,
         details: {field: 'name', value: word},
       })
     }
   }
+}
 
-  protected async plan(guest: Guest, flags: CreateFlags) {
-    const {automatic, description, ram} = flags
-    const several = isSelection(flags) || this.#several
-    const ramMode = several ? 'possible' : 'required'
-    const request = defined({
-      name: this.words[0] ?? DEFAULT_NAME_PATTERN,
-      description,
-      ram: ram ? ramMode : 'no',
-      automatic,
-      keepExisting: flags['if-not-exists'] === true,
-    } as const)
-    return (await this.use(SnapshotCreateService)).plan(guest, request, localClock(this.runtime))
-  }
+function plannedText({changed, ram, snapshot}: SnapshotPreview, guest: Guest): string {
+  if (changed === false) return `${guestLabel(guest)}: snapshot ${snapshot} already exists`
+  return `would take snapshot ${snapshot} of ${guestLabel(guest)} on ${guest.node}${ram ? ', with its memory' : ''}`
+}
 
-  protected override planned(guest: Guest, {changed, ram, snapshot}: SnapshotPreview): string {
-    if (changed === false) return `${guestLabel(guest)}: snapshot ${snapshot} already exists`
-    return `would take snapshot ${snapshot} of ${guestLabel(guest)} on ${guest.node}${ram ? ', with its memory' : ''}`
-  }
-
-  protected override sentence(changed: CreatedSnapshot): string {
-    if (changed.upid !== undefined) return changed.upid
-    if (!changed.changed) return `${guestLabel(changed)}: snapshot ${changed.snapshot} already exists`
-    const warned = changed.task?.outcome === 'warnings' ? ` (${changed.task.exitStatus})` : ''
-    return `${guestLabel(changed)}: snapshot ${changed.snapshot} taken${changed.ram ? ' with its memory' : ''}${warned}`
-  }
+function createdText(changed: CreatedSnapshot): string {
+  if (changed.upid !== undefined) return changed.upid
+  if (!changed.changed) return `${guestLabel(changed)}: snapshot ${changed.snapshot} already exists`
+  const warned = changed.task?.outcome === 'warnings' ? ` (${changed.task.exitStatus})` : ''
+  return `${guestLabel(changed)}: snapshot ${changed.snapshot} taken${changed.ram ? ' with its memory' : ''}${warned}`
 }

@@ -1,21 +1,15 @@
 import {Flags} from '@oclif/core'
+import {BaseCommand} from '../../../cli/base-command.js'
 import {ifExistsFlag, nativeFlag} from '../../../cli/flags.js'
-import {
-  guestActionFlags,
-  type GuestActionFlags,
-  type GuestPlan,
-  isSelection,
-} from '../../../cli/guest/action-command.js'
-import {SnapshotRemovalCommand} from '../../../cli/snapshot/removal-command.js'
-import type {Guest} from '../../../domain/guest.js'
+import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
+import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
+import {announceIfConfirmed, confirmDeletion, deletedText, deletionText} from '../../../cli/snapshot/deletion.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {SnapshotDeleteService, type DeletedSnapshots, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
 
-interface DeleteFlags extends GuestActionFlags {
-  readonly force: boolean
-}
+type SnapshotDeleteOutput = SnapshotOutput<SnapshotDeletion, DeletedSnapshots>
 
-export default class SnapshotDelete extends SnapshotRemovalCommand<DeleteFlags, SnapshotDeletion> {
+export default class SnapshotDelete extends BaseCommand<SnapshotDeleteOutput> {
   static override summary = 'Delete snapshots of VMs and containers.'
   static override description = `Pass a guest, followed by the snapshots to delete. To delete snapshots from several guests, select the guests with -l or --all and pass only the snapshot names. Selected guests that do not have the snapshot to delete are skipped.
 
@@ -27,6 +21,8 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
     '<%= config.bin %> <%= command.id %> web first second --yes',
     '<%= config.bin %> <%= command.id %> -l tag=lab before-upgrade --dry-run',
   ]
+  static override strict = false
+  static override args = guestsAndSnapshot
   static override flags = {
     ...guestActionFlags,
     ...ifExistsFlag,
@@ -36,47 +32,49 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
     }),
   }
 
-  protected readonly verb = 'delete snapshots of'
+  async run(): Promise<SnapshotDeleteOutput> {
+    const {argv, flags} = await this.parse(SnapshotDelete)
+    const words = argv as string[]
+    const selection = isSelection(flags)
+    const guestNames = selection ? [] : words.slice(0, 1)
+    const snapshots = words.slice(guestNames.length)
+    if (snapshots.length === 0)
+      this.fail('usage', 'missing snapshot name', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
 
-  protected override read(typed: readonly string[], flags: DeleteFlags) {
-    const names = isSelection(flags) ? [] : typed.slice(0, 1)
-    const words = typed.slice(names.length)
-    if (words.length > 0) return {names, words, flags}
-    return this.fail('usage', 'missing snapshot name', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
-  }
-
-  /** The snapshots of a deleted guest are gone too, so `--if-exists` accepts a missing guest. */
-  protected override async select(names: readonly string[], flags: DeleteFlags): Promise<readonly Guest[]> {
-    const [name] = names
-    if (flags['if-exists'] !== true || name === undefined) return super.select(names, flags)
-    const guests = await this.use(GuestService)
-    return [await this.unwrap(guests.findForDeletion(undefined, name))]
-  }
-
-  protected override async prepare(_guests: readonly Guest[], flags: DeleteFlags): Promise<void> {
-    if (!flags.wait && this.words.length > 1) {
+    // The snapshots of a deleted guest are gone too, so `--if-exists` accepts a missing guest.
+    const finder = await this.use(GuestService)
+    const [guestName] = guestNames
+    const guests =
+      flags['if-exists'] && guestName !== undefined
+        ? [await this.unwrap(finder.findForDeletion(undefined, guestName))]
+        : await selectGuests(this, undefined, guestNames, flags)
+    if (!flags.wait && snapshots.length > 1) {
       this.fail('usage', '--no-wait works for only one snapshot, because snapshots are deleted one at a time', {
         hint: 'Leave out --no-wait, or name one snapshot',
       })
     }
-  }
 
-  protected override async review(
-    plans: readonly GuestPlan<SnapshotDeletion, DeletedSnapshots>[],
-    flags: DeleteFlags,
-  ): Promise<void> {
-    await super.review(plans, flags)
-    if (flags['if-exists'] === true) return
-    if (!isSelection(flags) || plans.some(({plan}) => plan.isErr() || plan.value.changes)) return
-    this.fail('not-found', `none of these guests has a snapshot ${this.words.join(' or ')}`, {
-      hint: 'See: homelab proxmox snapshot list',
-      details: {reason: 'snapshot-unknown', snapshots: [...this.words]},
-    })
-  }
-
-  protected async plan(guest: Guest, flags: DeleteFlags) {
     const service = await this.use(SnapshotDeleteService)
-    const whenMissing = isSelection(flags) || flags['if-exists'] === true ? 'ignore' : 'fail'
-    return service.plan(guest, this.words, {force: flags.force, whenMissing})
+    const whenMissing = selection || flags['if-exists'] ? 'ignore' : 'fail'
+    return changeSnapshots<SnapshotDeletion, DeletedSnapshots>(this, flags, {
+      verb: 'delete snapshots of',
+      past: 'cleared',
+      targets: guests,
+      several: selection,
+      plan: (guest) => service.plan(guest, snapshots, {force: flags.force, whenMissing}),
+      review: async (plans) => {
+        announceIfConfirmed(this, plans, flags)
+        const foundNothing = plans.every(({plan}) => plan.isOk() && !plan.value.changes)
+        if (foundNothing && selection && !flags['if-exists']) {
+          this.fail('not-found', `none of these guests has a snapshot ${snapshots.join(' or ')}`, {
+            hint: 'See: homelab proxmox snapshot list',
+            details: {reason: 'snapshot-unknown', snapshots},
+          })
+        }
+      },
+      question: (plans) => confirmDeletion(this, plans, flags),
+      planned: deletionText,
+      done: deletedText,
+    })
   }
 }

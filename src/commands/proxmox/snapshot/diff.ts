@@ -2,12 +2,22 @@ import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
-import {configDifferences, differenceLines} from '../../../domain/guest-config/config.js'
+import {configDifferences, differenceLines, type ConfigValue} from '../../../domain/guest-config/config.js'
 import {CURRENT} from '../../../domain/snapshot/snapshot.js'
 import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
-export default class SnapshotDiff extends BaseCommand {
+interface SnapshotDiffOutput {
+  readonly vmid: number
+  readonly guest?: string
+  readonly left: string
+  readonly right: string
+  readonly same: boolean
+  /** A side is absent if it does not have the key. */
+  readonly differences: readonly {readonly key: string; readonly left?: ConfigValue; readonly right?: ConfigValue}[]
+}
+
+export default class SnapshotDiff extends BaseCommand<SnapshotDiffOutput> {
   static override summary = 'Show configuration changes since a snapshot.'
   static override description = `Pass one snapshot to compare it with the current configuration, or two snapshots to compare them with each other. A snapshot diff compares only the configuration, not the disk contents.
 
@@ -25,7 +35,7 @@ The exit code is 0 if the configurations match and 1 if they differ.`
     }),
   }
 
-  override async run() {
+  override async run(): Promise<SnapshotDiffOutput> {
     const {args} = await this.parse(SnapshotDiff)
     const {left, right} = args
     const guests = await this.use(GuestService)

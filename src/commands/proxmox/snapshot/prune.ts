@@ -1,24 +1,25 @@
-import {Flags} from '@oclif/core'
+import {Args, Flags} from '@oclif/core'
+import type {Typed} from '../../../cli/ask-missing.js'
+import {BaseCommand} from '../../../cli/base-command.js'
 import {durationFlag, textFlag} from '../../../cli/flags.js'
-import {GuestActionCommand, guestActionFlags, type GuestActionFlags} from '../../../cli/guest/action-command.js'
-import {keepFlags, retentionOf, type KeepFlagValues} from '../../../cli/storage/keep-flags.js'
-import {SnapshotRemovalCommand} from '../../../cli/snapshot/removal-command.js'
+import {guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
+import type {FlagValues} from '../../../cli/list-command.js'
+import {changeSnapshots, type SnapshotOutput} from '../../../cli/snapshot/change.js'
+import {announceIfConfirmed, confirmDeletion, deletedText, deletionText} from '../../../cli/snapshot/deletion.js'
+import {keepFlags, retentionOf} from '../../../cli/storage/keep-flags.js'
+import type {Question} from '../../../cli/terminal/questions.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import type {PruneDecision, PruneRequest} from '../../../domain/snapshot/pruning.js'
 import {keepsAll} from '../../../domain/backup/retention.js'
 import {isTimeZone, localZone} from '../../../domain/time/zone.js'
-import {SnapshotDeleteService, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
-
-interface PruneFlags extends GuestActionFlags, KeepFlagValues {
-  readonly 'older-than'?: number
-  readonly 'time-zone'?: string
-  readonly any: boolean
-}
+import {SnapshotDeleteService, type DeletedSnapshots, type SnapshotDeletion} from '../../../services/snapshot/delete.js'
 
 /** Snapshots are deleted one after the other, so there is no single task that could be left running in the background. */
 const {wait: _waits, ...pruneFlags} = guestActionFlags
 
-export default class SnapshotPrune extends SnapshotRemovalCommand<PruneFlags, PrunePreview> {
+type SnapshotPruneOutput = SnapshotOutput<PrunePreview, DeletedSnapshots>
+
+export default class SnapshotPrune extends BaseCommand<SnapshotPruneOutput> {
   static override summary = 'Delete old snapshots according to a retention policy.'
   static override description = `Snapshot retention rules apply to each guest separately and work like Proxmox VE backup retention. First, --keep-last keeps the N newest snapshots. After --keep-last, each other --keep rule keeps one snapshot per hour, day, week, month or year for N more periods.
 
@@ -34,7 +35,8 @@ The command always lists the snapshots before deleting them.`
     '<%= config.bin %> <%= command.id %> -l tag=lab --older-than 30d --yes',
     '<%= config.bin %> <%= command.id %> web --keep keep-daily=7,keep-monthly=3 --any',
   ]
-  static override args = GuestActionCommand.args
+  static override strict = false
+  static override args = {name: Args.string({description: 'Names or VMIDs of the guests.', required: false})}
   static override flags = {
     ...pruneFlags,
     ...keepFlags,
@@ -50,29 +52,36 @@ The command always lists the snapshots before deleting them.`
     ),
   }
 
-  protected readonly verb = 'prune the snapshots of'
-  #wish: PruneRequest = {any: false}
-
-  protected override async prepare(_guests: readonly Guest[], flags: PruneFlags): Promise<void> {
-    this.#wish = this.#wishFrom(flags)
-  }
-
-  protected async plan(guest: Guest, flags: PruneFlags) {
+  async run(): Promise<SnapshotPruneOutput> {
+    const {argv, flags} = await this.parse(SnapshotPrune)
+    const guests = await selectGuests(this, undefined, argv as string[], flags)
+    const request = this.requestFrom(flags)
+    const zones = {timeZone: flags['time-zone'], fallbackZone: localZone()}
     const service = await this.use(SnapshotDeleteService)
-    const pruned = await service.planPruning(guest, this.#wish, {
-      timeZone: flags['time-zone'],
-      fallbackZone: localZone(),
+    return changeSnapshots<PrunePreview, DeletedSnapshots>(this, flags, {
+      verb: 'prune the snapshots of',
+      past: 'cleared',
+      targets: guests,
+      several: isSelection(flags) || argv.length > 1,
+      plan: async (guest) => {
+        const pruned = await service.planPruning(guest, request, zones)
+        return pruned.map((plan) => ({
+          ...plan,
+          preview: {...plan.preview, decisions: plan.preview.decisions.map(rowOf)},
+        }))
+      },
+      review: async (plans) => announceIfConfirmed(this, plans, flags),
+      question: (plans) => confirmDeletion(this, plans, flags),
+      planned: plannedText,
+      done: deletedText,
     })
-    return pruned.map((plan) => ({...plan, preview: {...plan.preview, decisions: plan.preview.decisions.map(rowOf)}}))
   }
 
-  protected override planned(guest: Guest, preview: PrunePreview): string {
-    const {decisions} = preview
-    const kept = decisions.length === 0 ? [] : [`${guestLabel(guest)} keeps ${keptText(decisions)}`]
-    return [super.planned(guest, preview), ...kept].join('\n')
+  protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
+    return argv.length > 0 || isSelection(flags) ? [] : [{key: 'name', ask: 'Which guest?'}]
   }
 
-  #wishFrom(flags: PruneFlags): PruneRequest {
+  private requestFrom(flags: FlagValues<typeof SnapshotPrune.flags>): PruneRequest {
     const {any, 'older-than': olderThanMs, 'time-zone': zone} = flags
     if (zone !== undefined && !isTimeZone(zone))
       this.fail('usage', `--time-zone: "${zone}" is not a known time zone`, {
@@ -104,6 +113,12 @@ interface PrunePreview extends SnapshotDeletion {
 
 function rowOf({by, mark, snapshot: {createdAt, name}}: PruneDecision) {
   return {snapshot: name, ...(createdAt !== undefined && {createdAt}), mark, ...(by !== undefined && {by})}
+}
+
+function plannedText(preview: PrunePreview, guest: Guest): string {
+  const {decisions} = preview
+  const kept = decisions.length === 0 ? [] : [`${guestLabel(guest)} keeps ${keptText(decisions)}`]
+  return [deletionText(preview, guest), ...kept].join('\n')
 }
 
 /** Returns the kept snapshots with their rules, e.g. `nightly-1 (keep-last), nightly-2 (keep-daily), by-hand`, or `none`. */

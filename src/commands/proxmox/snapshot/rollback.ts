@@ -1,24 +1,17 @@
 import {Flags} from '@oclif/core'
 import {nativeFlag} from '../../../cli/flags.js'
 import type {Typed} from '../../../cli/ask-missing.js'
-import {
-  guestActionFlags,
-  isSelection,
-  type GuestActionFlags,
-  type GuestPlan,
-} from '../../../cli/guest/action-command.js'
-import {SnapshotActionCommand} from '../../../cli/snapshot/action-command.js'
+import {BaseCommand} from '../../../cli/base-command.js'
+import {confirmByName, guestActionFlags, isSelection, selectGuests} from '../../../cli/guest/action-command.js'
 import {asTime} from '../../../cli/output/human.js'
-import {guestsAndSnapshot} from '../../../cli/snapshot/removal-command.js'
+import {changeSnapshots, guestsAndSnapshot, type SnapshotOutput} from '../../../cli/snapshot/change.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
 import {SnapshotRollbackService, type RollbackPreview, type RolledBack} from '../../../services/snapshot/rollback.js'
 
-interface RollbackFlags extends GuestActionFlags {
-  readonly start?: boolean
-}
+type SnapshotRollbackOutput = SnapshotOutput<RollbackPreview, RolledBack>
 
-export default class SnapshotRollback extends SnapshotActionCommand<RollbackFlags, RolledBack, RollbackPreview> {
+export default class SnapshotRollback extends BaseCommand<SnapshotRollbackOutput> {
   static override summary = 'Roll back a guest to a snapshot.'
   static override description = `A rollback discards all disk and configuration changes made since the snapshot. To confirm the rollback, type the guest's name or pass --yes. To roll back several guests to snapshots with the same name, list the guests before the snapshot, or use -l or --all.
 
@@ -31,6 +24,7 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
     '<%= config.bin %> <%= command.id %> web db before-upgrade --no-start --yes',
     '<%= config.bin %> <%= command.id %> -l tag=lab clean --start --yes',
   ]
+  static override strict = false
   static override args = guestsAndSnapshot
   static override flags = {
     ...guestActionFlags,
@@ -41,9 +35,34 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
     }),
   }
 
-  protected readonly verb = 'roll back'
-  protected readonly past = 'rolled back'
-  protected override readonly ask = 'always'
+  async run(): Promise<SnapshotRollbackOutput> {
+    const {argv, flags} = await this.parse(SnapshotRollback)
+    const words = argv as string[]
+    const selection = isSelection(flags)
+    const guestNames = words.slice(0, -1)
+    const snapshot = words.at(-1)
+    if (snapshot === undefined || (!selection && guestNames.length === 0)) {
+      const hint = `Write: snapshot rollback ${selection ? '-l key=value' : 'GUEST...'} SNAPSHOT`
+      this.fail('usage', 'missing snapshot name', {hint})
+    }
+
+    const guests = await selectGuests(this, undefined, guestNames, flags)
+    const service = await this.use(SnapshotRollbackService)
+    return changeSnapshots<RollbackPreview, RolledBack>(this, flags, {
+      verb: 'roll back',
+      past: 'rolled back',
+      targets: guests,
+      several: selection || guestNames.length > 1,
+      plan: (guest) => service.plan(guest, snapshot, flags.start),
+      question: async (plans) => {
+        for (const {text} of plans) this.note(`  ${text}`)
+        const question = (what: string) => `Roll back ${what} to ${snapshot}? All later changes are lost.`
+        await confirmByName(this, undefined, question, plans)
+      },
+      planned: plannedText,
+      done: rolledBackText,
+    })
+  }
 
   protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
     const words: readonly Question[] = [
@@ -54,35 +73,16 @@ On ZFS and on storages that use volume chains, you can roll back only to the mos
         none: ({guest = []}) => `${(guest[0] ?? argv.join(' ')) || 'the guest'} has no snapshots`,
       },
     ]
-    return words.slice(argv.length + (isSelection(flags as unknown as RollbackFlags) ? 1 : 0))
+    return words.slice(argv.length + (isSelection(flags) ? 1 : 0))
   }
+}
 
-  protected override read(typed: readonly string[], flags: RollbackFlags) {
-    const selection = isSelection(flags)
-    if (typed.length > (selection ? 0 : 1)) return {names: typed.slice(0, -1), words: typed.slice(-1), flags}
-    const hint = `Write: snapshot rollback ${selection ? '-l key=value' : 'GUEST...'} SNAPSHOT`
-    return this.fail('usage', 'missing snapshot name', {hint})
-  }
+function plannedText({createdAt, snapshot, start}: RollbackPreview, guest: Guest): string {
+  const date = createdAt === undefined ? '' : ` (${asTime(createdAt)})`
+  const after = start ? 'running' : 'stopped'
+  return `would roll back ${guestLabel(guest)} on ${guest.node} to ${snapshot}${date}; it would be ${after} afterwards`
+}
 
-  protected async plan(guest: Guest, {start}: RollbackFlags) {
-    return (await this.use(SnapshotRollbackService)).plan(guest, this.words[0] ?? '', start)
-  }
-
-  protected override planned(guest: Guest, {createdAt, snapshot, start}: RollbackPreview): string {
-    const date = createdAt === undefined ? '' : ` (${asTime(createdAt)})`
-    const after = start ? 'running' : 'stopped'
-    return `would roll back ${guestLabel(guest)} on ${guest.node} to ${snapshot}${date}; it would be ${after} afterwards`
-  }
-
-  protected override async question(plans: readonly GuestPlan<RollbackPreview, RolledBack>[]): Promise<void> {
-    for (const {text} of plans) this.note(`  ${text}`)
-    await this.confirmByName(
-      (what) => `Roll back ${what} to ${this.words.join('')}? All later changes are lost.`,
-      plans,
-    )
-  }
-
-  protected override sentence(changed: RolledBack): string {
-    return changed.upid ?? `${guestLabel(changed)} was rolled back to ${changed.snapshot} and is ${changed.status}`
-  }
+function rolledBackText(changed: RolledBack): string {
+  return changed.upid ?? `${guestLabel(changed)} was rolled back to ${changed.snapshot} and is ${changed.status}`
 }

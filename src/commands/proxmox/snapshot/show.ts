@@ -1,13 +1,19 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
-import {snapshotRow} from '../../../cli/snapshot/table.js'
+import {snapshotRow, type SnapshotRow} from '../../../cli/snapshot/table.js'
 import {asTime} from '../../../cli/output/human.js'
 import {guestLabel} from '../../../domain/guest.js'
-import {plainValue} from '../../../domain/guest-config/config.js'
+import {plainValue, type ConfigValues} from '../../../domain/guest-config/config.js'
 import {SnapshotService} from '../../../services/snapshot/snapshots.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 
-export default class SnapshotShow extends BaseCommand {
+interface SnapshotShowOutput extends SnapshotRow {
+  /** Names of the snapshots that are based on this one. */
+  readonly children: readonly string[]
+  readonly config: ConfigValues
+}
+
+export default class SnapshotShow extends BaseCommand<SnapshotShowOutput> {
   static override summary = 'Show a snapshot and its saved guest configuration.'
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade',
@@ -18,7 +24,7 @@ export default class SnapshotShow extends BaseCommand {
     snapshot: Args.string({description: 'Name of the snapshot.', required: true}),
   }
 
-  override async run() {
+  override async run(): Promise<SnapshotShowOutput> {
     const {args} = await this.parse(SnapshotShow)
     const guests = await this.use(GuestService)
     const found = await this.unwrap(guests.find(undefined, args.guest))

@@ -1,16 +1,17 @@
 import {Args} from '@oclif/core'
+import {ok} from 'neverthrow'
 import {backupTimeoutFlag} from '../../../cli/backup/run-flags.js'
-import {BackupRunCommand, type ChosenBackups} from '../../../cli/backup/run-command.js'
+import {backUpGuests, type BackupRunOutput} from '../../../cli/backup/run.js'
+import {BaseCommand} from '../../../cli/base-command.js'
 import {dryRunFlag, parallelFlags, waitFlags, warningsFlag} from '../../../cli/flags.js'
 import {BackupJobService} from '../../../services/job/jobs.js'
 
-export default class JobRun extends BackupRunCommand {
+export default class JobRun extends BaseCommand<BackupRunOutput> {
   static override summary = 'Run a backup job now.'
   static override description = `The command backs up the job's guests with the job's mode, retention, notes and notification settings. Each guest is backed up in a separate task.
 
 You can run a backup job manually even if it is disabled. Running a backup job manually does not affect its schedule.`
 
-  static override strict = true
   static override args = {job: Args.string({description: 'ID of the backup job.', required: true})}
   static override examples = [
     '<%= config.bin %> <%= command.id %> nightly',
@@ -26,10 +27,11 @@ You can run a backup job manually even if it is disabled. Running a backup job m
     ...warningsFlag,
   }
 
-  protected override async choose([id = '']: readonly string[]): Promise<ChosenBackups> {
+  async run(): Promise<BackupRunOutput> {
+    const {args, flags} = await this.parse(JobRun)
     const jobs = await this.use(BackupJobService)
-    const {guests, missing, request} = await this.unwrap(jobs.planRun(id))
-    if (missing.length > 0) await this.warning(`job ${id} includes deleted guests: ${missing.join(', ')}`)
-    return {guests, request, several: true}
+    const {guests, missing, request} = await this.unwrap(jobs.planRun(args.job))
+    if (missing.length > 0) await this.warning(`job ${args.job} includes deleted guests: ${missing.join(', ')}`)
+    return backUpGuests(this, flags, {guests, several: true, requestFor: async () => ok(request)})
   }
 }

@@ -11,7 +11,7 @@ import type {GuestKind} from '../../services/create/kind.js'
 import {ExistingGuests, expectedBy, type ExistingGuest, type ExistingPlan} from '../../services/create/existing.js'
 import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
-import {runChanges, applyOptions, plannedTogether} from '../change.js'
+import {runChanges, applyOptions, plannedTogether, type ChangeOutput} from '../change.js'
 import {readDefaultKey} from '../process/ssh-keys.js'
 import {createdText, placementLines, previewText} from './created-text.js'
 
@@ -28,11 +28,13 @@ const NO_ADDRESS =
 
 type NewOrExistingPlan = Plan<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>
 
-interface CreateOptions<R> {
-  readonly isRepeated?: boolean
+/** The JSON output of `vm create` and `lxc create`. */
+export type GuestCreateOutput = ChangeOutput<ExistingGuest | GuestPreview, CreatedGuest | ExistingGuest>
+
+interface CreateOptions<R, SourcePreview> {
   /** Makes a missing source available, or ends the command. A preview of that step becomes the command's result. */
   readonly provideSource?:
-    | ((notFound: Failure, batches: readonly GuestBatch<R>[]) => Promise<object | undefined>)
+    | ((notFound: Failure, batches: readonly GuestBatch<R>[]) => Promise<SourcePreview | undefined>)
     | undefined
 }
 
@@ -78,26 +80,23 @@ export abstract class GuestCreateCommand extends BaseCommand {
     return {prompt, runtime, signal, environment}
   }
 
-  protected async create<R extends GuestCreateRequest>(
+  protected async create<R extends GuestCreateRequest, SourcePreview = never>(
     kind: GuestKind<R>,
     {orders, several}: GuestCreateRequests<R>,
     flags: CreationFlags,
-    {isRepeated = false, provideSource}: CreateOptions<R> = {},
-  ): Promise<object> {
+    {provideSource}: CreateOptions<R, SourcePreview> = {},
+  ): Promise<GuestCreateOutput | NoInfer<SourcePreview>> {
     const requested = await this.completeRequests(orders, flags)
     const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
-    const existing = flags['if-not-exists'] ? await this.existing(kind, batches, flags) : []
-    const missing = batches.filter(({request}) => !existing.some(({preview}) => preview.name === request.name))
-    const siblings = existing.map(({preview}) => preview)
-    const checked = missing.length === 0 ? ok([]) : await planGuests(await this.pve(), kind, missing, siblings)
-    // Another client may have created one of the guests since `existing` has checked.
-    const isLate = checked.isErr() && checked.error.kind === 'already-exists' && flags['if-not-exists']
-    if (isLate && !isRepeated) return this.create(kind, {orders, several}, flags, {isRepeated: true, provideSource})
-    if (checked.isErr() && checked.error.kind === 'not-found' && provideSource !== undefined) {
-      const preview = await provideSource(checked.error, missing)
-      return preview ?? this.create(kind, {orders, several}, flags, {provideSource})
+    let attempt = await this.planBatches(kind, batches, flags)
+    // A guest file can need several missing sources.
+    while (provideSource !== undefined && attempt.checked.isErr() && attempt.checked.error.kind === 'not-found') {
+      const preview = await provideSource(attempt.checked.error, attempt.missing)
+      if (preview !== undefined) return preview
+      attempt = await this.planBatches(kind, batches, flags)
     }
 
+    const {checked, existing, missing} = attempt
     const planned = this.unwrap(checked)
     const guests = await this.use(ExistingGuests)
     const orExisting = (plan: GuestCreatePlan, {request}: GuestBatch<R>) => ({
@@ -113,6 +112,25 @@ export abstract class GuestCreateCommand extends BaseCommand {
     if (!flags['dry-run'] && !flags['print-native']) for (const {preview} of plans) this.announce(preview, several)
     await this.warnIfNotSpread(planned)
     return this.applyPlans(plans, batches[0]?.request, several, flags)
+  }
+
+  /** Returns the plans of `existing` guests, the `missing` batches, and their `checked` plans. */
+  private async planBatches<R extends GuestCreateRequest>(
+    kind: GuestKind<R>,
+    batches: readonly GuestBatch<R>[],
+    flags: CreationFlags,
+  ) {
+    const plan = async () => {
+      const existing = flags['if-not-exists'] ? await this.existing(kind, batches, flags) : []
+      const missing = batches.filter(({request}) => !existing.some(({preview}) => preview.name === request.name))
+      const siblings = existing.map(({preview}) => preview)
+      const checked = missing.length === 0 ? ok([]) : await planGuests(await this.pve(), kind, missing, siblings)
+      return {existing, missing, checked}
+    }
+    const first = await plan()
+    // Another client may have created one of the guests since `existing` has checked.
+    const isLate = first.checked.isErr() && first.checked.error.kind === 'already-exists' && flags['if-not-exists']
+    return isLate ? plan() : first
   }
 
   /** Adds what all guests of the command share: SSH access, the default key, and flags. */
@@ -153,7 +171,7 @@ export abstract class GuestCreateCommand extends BaseCommand {
     firstRequest: GuestCreateRequest | undefined,
     several: boolean,
     flags: CreationFlags,
-  ): Promise<object> {
+  ): Promise<GuestCreateOutput> {
     const allowDuplicate = flags['allow-duplicate']
     const what = several ? `${plans.length} ${guestNoun(this.guestType)}s` : (firstRequest?.name ?? '')
     const pve = await this.pve()

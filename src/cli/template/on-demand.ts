@@ -6,14 +6,18 @@ import {VmidPicker} from '../../services/create/free-vmid.js'
 import type {GuestBatch, VmCreateRequest} from '../../services/create/request.js'
 import {TemplateMaker} from '../../services/template/make.js'
 import {confirmMissing, planMissingTemplate, waitForOtherBuild} from '../../services/template/on-demand.js'
+import type {TemplatePreview, BuiltTemplate} from '../../services/template/build.js'
 import type {BaseCommand} from '../base-command.js'
-import {runChange, type ChangeFlags} from '../change.js'
+import {runChange, type ChangeFlags, type ChangeOutput} from '../change.js'
 import {offerContent} from '../storage/offer-content.js'
 import {localBuilder} from './builder.js'
 import {builtText, templatePreviewText} from './built-text.js'
 import {knownImages} from './known-images.js'
 import {removalNotice, type CloudImage} from '../../domain/template/image-catalogue.js'
 import {closest} from '../../domain/text/suggest.js'
+
+/** The JSON output of `vm create` if it only shows the build of its template. */
+export type TemplateBuildOutput = ChangeOutput<TemplatePreview, BuiltTemplate>
 
 interface FailedCreation {
   readonly notFound: Failure
@@ -32,7 +36,7 @@ export async function buildMissingTemplate(
   command: BaseCommand,
   {batches, built, environment, notFound}: FailedCreation,
   flags: ChangeFlags & {readonly download: boolean},
-): Promise<object | undefined> {
+): Promise<TemplateBuildOutput | undefined> {
   const name = String(notFound.details?.['template'])
   const batch = batches.find(({request: {source}}) => source.kind === 'template' && source.template === name)
   if (batch === undefined || built.has(name)) return command.fail(notFound)

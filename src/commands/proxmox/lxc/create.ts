@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {readContainerCreate} from '../../../cli/create/container.js'
 import {containerFlags} from '../../../cli/create/container-options.js'
-import {GuestCreateCommand} from '../../../cli/create/create-command.js'
+import {GuestCreateCommand, type GuestCreateOutput} from '../../../cli/create/create-command.js'
 import {setupScriptOf} from '../../../cli/create/setup-script.js'
 import {readUserData} from '../../../cli/create/user-data-flag.js'
 import {parseUserScript} from '../../../domain/guest-config/user-data.js'
@@ -65,7 +65,7 @@ The settings of a new guest come from these sources, highest priority first: fla
 
   static override flags = containerFlags
 
-  async run(): Promise<object> {
+  async run(): Promise<GuestCreateOutput> {
     const {args, flags} = await this.parse(LxcCreate)
     const request = await this.unwrap(readContainerCreate(args, flags, await this.settings(), this.input))
     const userData = await this.unwrap(readUserData(flags, this.runtime, parseUserScript))

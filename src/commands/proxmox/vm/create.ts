@@ -1,7 +1,8 @@
 import {Args} from '@oclif/core'
-import {GuestCreateCommand} from '../../../cli/create/create-command.js'
+import {GuestCreateCommand, type GuestCreateOutput} from '../../../cli/create/create-command.js'
 import {readVmCreate} from '../../../cli/create/vm.js'
 import {vmFlags} from '../../../cli/create/vm-options.js'
+import type {TemplateBuildOutput} from '../../../cli/template/on-demand.js'
 import {VMS} from '../../../services/create/vm.js'
 
 export default class VmCreate extends GuestCreateCommand {
@@ -68,7 +69,7 @@ The settings of a new guest come from these sources, highest priority first: fla
 
   static override flags = vmFlags
 
-  async run(): Promise<object> {
+  async run(): Promise<GuestCreateOutput | TemplateBuildOutput> {
     const {args, flags} = await this.parse(VmCreate)
     const request = await this.unwrap(readVmCreate(args, flags, await this.settings(), this.input))
     for (const {images = [], source} of request.orders.map((order) => order.request)) {

@@ -47,23 +47,16 @@ import type {CommandLine} from './usage-errors.js'
 import type {Answers, Question} from './terminal/questions.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
 import {allowsRealHosts} from '../domain/shell/simulator-identity.js'
+import type {ifExistsFlag, keepExistingFlag, listFlags, warningsFlag} from './flags.js'
 
 type Values = Record<string, unknown>
 
 /** Frequent write requests that change no settings, and need not wait for the history to load. */
 const ACTIONS = /^\/nodes\/[^/]+\/(qemu|lxc)\/\d+\/(status|agent)\/|\/(termproxy|vzdump)$/
 
-interface ExistenceFlags {
-  readonly 'if-exists'?: boolean
-  readonly 'if-not-exists'?: boolean
-}
-
-interface TableFlags {
-  readonly columns?: readonly string[]
-  readonly sort?: string
-  readonly 'no-header'?: boolean
-  readonly wide?: boolean
-}
+/** The flags that this class reads. Only some commands declare those that are not global. */
+type CommonFlags = GlobalFlags &
+  Partial<Interfaces.InferredFlags<typeof ifExistsFlag & typeof keepExistingFlag & typeof listFlags>>
 
 /** Base of all commands: global flags, output, errors, exit codes and signals. `run()` returns the JSON; `present` sets the text for people. */
 export abstract class BaseCommand<R extends object = object> extends Command {
@@ -79,7 +72,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   protected readonly hasOwnLog: boolean = false
   #part: ContextPart | undefined
   #recording: Promise<Recording> | undefined
-  #flags: (ExistenceFlags & GlobalFlags & TableFlags) | undefined
+  #flags: CommonFlags | undefined
   #jsonFields: readonly string[] | undefined
   #view: View<unknown> = {}
   #exitCode = 0
@@ -103,8 +96,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     options?: Interfaces.LoadOptions,
   ): Promise<ReturnType<T['run']>> {
     if (isLoadedConfig(options)) {
-      const command = new this(argv ?? [], options) as unknown as BaseCommand
-      return command._run() as Promise<ReturnType<T['run']>>
+      const command: Command = new this(argv ?? [], options)
+      return (command as BaseCommand)._run() as Promise<ReturnType<T['run']>>
     }
 
     return Command.run.call(this as never, argv, options) as Promise<ReturnType<T['run']>>
@@ -303,7 +296,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   checkWarnings(
-    flags: {readonly 'warnings-as-errors'?: boolean | undefined},
+    flags: Partial<Interfaces.InferredFlags<typeof warningsFlag>>,
     tasks: readonly TaskReport[],
     result: object,
   ): void {
@@ -464,7 +457,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     )
     if (ignoredYes !== undefined) removeYes(parsed)
     settleFlags(parsed.flags, {...input.baseFlags, ...input.flags} as Interfaces.FlagInput)
-    const flags = parsed.flags as unknown as GlobalFlags & TableFlags
+    const flags = commonFlagsOf(parsed)
     if (flags.json && flags.output !== undefined && flags.output !== 'json' && this.#flagWasTyped('output')) {
       this.fail('usage', `--json cannot be used with --output ${flags.output}`, {hint: 'omit one of them'})
     }
@@ -524,7 +517,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       throw complete
     const typed =
       complete instanceof Error ? await parse(withoutRequired(input as object) as typeof input, argv) : complete
-    this.#flags ??= typed.flags as unknown as GlobalFlags & TableFlags
+    this.#flags ??= commonFlagsOf(typed)
     const own = await this.questions(typed)
     if (!(complete instanceof Error) && own.length === 0) return complete
     const {askMissing, lineWith} = await import('./ask-missing.js')
@@ -698,4 +691,9 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
 function isLoadedConfig(options: Interfaces.LoadOptions | undefined): options is Interfaces.Config {
   return typeof options === 'object' && options !== null && 'runCommand' in options
+}
+
+/** Every command inherits the global flags, which the generic signature of oclif's `parse` cannot express. */
+function commonFlagsOf({flags}: Typed): CommonFlags {
+  return flags as CommonFlags
 }

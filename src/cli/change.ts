@@ -10,19 +10,29 @@ import {failedText, resultsOf, showResults, type Results} from './output/results
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 import type {TaskReport} from '../domain/task/task.js'
 import type {ApplyOptions, Plan, TaskResult} from '../services/operation/plan.js'
-import type {WaitFlagValues} from './terminal/wait-options.js'
+import type {
+  confirmFlags,
+  dryRunFlag,
+  ifExistsFlag,
+  nativeFlag,
+  parallelFlags,
+  waitFlags,
+  warningsFlag,
+} from './flags.js'
+import type {FlagValues} from './list-command.js'
 
 /** Flags that commands for changes have in common; each declares those that make sense for it. */
-export interface ChangeFlags extends WaitFlagValues {
-  readonly wait?: boolean
-  readonly yes?: boolean
-  readonly 'if-exists'?: boolean
-  readonly 'dry-run'?: boolean
-  readonly 'print-native'?: boolean
-  readonly 'warnings-as-errors'?: boolean
-  readonly parallel?: number
-  readonly 'fail-fast'?: boolean
-}
+export type ChangeFlags = Partial<
+  FlagValues<
+    typeof confirmFlags &
+      typeof dryRunFlag &
+      typeof ifExistsFlag &
+      typeof nativeFlag &
+      typeof parallelFlags &
+      typeof waitFlags &
+      typeof warningsFlag
+  >
+>
 
 /** Output of `--dry-run` for one target. */
 export type Preview<P> = P & {readonly dryRun: true}

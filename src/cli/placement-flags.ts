@@ -1,4 +1,4 @@
-import {Flags} from '@oclif/core'
+import {Flags, type Interfaces} from '@oclif/core'
 import type {ContextSettings} from '../config/configuration.js'
 import {creationOn} from '../domain/create/defaults.js'
 import {PLACEMENT_POLICY, type PlacementPolicy} from '../domain/placement/reach.js'
@@ -20,10 +20,7 @@ export const placementFlags = {
   'with-local-disks': Flags.boolean({description: 'Allow migrations that copy local disks to another node.'}),
 }
 
-export interface PlacementFlags {
-  readonly 'memory-ceiling'?: number | undefined
-  readonly 'with-local-disks'?: boolean | undefined
-}
+export type PlacementFlags = Partial<Interfaces.InferredFlags<typeof placementFlags>>
 
 /** The placement policy; flags override the context. */
 export function policyOf(

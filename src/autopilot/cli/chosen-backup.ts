@@ -7,7 +7,7 @@ import {isDamageInLog} from '../../domain/backup/damage.js'
 import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
-import {momentAt, type Moment} from '../../domain/time/moment.js'
+import {momentAt} from '../../domain/time/moment.js'
 import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
@@ -24,6 +24,7 @@ import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import type {AutopilotCommand} from './command.js'
 import {datedId, heldBefore, heldWarning, withDate} from './held-backups.js'
 import type {Backup} from '../core/state/catalog-records.js'
+import type {FlagValues} from '../../cli/list-command.js'
 
 /** Flags that select which backup a command uses. */
 export const backupFlags = {
@@ -46,11 +47,7 @@ export const undoFlag = Flags.boolean({
   exclusive: ['as', 'backup', 'before', 'from', 'path', 'to'],
 })
 
-interface BackupFlags {
-  readonly backup?: string | undefined
-  readonly before?: Moment | undefined
-  readonly from?: string | undefined
-}
+type BackupFlags = Partial<FlagValues<typeof backupFlags>>
 
 /** Context of a command that operates on one backup of a service. */
 interface BackupCommand {

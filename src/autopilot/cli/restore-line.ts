@@ -5,6 +5,8 @@ import {defined} from '../../domain/defined.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import {isEmptyOrNew} from '../platforms/files/restore-files.js'
+import type {backupFlags} from './chosen-backup.js'
+import type {FlagValues} from '../../cli/list-command.js'
 
 /** The flags that say where and how `autopilot restore` writes. */
 export const placeFlags = {
@@ -28,7 +30,7 @@ export const placeFlags = {
   }),
 }
 
-type PlaceFlags = Partial<Record<'as' | 'from' | 'path' | 'to', string | undefined>> & {readonly 'in-place': boolean}
+type PlaceFlags = Partial<FlagValues<typeof backupFlags & typeof placeFlags>>
 
 /** Returns the command that repeats a failed restore with the backup that has this ID. */
 export function restoreLine(service: string, backup: string, flags: PlaceFlags, cwd: string): string {

@@ -18,17 +18,17 @@ import {chooseAmong, chooseForRestore, heldForMajorLoss} from '../restore/choice
 import {heldBefore} from './held-backups.js'
 import type {AutopilotCommand} from './command.js'
 import {planMissing} from './missing-files.js'
+import type {backupFlags} from './chosen-backup.js'
+import type {placeFlags} from './restore-line.js'
+import type {FlagValues} from '../../cli/list-command.js'
 
 /** How many of the newest backups are searched for missing files, in addition to the held ones. */
 const MAX_SEARCHED = 10
 
 /** The flags that the answers stand for. */
-interface ChosenFlags {
-  readonly backup?: string
-  readonly path?: string
-  readonly to?: string
-  readonly 'in-place'?: true
-}
+type ChosenFlags = Partial<
+  Pick<FlagValues<typeof backupFlags & typeof placeFlags>, 'backup' | 'in-place' | 'path' | 'to'>
+>
 
 export interface ChosenRestore {
   readonly service: ServiceSettings

@@ -18,11 +18,12 @@ import type {Connection} from '../../proxmox/connection.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {pinFallback, saveTicket} from '../connect.js'
 import {ConfigurationCommand} from './configuration-command.js'
-import {loginFrom, wasTyped, type LoginFlagValues} from './login-flags.js'
+import {loginFrom, wasTyped, type LoginFlagValues, type authLoginFlags} from './login-flags.js'
 import {contextNameOf, decideTrust, endpointOf, provisionalContext} from './login.js'
 import {ownContextsAt, repeatedContext} from './saved-login.js'
 import {printable} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
+import type {FlagValues} from '../list-command.js'
 
 export interface LoggedIn {
   readonly context: string
@@ -40,15 +41,10 @@ export interface LoggedIn {
   readonly secretFile?: string
 }
 
-interface LoginCommandFlags extends LoginFlagValues {
-  readonly name?: string | undefined
-  readonly fingerprint?: string | undefined
-  readonly 'ca-file'?: string | undefined
-  readonly 'create-token'?: boolean | undefined
-  readonly 'token-name'?: string | undefined
-  readonly role?: string | undefined
-  readonly use: boolean
-}
+type ParsedFlags = FlagValues<typeof authLoginFlags>
+
+/** `create-token` is undefined unless the user turns it on or off. */
+type LoginCommandFlags = Omit<ParsedFlags, 'create-token'> & Partial<Pick<ParsedFlags, 'create-token'>>
 
 /** An endpoint that the user trusts. */
 interface Server {

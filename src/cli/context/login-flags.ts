@@ -48,6 +48,34 @@ export const loginFlags = {
 
 export type LoginFlagValues = FlagValues<typeof loginFlags>
 
+export const authLoginFlags = {
+  name: textFlag(
+    'Name of the context to save. Default: your context at that address, or the host name in the URL.',
+    'CONTEXT',
+  ),
+  fingerprint: Flags.string({
+    description: 'Trust the server certificate with this SHA-256 fingerprint, without prompting.',
+    exclusive: ['ca-file'],
+    helpValue: 'AA:BB:…',
+  }),
+  'ca-file': textFlag('Verify the server with this CA certificate (PEM) instead of a fingerprint.', 'FILE'),
+  ...loginFlags,
+  'create-token': Flags.boolean({
+    allowNo: true,
+    description: 'Create an API token and store it instead of the password.',
+    helpGroup: 'Token',
+  }),
+  'token-name': textFlag(
+    'Name of the new API token. Default: homelab, with a number if that is taken.',
+    'NAME',
+    'Token',
+  ),
+  role: textFlag('Restrict the new API token to this role, granted on the whole cluster (path /).', 'ROLE', 'Token'),
+  use: Flags.boolean({
+    description: 'Make the new cluster connection the current context, even if another context is current.',
+  }),
+}
+
 interface Asker {
   readonly prompt: Prompt
   readonly runtime: Runtime

@@ -4,7 +4,7 @@ import {parseDiskSpec, withBackupDefault, type DiskSpec} from '../../domain/devi
 import {numberedNets, parseNetSpec, type NetSpec} from '../../domain/device/net-spec.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {keyOption, readAccess} from './access-flags.js'
-import {containerOptions, containerSpec, type ContainerOptions} from './container-options.js'
+import {containerOptions, containerSpec, type ContainerOptions, type containerFlags} from './container-options.js'
 import {guestRequest, mergeOptions, type InputEnvironment} from './description.js'
 import {typedGuest, type GuestArgs} from './guest-options.js'
 import {fieldNames, sentOptions} from './options.js'
@@ -17,6 +17,7 @@ import type {ContainerCreateRequest} from '../../services/create/request.js'
 import {readPairs} from '../guest-config/pairs.js'
 import {checkOverlap, othersOf} from './set-flag.js'
 import {normalBoolean, splitPropertyString} from '../../domain/text/property-string.js'
+import type {FlagValues} from '../list-command.js'
 
 /** Values of a request that are not options of the container. */
 interface ContainerInputEnvironment extends InputEnvironment {
@@ -205,7 +206,7 @@ function checkPassword({password}: InputEnvironment): Result<void, Failure> {
  */
 export function readContainerCreate(
   args: GuestArgs,
-  flags: ReadFlags & {readonly 'no-net'?: boolean; readonly set?: string[] | undefined},
+  flags: ReadFlags & Partial<Pick<FlagValues<typeof containerFlags>, 'no-net' | 'set'>>,
   context: ContextSettings,
   input: GuestCreateInput,
 ): ResultAsync<GuestCreateRequests<ContainerCreateRequest>, Failure> {

@@ -3,7 +3,7 @@ import {defined} from '../../domain/defined.js'
 import {startupValue} from '../../domain/guest-config/startup-order.js'
 import {dryRunFlag, ifNotExistsFlag, nativeFlag, parallelFlags, waitFlags, warningsFlag} from '../flags.js'
 import {waitForFlag} from '../guest/wait-for-flag.js'
-import {overcommitFlag, ceilingOf, memoryCeilingFlag, type PlacementFlags} from '../placement-flags.js'
+import {overcommitFlag, ceilingOf, memoryCeilingFlag} from '../placement-flags.js'
 import {asIs, count, inGroup, list, only, text, typedOptions, yesNo} from './options.js'
 
 /** Options that VMs and containers have in common. */
@@ -77,7 +77,7 @@ export interface GuestArgs {
 export function typedGuest(
   table: Parameters<typeof typedOptions>[0],
   {name, template}: GuestArgs,
-  flags: PlacementFlags & {readonly overcommit?: boolean},
+  flags: Partial<CreationFlags>,
 ): object {
   const {overcommit} = flags
   return {...typedOptions(table, {...flags}), ...defined({name, template, memoryCeiling: ceilingOf(flags), overcommit})}

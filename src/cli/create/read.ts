@@ -10,11 +10,10 @@ import type {MachineClass} from '../../config/configuration.js'
 import type {Values} from '../../config/format/parse-checked.js'
 import type {AppEnvironment} from '../../config/locations.js'
 import type {GuestBatch} from '../../services/create/request.js'
-import type {WaitCondition} from '../../domain/guest/wait-condition.js'
-import type {PlacementFlags} from '../placement-flags.js'
 import type {AccessFlags, AccessInput} from './access-flags.js'
 import type {GuestFileOptions} from './description.js'
 import type {UserDataFlags} from './user-data-flag.js'
+import type {CreationFlags} from './guest-options.js'
 
 /** Sources that a command reads the request from. */
 export interface GuestCreateInput extends AccessInput {
@@ -29,13 +28,7 @@ export interface GuestCreateRequests<R> {
 }
 
 /** Flags that are not options of the guest. */
-export interface ReadFlags extends AccessFlags, PlacementFlags, UserDataFlags {
-  readonly timeout?: number | undefined
-  readonly file?: string | undefined
-  readonly overcommit?: boolean
-  readonly wait?: boolean
-  readonly 'wait-for'?: WaitCondition[] | undefined
-}
+export type ReadFlags = AccessFlags & Partial<CreationFlags> & UserDataFlags
 
 /** The options on the command line, and how to merge them with those of a file. */
 interface AskReader<A> {

@@ -1,3 +1,4 @@
+import type {Interfaces} from '@oclif/core'
 import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {withLoginUser} from '../../domain/guest-config/user-data-accounts.js'
@@ -7,11 +8,12 @@ import type {Runtime} from '../process/runtime.js'
 import {hasAgent} from '../../domain/restore-test/boot-watch.js'
 import type {VmCreateRequest} from '../../services/create/request.js'
 import {defined} from '../../domain/defined.js'
+import type {containerFlags} from './container-options.js'
+import type {vmFlags} from './vm-options.js'
 
-export interface UserDataFlags {
-  readonly 'user-data'?: string | undefined
-  readonly 'print-native'?: boolean
-}
+export type UserDataFlags = Partial<
+  Pick<Interfaces.InferredFlags<typeof containerFlags | typeof vmFlags>, 'print-native' | 'user-data'>
+>
 
 /** Reads the file of `--user-data`, or stdin for `-`. Fails with `usage` if it is unreadable or invalid. */
 export function readUserData(

@@ -13,7 +13,7 @@ import {guestRequest, mergeOptions, type InputEnvironment} from './description.j
 import {typedGuest, type GuestArgs} from './guest-options.js'
 import {fieldNames, sentOptions} from './options.js'
 import {keysOfFile, readOrders, type GuestCreateInput, type GuestCreateRequests, type ReadFlags} from './read.js'
-import {cloudInitKeys, vmOptions, vmSpec, type VmOptions} from './vm-options.js'
+import {cloudInitKeys, vmOptions, vmSpec, type VmOptions, type vmFlags} from './vm-options.js'
 
 import type {ContextSettings} from '../../config/configuration.js'
 import type {VmHardware} from '../../domain/create/vm-hardware.js'
@@ -23,6 +23,7 @@ import {readUserData, withUserData} from './user-data-flag.js'
 import {checkOverlap, othersOf} from './set-flag.js'
 import {checkImagePath, typedImages, unresolvedImages, type TypedImages} from './vm-images.js'
 import type {UnresolvedImage} from '../../domain/file/published-image.js'
+import type {FlagValues} from '../list-command.js'
 
 /** Values of a request that are not options of the VM. */
 export interface VmInputEnvironment extends InputEnvironment, TypedImages {
@@ -160,7 +161,7 @@ function withNumberedNets(request: VmCreateRequest): VmCreateRequest {
  */
 export function readVmCreate(
   args: GuestArgs,
-  flags: ReadFlags & {readonly cdrom?: string[] | undefined; readonly set?: string[] | undefined},
+  flags: ReadFlags & Partial<Pick<FlagValues<typeof vmFlags>, 'cdrom' | 'set'>>,
   context: ContextSettings,
   input: GuestCreateInput,
 ): ResultAsync<GuestCreateRequests<VmCreateRequest>, Failure> {

@@ -5,6 +5,8 @@ import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
 import {nodeShellOf} from '../node/node-shell.js'
+import {overcommitFlag} from '../placement-flags.js'
+import type {FlagValues} from '../list-command.js'
 
 export const vmPlaceFlags = {
   ...deviceFlags,
@@ -28,10 +30,17 @@ export const storageFlag = {
   storage: textFlag("Storage for the new disk. Default: the storage of the guest's first disk.", 'STORAGE'),
 }
 
-type PlaceFlags = Partial<
-  Record<'bus' | 'mount' | 'slot' | 'storage' | 'working-storage', string> &
-    Record<'if-not-exists' | 'overcommit', boolean>
->
+export const diskImportFlags = {
+  ...vmPlaceFlags,
+  ...storageFlag,
+  ...overcommitFlag,
+  'working-storage': textFlag(
+    'File-based storage to extract the image on, if the target storage is not file-based. Requires Proxmox VE 8.4 or later.',
+    'STORAGE',
+  ),
+}
+
+type PlaceFlags = Partial<FlagValues<typeof containerPlaceFlags>> & Partial<FlagValues<typeof diskImportFlags>>
 
 export const newDiskArgs = {
   name: guestArg,

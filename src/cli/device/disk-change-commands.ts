@@ -14,8 +14,17 @@ export const moveFlags = {
   }),
 }
 
+export const vmMoveFlags = {
+  ...moveFlags,
+  'disk-format': Flags.option({
+    aliases: ['format'],
+    description: 'Disk format on file-based storage. Default: qcow2.',
+    options: ['raw', 'qcow2', 'vmdk'] as const,
+  })(),
+}
+
 type DiskArgs<Other extends string> = Readonly<Record<Other | 'disk' | 'name', string>>
-type MoveFlags = FlagValues<typeof moveFlags> & {readonly 'disk-format'?: string}
+type MoveFlags = FlagValues<typeof moveFlags> & Partial<FlagValues<typeof vmMoveFlags>>
 
 /** Moves a disk to another storage. */
 export abstract class GuestDiskMoveCommand extends DeviceChangeCommand<DiskArgs<'storage'>, MoveFlags> {

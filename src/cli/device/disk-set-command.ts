@@ -3,6 +3,7 @@ import {DiskPlaceService} from '../../services/device/add-disk.js'
 import {textFlag} from '../flags.js'
 import {nodeShellOf} from '../node/node-shell.js'
 import {DeviceChangeCommand, deviceFlags, diskArg, guestArg} from './change-command.js'
+import type {FlagValues} from '../list-command.js'
 
 const onOffFlag = (description: string) => Flags.boolean({allowNo: true, description})
 
@@ -43,7 +44,7 @@ const OPTIONS = {
 }
 
 type DiskArgs = Readonly<Record<'disk' | 'name', string>>
-type SetFlags = Readonly<Record<string, boolean | string | undefined>>
+type SetFlags = Partial<FlagValues<typeof containerDiskFlags>> & Partial<FlagValues<typeof vmDiskFlags>>
 
 /** Changes some options of a disk. */
 export abstract class GuestDiskSetCommand extends DeviceChangeCommand<DiskArgs, SetFlags> {
@@ -51,10 +52,10 @@ export abstract class GuestDiskSetCommand extends DeviceChangeCommand<DiskArgs, 
   static override args = {name: guestArg, disk: diskArg}
 
   protected async plan({disk, name}: DiskArgs, flags: SetFlags) {
-    const given = Object.entries(OPTIONS).filter(([flag]) => flags[flag] !== undefined)
+    const given = (Object.keys(OPTIONS) as (keyof typeof OPTIONS)[]).filter((flag) => flags[flag] !== undefined)
     if (given.length === 0)
       this.fail('usage', `nothing to change on ${disk}`, {hint: 'Add an option, such as --backup'})
-    const options = Object.fromEntries(given.map(([flag, option]) => [option, String(flags[flag])]))
+    const options = Object.fromEntries(given.map((flag) => [OPTIONS[flag], String(flags[flag])]))
     const disks = await this.use(DiskPlaceService)
     return disks.set(this.guestType, name, disk, options, await nodeShellOf(this))
   }

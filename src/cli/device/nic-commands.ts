@@ -3,7 +3,7 @@ import {asYes} from '../output/human.js'
 import {Args, Flags} from '@oclif/core'
 import {NIC_MODELS} from '../../domain/device/net-spec.js'
 import {guestNoun, type GuestType} from '../../domain/guest.js'
-import {ListCommand} from '../list-command.js'
+import {ListCommand, type FlagValues} from '../list-command.js'
 import {DeviceChangeCommand, deviceFlags, guestArg} from './change-command.js'
 import {NicService, type NicChanges} from '../../services/device/nics.js'
 
@@ -21,10 +21,16 @@ interface NicArgs {
   readonly nic: string
 }
 
-interface AddFlags {
-  readonly slot?: string
-  readonly 'if-not-exists'?: boolean
+const addFlags = {
+  ...deviceFlags,
+  slot: textFlag('Slot for the interface, e.g. net1. Default: the next free slot.', 'netN'),
+  'if-not-exists': Flags.boolean({
+    dependsOn: ['slot'],
+    description: 'Succeed without a change if --slot already has an interface.',
+  }),
 }
+
+type AddFlags = FlagValues<typeof addFlags>
 
 /** Adds a NIC. */
 export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs, AddFlags> {
@@ -36,14 +42,7 @@ export abstract class GuestNicAddCommand extends DeviceChangeCommand<NicArgs, Ad
       required: true,
     }),
   }
-  static override flags = {
-    ...deviceFlags,
-    slot: textFlag('Slot for the interface, e.g. net1. Default: the next free slot.', 'netN'),
-    'if-not-exists': Flags.boolean({
-      dependsOn: ['slot'],
-      description: 'Succeed without a change if --slot already has an interface.',
-    }),
-  }
+  static override flags = addFlags
 
   protected plan({name, nic}: NicArgs, {'if-not-exists': keepExisting, slot}: AddFlags) {
     return this.use(NicService).then((nics) => nics.add(this.guestType, name, nic, {keepExisting, slot}))
@@ -109,7 +108,7 @@ const TEXTS = [
 /** Options that cannot be removed. */
 const FIXED: ReadonlySet<string> = new Set(['bridge', 'interface', 'model'])
 
-type SetFlags = Readonly<Record<string, boolean | string | number | undefined>>
+type SetFlags = Partial<FlagValues<typeof containerNicFlags & typeof vmNicFlags>>
 
 /** Changes some options of a NIC. */
 export abstract class GuestNicSetCommand extends DeviceChangeCommand<NicArgs, SetFlags> {
@@ -131,13 +130,12 @@ export abstract class GuestNicSetCommand extends DeviceChangeCommand<NicArgs, Se
     const changes: Record<string, string | undefined> = {}
     for (const flag of TEXTS) {
       const value = flags[flag]
-      if (value !== undefined)
-        changes[NAMES[flag] ?? flag] = value === 'none' && !FIXED.has(flag) ? undefined : String(value)
+      if (value !== undefined) changes[NAMES[flag] ?? flag] = value === 'none' && !FIXED.has(flag) ? undefined : value
     }
 
     const {firewall, mac} = flags
-    if (mac !== undefined) changes[this.guestType === 'qemu' ? 'macaddr' : 'hwaddr'] = String(mac).toUpperCase()
-    if (firewall !== undefined) changes['firewall'] = firewall === true ? '1' : undefined
+    if (mac !== undefined) changes[this.guestType === 'qemu' ? 'macaddr' : 'hwaddr'] = mac.toUpperCase()
+    if (firewall !== undefined) changes['firewall'] = firewall ? '1' : undefined
     if (flags['link-down'] === true) changes['link_down'] = '1'
     if (flags['link-up'] === true) changes['link_down'] = undefined
     return changes

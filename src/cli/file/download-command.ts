@@ -51,11 +51,9 @@ If you pass a checksum, a download that does not match is discarded. Without a c
   protected readonly content = contentOf(this.commandWords)
 
   override async run(): Promise<object> {
-    const parsed = await this.parse()
-    const {source} = parsed.args as unknown as {source: string}
-    const flags = parsed.flags as unknown as DownloadFlags
+    const {args, flags} = await this.parse(this.ctor as typeof FileDownloadCommand)
     if (this.content === 'import') await offerContent(this, 'import', flags, flags.storage)
-    const plan = await this.unwrap(this.plan(await this.use(FileDownloadService), source, flags))
+    const plan = await this.unwrap(this.plan(await this.use(FileDownloadService), args.source, flags))
     if (plan.preview.chosen === true) this.note(chosenStorageText(plan.preview))
     return runChange(this, plan, flags, {
       planned: plannedText,

@@ -11,24 +11,14 @@ import {
 import {BaseCommand} from '../base-command.js'
 import {confirm} from '../change.js'
 import {duplicateFlag, textsFlag, replaceFlag} from '../flags.js'
-import {
-  changeGuests,
-  guestActionFlags,
-  isSelection,
-  selectGuests,
-  type GuestActionFlags,
-} from '../guest/action-command.js'
+import {changeGuests, guestActionFlags, isSelection, selectGuests} from '../guest/action-command.js'
 import {changedSentence, plannedSentence} from './change-text.js'
 import {namesAndPairs, readPairs} from './pairs.js'
 import {nodeShellOf} from '../node/node-shell.js'
 import {checkNoRawLxcKey} from '../../domain/guest-config/keys.js'
+import type {FlagValues} from '../list-command.js'
 
-export interface ConfigSetFlags extends GuestActionFlags {
-  readonly unset?: string[] | undefined
-  readonly revert?: string[] | undefined
-  readonly 'allow-duplicate': boolean
-  readonly replace: boolean
-}
+export type ConfigSetFlags = FlagValues<typeof GuestConfigSetCommand.flags>
 
 /** Keys that are often written without `=`. */
 const FREQUENT_KEYS: ReadonlySet<string> = new Set([
@@ -69,8 +59,8 @@ The output lists any changes that take effect only after the guest restarts. If 
   }
 
   override async run(): Promise<object> {
-    const {argv, flags} = await this.parse()
-    return setConfig(this, this.guestType, argv as string[], flags as unknown as ConfigSetFlags)
+    const {argv, flags} = await this.parse(this.ctor as typeof GuestConfigSetCommand)
+    return setConfig(this, this.guestType, argv as string[], flags)
   }
 }
 

@@ -4,7 +4,7 @@ import {nameKey} from '../../services/guest-config/config.js'
 import {BaseCommand} from '../base-command.js'
 import {countFlag, memoryFlag, textFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {GuestConfigSetCommand, setConfig, type ConfigSetFlags} from './set-command.js'
+import {GuestConfigSetCommand, setConfig} from './set-command.js'
 
 /** The settings that people change most. */
 const settingFlags = {
@@ -17,8 +17,10 @@ const settingFlags = {
   protection: Flags.boolean({allowNo: true, description: 'Protect the guest and its disks from deletion.'}),
 }
 
+export const swapFlag = {swap: memoryFlag({description: 'Amount of swap, e.g. 512MiB, or 0 for none.'})}
+
 /** Sizes are in bytes. Only `lxc set` has `--swap`. */
-type SetFlags = ConfigSetFlags & FlagValues<typeof settingFlags> & {readonly swap?: number}
+type SetFlags = Partial<FlagValues<typeof settingFlags & typeof swapFlag>>
 
 /** `vm set` and `lxc set`: `config set` with flags for the keys that people change most. */
 export abstract class GuestSetCommand extends BaseCommand {
@@ -30,9 +32,8 @@ export abstract class GuestSetCommand extends BaseCommand {
   static override flags = {...settingFlags, ...GuestConfigSetCommand.flags}
 
   override async run(): Promise<object> {
-    const parsed = await this.parse()
-    const flags = parsed.flags as unknown as SetFlags
-    const words = [...(parsed.argv as string[]), ...pairsFromFlags(this.guestType, flags)]
+    const {argv, flags} = await this.parse(this.ctor as typeof GuestSetCommand)
+    const words = [...(argv as string[]), ...pairsFromFlags(this.guestType, flags)]
     return setConfig(this, this.guestType, words, flags)
   }
 }

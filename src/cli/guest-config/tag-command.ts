@@ -10,10 +10,7 @@ import {GuestActionCommand, guestActionFlags, isSelection, type GuestActionFlags
 import {changedSentence, plannedSentence} from './change-text.js'
 
 import {GuestService} from '../../services/lookup/guests.js'
-
-interface TagFlags extends GuestActionFlags {
-  readonly none?: boolean
-}
+import type {FlagValues} from '../list-command.js'
 
 const VERBS = {
   add: {verb: 'tag', past: 'tagged'},
@@ -23,6 +20,8 @@ const VERBS = {
 } as const
 
 export const tagSetFlags = {...guestActionFlags, none: Flags.boolean({description: 'Remove all tags from the guest.'})}
+
+type TagFlags = GuestActionFlags & Partial<FlagValues<typeof tagSetFlags>>
 
 export const tagRenameArgs = {
   name: Args.string({description: 'The old tag, followed by the new tag.', required: false}),

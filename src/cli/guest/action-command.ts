@@ -21,6 +21,7 @@ import type {Failure} from '../../domain/failure.js'
 import type {Typed} from '../ask-missing.js'
 import type {Question} from '../terminal/questions.js'
 import type {Plan} from '../../services/operation/plan.js'
+import type {GlobalFlags} from '../global-flags.js'
 
 export const guestActionFlags = {
   ...selectorFlags,
@@ -155,8 +156,8 @@ export abstract class GuestActionCommand<
   protected abstract plan(guest: Guest, flags: Flags): PromiseLike<Result<Plan<Preview, Change>, Failure>>
 
   override async run(): Promise<object> {
-    const parsed = await this.parse()
-    const read = this.read(parsed.argv as string[], parsed.flags as unknown as Flags)
+    const parsed = await this.parse<Flags, GlobalFlags, {name?: string}>()
+    const read = this.read(parsed.argv as string[], parsed.flags)
     const {names, words = [], flags} = await this.resolveArguments(read)
     this.words = words
     const selection = isSelection(flags)
@@ -233,10 +234,7 @@ export abstract class GuestActionCommand<
 
   /** Asks for a guest if none is given. Commands with further arguments ask their own questions. */
   protected override async questions({argv, flags}: Typed): Promise<readonly Question[]> {
-    const isComplete =
-      argv.length > 0 ||
-      isSelection(flags as unknown as GuestActionFlags) ||
-      this.read !== GuestActionCommand.prototype.read
+    const isComplete = argv.length > 0 || isSelection(flags) || this.read !== GuestActionCommand.prototype.read
     return isComplete ? [] : [{key: 'name', ask: `Which ${guestNoun(this.selectedType)}?`}]
   }
 }

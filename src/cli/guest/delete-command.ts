@@ -6,41 +6,32 @@ import {AgeService} from '../../services/guest/age.js'
 import {DeleteService, type DeletionOptions, type DeletionPreview, type GuestJobs} from '../../services/guest/delete.js'
 import {GuestService, type GuestChange} from '../../services/lookup/guests.js'
 import {ifExistsFlag, durationFlag, nativeFlag} from '../flags.js'
-import {
-  confirmByName,
-  isSelection,
-  GuestActionCommand,
-  guestActionFlags,
-  type GuestActionFlags,
-  type GuestPlan,
-} from './action-command.js'
+import {confirmByName, isSelection, GuestActionCommand, guestActionFlags, type GuestPlan} from './action-command.js'
+import type {FlagValues} from '../list-command.js'
 
-interface DeleteFlags extends GuestActionFlags {
-  readonly force: boolean
-  readonly 'older-than'?: number
-  readonly purge: boolean
-  readonly 'unreferenced-disks': boolean
+const deleteFlags = {
+  ...guestActionFlags,
+  ...ifExistsFlag,
+  ...nativeFlag,
+  'older-than': durationFlag({
+    description:
+      'Delete only guests older than this duration, e.g. 2h. Skips guests not created by homelab, because their age is unknown.',
+  }),
+  force: Flags.boolean({description: 'Wait for a running backup, and stop running guests before deleting them.'}),
+  purge: Flags.boolean({description: 'Also remove the guest from backup jobs, replication jobs and HA.'}),
+  'unreferenced-disks': Flags.boolean({
+    description: "Also delete disks that carry the guest's VMID but are not listed in its configuration.",
+  }),
 }
+
+type DeleteFlags = FlagValues<typeof deleteFlags>
 
 /**
  * Deletes guests with their disks, after checking for references to them. Always asks for confirmation, by the guest's name or
  * the number of guests.
  */
 export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags, GuestChange, DeletionPreview> {
-  static override flags = {
-    ...guestActionFlags,
-    ...ifExistsFlag,
-    ...nativeFlag,
-    'older-than': durationFlag({
-      description:
-        'Delete only guests older than this duration, e.g. 2h. Skips guests not created by homelab, because their age is unknown.',
-    }),
-    force: Flags.boolean({description: 'Wait for a running backup, and stop running guests before deleting them.'}),
-    purge: Flags.boolean({description: 'Also remove the guest from backup jobs, replication jobs and HA.'}),
-    'unreferenced-disks': Flags.boolean({
-      description: "Also delete disks that carry the guest's VMID but are not listed in its configuration.",
-    }),
-  }
+  static override flags = deleteFlags
 
   protected readonly verb = 'delete'
   protected readonly past = 'deleted'
@@ -49,7 +40,7 @@ export abstract class GuestDeleteCommand extends GuestActionCommand<DeleteFlags,
 
   protected override async select(names: readonly string[], flags: DeleteFlags): Promise<readonly Guest[]> {
     const [first] = names
-    if (flags['if-exists'] !== true || first === undefined || isSelection(flags)) return super.select(names, flags)
+    if (!flags['if-exists'] || first === undefined || isSelection(flags)) return super.select(names, flags)
     const guests = await this.use(GuestService)
     const find = (name: string) => guests.findForDeletion(this.guestType, name)
     if (names.length === 1) return [await this.unwrap(find(first))]

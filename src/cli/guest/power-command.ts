@@ -16,7 +16,8 @@ import {
   type ReadWords,
   verbInProse,
 } from './action-command.js'
-import {metConditions, waitForFlag, type WaitForFlagValues} from './wait-for-flag.js'
+import {metConditions, waitForFlag} from './wait-for-flag.js'
+import type {FlagValues} from '../list-command.js'
 
 export const restartFlags = {...guestActionFlags, ...nativeFlag}
 
@@ -39,12 +40,15 @@ export const shutdownFlags = {
   force: Flags.boolean({description: 'Force-stop guests that do not shut down within the time set by --grace.'}),
 }
 
-interface PowerFlags extends GuestActionFlags, WaitForFlagValues {
-  readonly disk?: boolean
-  readonly force?: boolean
-  readonly grace?: number
-  readonly order?: boolean
+export const vmSuspendFlags = {
+  ...powerFlags,
+  disk: Flags.boolean({
+    description: `Hibernate: save the VM's memory to disk and stop the VM. Use "vm resume" or "vm start" to wake the VM.`,
+  }),
 }
+
+type PowerFlags = GuestActionFlags &
+  Partial<FlagValues<typeof shutdownFlags & typeof startFlags & typeof vmSuspendFlags>>
 
 /** Past participle, when to ask for confirmation, and the direction of the startup order, for each command. */
 const VERBS: Readonly<Record<PowerVerb, readonly [past: string, ask: AskWhen, direction?: StartupDirection]>> = {

@@ -7,6 +7,7 @@ import {selectorFlags} from '../flags.js'
 import {asUptime} from '../output/human.js'
 import {StatsCommand, statsFlags, type StatsSource} from '../stats-command.js'
 import {guestFigures, statsColumns} from './stats-table.js'
+import type {FlagValues} from '../list-command.js'
 
 /** Shows the current and recent resource usage of guests. */
 export abstract class GuestStatsCommand extends StatsCommand<Guest, GuestStats> {
@@ -14,7 +15,7 @@ export abstract class GuestStatsCommand extends StatsCommand<Guest, GuestStats> 
   static override flags = {...selectorFlags, ...statsFlags}
 
   protected async source(names: readonly string[], flags: Record<string, unknown>) {
-    const {all = false, selector: selectors = []} = flags as {all?: boolean; selector?: string[]}
+    const {all = false, selector: selectors = []} = flags as Partial<FlagValues<typeof selectorFlags>>
     const guests = await this.unwrap(
       (await this.use(GuestService)).select(this.guestType, {names: [...names], selectors, all, allowEmpty: true}),
     )

@@ -20,10 +20,6 @@ export const waitForFlag = {
   }),
 }
 
-export interface WaitForFlagValues {
-  readonly 'wait-for'?: WaitCondition[] | undefined
-}
-
 /** Describes the met conditions: `running, ip4 (192.0.2.5)`. */
 export function metConditions(conditions: readonly ConditionReport[]): string {
   return conditions

@@ -2,10 +2,11 @@ import {Flags} from '@oclif/core'
 
 import {NodePowerService, type NodePowerChange, type NodePowerVerb} from '../../services/node/power.js'
 import {BaseCommand} from '../base-command.js'
-import {type ChangeFlags, runChange} from '../change.js'
+import {runChange} from '../change.js'
 import {confirmFlags, dryRunFlag, waitFlags} from '../flags.js'
 import {nodeArgument, nodeOf, type NodeArgument} from './argument.js'
 import {journalsOf} from '../../config/state/drain-journals.js'
+import type {FlagValues} from '../list-command.js'
 
 export const nodeOffFlags = {
   ...waitFlags,
@@ -30,7 +31,7 @@ export abstract class NodePowerCommand extends BaseCommand {
 
   override async run() {
     const parsed = await this.parse()
-    const flags = parsed.flags as ChangeFlags & {readonly force?: boolean}
+    const flags = parsed.flags as Partial<FlagValues<typeof nodeOffFlags>>
     const pve = await this.pve()
     const node = await this.unwrap(nodeOf(parsed.args as NodeArgument, pve))
     const nodes = new NodePowerService(pve, journalsOf(this.environment, (await this.settings()).name))

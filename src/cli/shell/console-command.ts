@@ -147,7 +147,15 @@ export const guestConsoleFlags = {
   }),
 }
 
-type GuestConsoleFlags = FlagValues<typeof guestConsoleFlags> & {readonly serial?: string | undefined}
+export const vmConsoleFlags = {
+  ...guestConsoleFlags,
+  serial: Flags.option({options: ['serial0', 'serial1', 'serial2', 'serial3'] as const})({
+    description: "Serial port to connect to. Default: the port used as the VM's display, or the first serial port.",
+    exclusive: ['web'],
+  }),
+}
+
+type GuestConsoleFlags = FlagValues<typeof guestConsoleFlags> & Partial<FlagValues<typeof vmConsoleFlags>>
 
 /** Opens the console of a guest. */
 export abstract class GuestConsoleCommand extends ConsoleCommand {

@@ -12,6 +12,7 @@ import {fanOut} from '../../services/operation/fan-out.js'
 import {readStdinBytes} from '../process/read-file.js'
 import {GuestService} from '../../services/lookup/guests.js'
 import {printable} from '../output/text-width.js'
+import type {GlobalFlags} from '../global-flags.js'
 
 const EXPLAIN_AFTER_MS = 2000
 const MAX_SHARED_INPUT_BYTES = 16 * 1024 ** 2
@@ -31,11 +32,17 @@ export const execFlags = {
   ...parallelFlags,
 }
 
-export interface ExecFlags extends FlagValues<typeof parallelFlags & typeof selectorFlags> {
-  readonly tty?: boolean | undefined
-  readonly shell: boolean
-  readonly stdin?: boolean | undefined
+export const containerExecFlags = {
+  ...execFlags,
+  tty: Flags.boolean({
+    allowNo: true,
+    description: 'Allocate a pseudo-terminal. Default: on if stdin and stdout are terminals.',
+  }),
 }
+
+/** `stdin` and `tty` are undefined unless the user turns them on or off. */
+export type ExecFlags = Omit<FlagValues<typeof execFlags>, 'stdin'> &
+  Partial<Pick<FlagValues<typeof containerExecFlags>, 'stdin' | 'tty'>>
 
 /** Result of a command in a guest. `stdout` and `stderr` are absent if they were already printed. */
 interface ExecEnd {
@@ -65,10 +72,9 @@ export abstract class GuestExecCommand<Flags extends ExecFlags = ExecFlags> exte
   protected abstract execute(guest: Guest, command: readonly string[], flags: Flags): Promise<Result<ExecEnd, Failure>>
 
   override async run(): Promise<object> {
-    const parsed = await this.parse()
-    const flags = parsed.flags as unknown as Flags
+    const {argv, flags} = await this.parse<Flags, GlobalFlags, {name?: string}>()
     const words = this.argv.includes('--') ? this.argv.slice(this.argv.indexOf('--') + 1) : []
-    const names = parsed.argv.slice(0, parsed.argv.length - words.length) as string[]
+    const names = argv.slice(0, argv.length - words.length) as string[]
     if (words.length === 0) {
       const id = (this.id ?? '').replaceAll(':', ' ')
       this.fail('usage', 'missing command', {

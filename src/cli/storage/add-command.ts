@@ -5,20 +5,21 @@ import type {StorageTypeName} from '../../domain/storage/types.js'
 import {StorageChangeService, type AdditionPreview, type StorageOutcome} from '../../services/storage/change.js'
 import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
-import {valuesFrom, type StorageFlagValues} from './flags.js'
+import {valuesFrom, type StorageFlagValues, type addFlags} from './flags.js'
 import {storageSecrets} from './secrets.js'
 import {problemsOf, storageText} from './table.js'
+import type {GlobalFlags} from '../global-flags.js'
+import type {FlagValues} from '../list-command.js'
 
-type AddFlags = StorageFlagValues & {readonly parallel: number}
+type AddFlags = StorageFlagValues & FlagValues<ReturnType<typeof addFlags>>
 
 /** Base of commands that add a storage. Afterwards they check its state on each node. */
 export abstract class StorageAddCommand extends BaseCommand {
   static override args = {storage: Args.string({description: 'Name of the storage.', required: true})}
 
   override async run(): Promise<object> {
-    const parsed = await this.parse()
-    const {storage} = parsed.args as {storage: string}
-    const flags = parsed.flags as unknown as AddFlags
+    const {args, flags} = await this.parse<AddFlags, GlobalFlags, {storage: string}>()
+    const {storage} = args
     const {prompt, runtime} = this
     const type = this.commandWords.at(-1) as StorageTypeName
     const values = this.unwrap(valuesFrom(type, flags))

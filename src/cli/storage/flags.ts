@@ -6,6 +6,7 @@ import type {StorageValues} from '../../domain/storage/new-storage.js'
 import {storageTypeOf, type StorageTypeName} from '../../domain/storage/types.js'
 import {countFlag, dryRunFlag, keepExistingFlag, parallelFlags, textFlag} from '../flags.js'
 import {keepFlags, retentionOf, type KeepFlagValues} from './keep-flags.js'
+import type {FlagValues} from '../list-command.js'
 
 const flag = (description: string) => Flags.boolean({description})
 const openFlag = (description: string) => Flags.boolean({description, allowNo: true})
@@ -111,15 +112,8 @@ export const keyringFlag = {
 }
 
 export type StorageFlagValues = Readonly<Record<string, unknown>> &
-  KeepFlagValues & {
-    readonly content?: string | undefined
-    readonly nodes?: string | undefined
-    readonly bwlimit?: string | undefined
-    readonly disabled?: boolean
-    readonly shared?: boolean | undefined
-    readonly 'password-stdin'?: boolean
-    readonly 'password-file'?: string | undefined
-  }
+  KeepFlagValues &
+  Partial<FlagValues<ReturnType<typeof addFlags> & typeof passwordFlags & typeof sharedFlag>>
 
 /**
  * The values of the flags by their names in the API, without secrets. Fails with `usage` for an invalid retention

@@ -3,6 +3,7 @@ import type {Failure} from '../../domain/failure.js'
 import {checkRetention, KEEP_RULES, parseRetention, type Retention} from '../../domain/backup/retention.js'
 import {countFlag, parsedBy} from '../flags.js'
 import {Flags} from '@oclif/core'
+import type {FlagValues} from '../list-command.js'
 
 const KEEPS = {
   last: 'Keep the N most recent backups or snapshots.',
@@ -30,9 +31,7 @@ export const keepFlags = {
   'keep-yearly': keepFlag(KEEPS.yearly),
 }
 
-export type KeepFlagValues = {readonly keep?: Retention | undefined} & {
-  readonly [rule in `keep-${(typeof KEEP_RULES)[number]}`]?: number | undefined
-}
+export type KeepFlagValues = Partial<FlagValues<typeof keepFlags>>
 
 /**
  * The retention policy from the flags. Single flags override `--keep`; undefined if there are none. Fails with `usage`

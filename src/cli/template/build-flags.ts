@@ -21,6 +21,7 @@ import {localBuilder} from './builder.js'
 import {readSshKeys} from '../process/ssh-keys.js'
 import {cloudInitValues} from '../../domain/guest-config/cloud-init.js'
 import {withLoginUser} from '../../domain/guest-config/user-data-accounts.js'
+import type {WaitFlagValues} from '../terminal/wait-options.js'
 
 /** Flags that decide whether the downloaded file is kept. */
 export const imageFileFlags = {
@@ -58,7 +59,7 @@ export const templateBootFlags = {
   ...flagsOf(addressOptions),
 }
 
-type BootFlags = FlagValues<typeof templateBootFlags> & {readonly timeout?: number | undefined}
+type BootFlags = FlagValues<typeof templateBootFlags> & WaitFlagValues
 
 /** `all`, or names of nodes with commas. */
 const nodesFlag = Flags.custom<'all' | readonly string[]>({

@@ -1,16 +1,15 @@
+import type {Interfaces} from '@oclif/core'
 import type {Failure} from '../../domain/failure.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
 import type {Runtime} from '../process/runtime.js'
 import type {Interruption} from './interruption.js'
 import type {Progress} from './progress.js'
+import type {alwaysWaitFlags} from '../flags.js'
 
 /** Default for `--timeout`. */
 export const DEFAULT_TIMEOUT_MS = 30 * 60 * 1000
 
-export interface WaitFlagValues {
-  readonly timeout?: number | undefined
-  readonly 'poll-interval'?: number | undefined
-}
+export type WaitFlagValues = Partial<Interfaces.InferredFlags<typeof alwaysWaitFlags>>
 
 export function waitOptionsFrom(
   flags: WaitFlagValues,

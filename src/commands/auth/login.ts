@@ -1,8 +1,7 @@
-import {Args, Flags} from '@oclif/core'
+import {Args} from '@oclif/core'
 
 import {LoginCommand, type LoggedIn} from '../../cli/context/login-command.js'
-import {loginFlags} from '../../cli/context/login-flags.js'
-import {textFlag} from '../../cli/flags.js'
+import {authLoginFlags} from '../../cli/context/login-flags.js'
 
 export default class AuthLogin extends LoginCommand {
   static override args = {url: Args.string({description: 'URL of a node, e.g. https://pve1.lan:8006', required: true})}
@@ -17,33 +16,7 @@ export default class AuthLogin extends LoginCommand {
     '<%= config.bin %> <%= command.id %> https://pve1.lan:8006 --user root@pam --create-token --role PVEAuditor',
     `pass show pve/homelab | <%= config.bin %> <%= command.id %> https://pve1.lan:8006 --fingerprint "$FINGERPRINT" --token-id 'automation@pve!homelab' --secret-stdin`,
   ]
-  static override flags = {
-    name: textFlag(
-      'Name of the context to save. Default: your context at that address, or the host name in the URL.',
-      'CONTEXT',
-    ),
-    fingerprint: Flags.string({
-      description: 'Trust the server certificate with this SHA-256 fingerprint, without prompting.',
-      exclusive: ['ca-file'],
-      helpValue: 'AA:BB:…',
-    }),
-    'ca-file': textFlag('Verify the server with this CA certificate (PEM) instead of a fingerprint.', 'FILE'),
-    ...loginFlags,
-    'create-token': Flags.boolean({
-      allowNo: true,
-      description: 'Create an API token and store it instead of the password.',
-      helpGroup: 'Token',
-    }),
-    'token-name': textFlag(
-      'Name of the new API token. Default: homelab, with a number if that is taken.',
-      'NAME',
-      'Token',
-    ),
-    role: textFlag('Restrict the new API token to this role, granted on the whole cluster (path /).', 'ROLE', 'Token'),
-    use: Flags.boolean({
-      description: 'Make the new cluster connection the current context, even if another context is current.',
-    }),
-  }
+  static override flags = authLoginFlags
   static override summary = 'Log in to a cluster.'
 
   override async run(): Promise<LoggedIn> {

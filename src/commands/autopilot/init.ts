@@ -74,7 +74,7 @@ type InitFlags = Interfaces.InferredFlags<typeof AutopilotInit.flags>
 const WITHOUT_CLUSTER =
   'no Proxmox VE cluster is connected, so only folders can be backed up.\nTo include VMs and containers, first run: homelab auth login'
 
-type HostFlags = EsxiFlags & {readonly replace?: boolean | undefined}
+type HostFlags = EsxiFlags & Partial<Pick<InitFlags, 'replace'>>
 
 /** Returns the service that backs up a folder on this machine, given by its absolute path. */
 function folderService(folder: string): FoundService {
@@ -472,7 +472,7 @@ export default class AutopilotInit extends AutopilotCommand {
   /** Makes the first backup and starts the daemon if the user wants that, and prints the outcome with the next steps. */
   private async finish(
     {result, summary}: Written,
-    flags: {start: boolean; 'first-backup'?: boolean},
+    flags: Pick<InitFlags, 'start'> & Partial<Pick<InitFlags, 'first-backup'>>,
     isNew: boolean,
   ): Promise<object> {
     const {fileWords} = this

@@ -1,14 +1,16 @@
 import {Flags} from '@oclif/core'
-import {ListCommand} from '../../../cli/list-command.js'
+import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {asBytes, asPercent, asUptime} from '../../../cli/output/human.js'
 import {ClusterHealthService} from '../../../services/cluster/health.js'
 import type {ClusterResource} from '../../../domain/cluster/health.js'
 
 const TYPES = ['lxc', 'node', 'qemu', 'storage'] as const
 
-interface ResourceFlags {
-  readonly type?: ClusterResource['type']
+const resourceFlags = {
+  type: Flags.option({options: TYPES})({description: 'Filter by resource type.'}),
 }
+
+type ResourceFlags = FlagValues<typeof resourceFlags>
 
 export default class ClusterResourcesCommand extends ListCommand<ClusterResource, ResourceFlags> {
   static override summary = 'List guests, nodes and storages.'
@@ -16,9 +18,7 @@ export default class ClusterResourcesCommand extends ListCommand<ClusterResource
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> --type storage --sort diskUsedBytes:desc',
   ]
-  static override flags = {
-    type: Flags.option({options: TYPES})({description: 'Filter by resource type.'}),
-  }
+  static override flags = resourceFlags
 
   protected override readonly nameKey = 'id'
   protected readonly noun = 'resources'

@@ -1,8 +1,12 @@
 import {Readable} from 'node:stream'
-import {Flags} from '@oclif/core'
 import {err} from 'neverthrow'
 import {runInContainer, describeSshRoute} from '../../../cli/shell/container-shell.js'
-import {execFlags, GuestExecCommand, SEVERAL_GUESTS_HELP, type ExecFlags} from '../../../cli/shell/exec-command.js'
+import {
+  GuestExecCommand,
+  SEVERAL_GUESTS_HELP,
+  type ExecFlags,
+  containerExecFlags,
+} from '../../../cli/shell/exec-command.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {fail} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
@@ -31,13 +35,7 @@ ${SEVERAL_GUESTS_HELP}`
     'tar c site | <%= config.bin %> <%= command.id %> proxy -- tar x -C /srv',
   ]
 
-  static override flags = {
-    ...execFlags,
-    tty: Flags.boolean({
-      allowNo: true,
-      description: 'Allocate a pseudo-terminal. Default: on if stdin and stdout are terminals.',
-    }),
-  }
+  static override flags = containerExecFlags
 
   protected async execute(container: Guest, command: readonly string[], flags: ExecFlags) {
     const {ssh} = await this.settings()

@@ -1,5 +1,4 @@
-import {memoryFlag} from '../../../cli/flags.js'
-import {GuestSetCommand} from '../../../cli/guest-config/settings-command.js'
+import {GuestSetCommand, swapFlag} from '../../../cli/guest-config/settings-command.js'
 
 export default class LxcSet extends GuestSetCommand {
   static override summary = 'Change the memory, CPU cores and other settings of containers.'
@@ -9,8 +8,5 @@ export default class LxcSet extends GuestSetCommand {
     '<%= config.bin %> <%= command.id %> dns --no-on-boot',
     '<%= config.bin %> <%= command.id %> dns nameserver=192.0.2.53',
   ]
-  static override flags = {
-    swap: memoryFlag({description: 'Amount of swap, e.g. 512MiB, or 0 for none.'}),
-    ...GuestSetCommand.flags,
-  }
+  static override flags = {...swapFlag, ...GuestSetCommand.flags}
 }

@@ -1,11 +1,16 @@
 import {Flags} from '@oclif/core'
 
 import {allContextsFlag} from '../../../cli/flags.js'
-import {ListCommand} from '../../../cli/list-command.js'
+import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {nodeStorageColumns, storageColumns} from '../../../cli/storage/table.js'
 import {StorageService, type NodeStorageRow, type StorageRow} from '../../../services/storage/storages.js'
 
-export default class StorageList extends ListCommand<NodeStorageRow | StorageRow, {readonly 'by-node': boolean}> {
+const storageListFlags = {
+  'by-node': Flags.boolean({description: 'Show one line per storage and node.'}),
+  ...allContextsFlag,
+}
+
+export default class StorageList extends ListCommand<NodeStorageRow | StorageRow, FlagValues<typeof storageListFlags>> {
   static override summary = 'List storages with their nodes and free space.'
   static override description = `The size of a local storage is the total across all its nodes. Use --by-node to see the storages of each node separately.
 
@@ -17,16 +22,13 @@ A storage has the status "partly" if only some of its nodes can use it. A storag
     "<%= config.bin %> <%= command.id %> --jq '.[] | select(.shared).storage'",
   ]
 
-  static override flags = {
-    'by-node': Flags.boolean({description: 'Show one line per storage and node.'}),
-    ...allContextsFlag,
-  }
+  static override flags = storageListFlags
 
   protected readonly noun = 'storages'
   protected override readonly ofCluster = true
   protected columns = storageColumns
 
-  protected async fetch(flags: {readonly 'by-node': boolean}) {
+  protected async fetch(flags: FlagValues<typeof storageListFlags>) {
     const storages = await this.use(StorageService)
     if (!flags['by-node']) return storages.list()
     this.columns = nodeStorageColumns

@@ -1,14 +1,16 @@
 import {Args} from '@oclif/core'
 import {ok} from 'neverthrow'
-import {ListCommand} from '../../../cli/list-command.js'
+import {ListCommand, type FlagValues} from '../../../cli/list-command.js'
 import {readOciReference} from '../../../domain/file/oci-reference.js'
 import {TemplateCatalogueService, type AvailableTemplate} from '../../../services/file/appliances.js'
 import {textFlag} from '../../../cli/flags.js'
 
-interface AvailableFlags {
-  readonly node?: string
-  readonly section?: string
+const availableFlags = {
+  node: textFlag('Node to query. Default: any online node.', 'NAME'),
+  section: textFlag('Filter templates by section: system, turnkeylinux or mail.', 'SECTION'),
 }
+
+type AvailableFlags = FlagValues<typeof availableFlags>
 
 export default class TemplateAvailable extends ListCommand<AvailableTemplate, AvailableFlags, {word?: string}> {
   static override summary = 'List the container templates available for download.'
@@ -20,10 +22,7 @@ On Proxmox VE 9.1 or later, you can also list the tags of an image in an OCI reg
       description: 'Text to search for in template names, or oci:REGISTRY/IMAGE to list the tags of an OCI image.',
     }),
   }
-  static override flags = {
-    node: textFlag('Node to query. Default: any online node.', 'NAME'),
-    section: textFlag('Filter templates by section: system, turnkeylinux or mail.', 'SECTION'),
-  }
+  static override flags = availableFlags
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
     '<%= config.bin %> <%= command.id %> debian --section system',

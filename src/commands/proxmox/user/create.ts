@@ -9,6 +9,7 @@ import {GrantService} from '../../../services/access/grants.js'
 import {EntryService, type EntryChange} from '../../../services/entry/entries.js'
 import type {ApplyOptions} from '../../../services/operation/plan.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import type {FlagValues} from '../../../cli/list-command.js'
 
 const Create = createOf(USER)
 
@@ -53,7 +54,7 @@ export default class UserCreate extends Create {
   }
 
   private async requestedGrant({flags, id}: EntryTarget): Promise<Grant | undefined> {
-    const {on = '/', role} = flags as {on?: string; role?: string}
+    const {on = '/', role} = flags as Partial<FlagValues<typeof UserCreate.flags>>
     if (role === undefined) return undefined
     const path = await this.unwrap(accessPath(on, await this.use(GuestService)))
     return {path, type: 'user', subject: id, role, propagates: true}

@@ -1,5 +1,4 @@
-import {Flags} from '@oclif/core'
-import {guestConsoleFlags, GuestConsoleCommand} from '../../../cli/shell/console-command.js'
+import {GuestConsoleCommand, vmConsoleFlags} from '../../../cli/shell/console-command.js'
 
 export default class VmConsole extends GuestConsoleCommand {
   static override summary = "Open a VM's serial console."
@@ -23,13 +22,7 @@ A serial console cannot detect your terminal size. To set the terminal size of a
       description: 'Send Enter to the console and print the response',
     },
   ]
-  static override flags = {
-    ...guestConsoleFlags,
-    serial: Flags.option({options: ['serial0', 'serial1', 'serial2', 'serial3'] as const})({
-      description: "Serial port to connect to. Default: the port used as the VM's display, or the first serial port.",
-      exclusive: ['web'],
-    }),
-  }
+  static override flags = vmConsoleFlags
 
   protected override readonly advice = 'Press Enter if the screen stays empty'
 }

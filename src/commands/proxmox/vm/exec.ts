@@ -1,11 +1,18 @@
 import {durationFlag} from '../../../cli/flags.js'
-import {execFlags, GuestExecCommand, SEVERAL_GUESTS_HELP, type ExecFlags} from '../../../cli/shell/exec-command.js'
+import {execFlags, GuestExecCommand, SEVERAL_GUESTS_HELP} from '../../../cli/shell/exec-command.js'
 import type {Guest} from '../../../domain/guest.js'
 import {MAX_INPUT_BYTES, AgentService} from '../../../services/shell/agent.js'
+import type {FlagValues} from '../../../cli/list-command.js'
 
-interface Flags extends ExecFlags {
-  readonly timeout?: number | undefined
+const vmExecFlags = {
+  ...execFlags,
+  timeout: durationFlag({
+    description:
+      'Maximum time to wait for the operation to finish. On timeout, the exit code is 124 and the command keeps running in the VM. Default: 30m.',
+  }),
 }
+
+type Flags = FlagValues<typeof vmExecFlags>
 
 export default class VmExec extends GuestExecCommand<Flags> {
   static override summary = 'Run a command in a VM through its guest agent.'
@@ -27,13 +34,7 @@ After Ctrl-C or a timeout, your command keeps running in the VM and homelab prin
     '<%= config.bin %> <%= command.id %> web --json --timeout 30s -- systemctl is-active nginx',
   ]
 
-  static override flags = {
-    ...execFlags,
-    timeout: durationFlag({
-      description:
-        'Maximum time to wait for the operation to finish. On timeout, the exit code is 124 and the command keeps running in the VM. Default: 30m.',
-    }),
-  }
+  static override flags = vmExecFlags
 
   protected async execute(vm: Guest, command: readonly string[], flags: Flags) {
     const agent = await this.use(AgentService)

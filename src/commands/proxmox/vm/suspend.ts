@@ -1,5 +1,4 @@
-import {Flags} from '@oclif/core'
-import {GuestPowerCommand, powerFlags} from '../../../cli/guest/power-command.js'
+import {GuestPowerCommand, vmSuspendFlags} from '../../../cli/guest/power-command.js'
 
 export default class VmSuspend extends GuestPowerCommand {
   static override summary = 'Pause VMs, or hibernate them to disk.'
@@ -11,10 +10,5 @@ export default class VmSuspend extends GuestPowerCommand {
     },
   ]
 
-  static override flags = {
-    ...powerFlags,
-    disk: Flags.boolean({
-      description: `Hibernate: save the VM's memory to disk and stop the VM. Use "vm resume" or "vm start" to wake the VM.`,
-    }),
-  }
+  static override flags = vmSuspendFlags
 }

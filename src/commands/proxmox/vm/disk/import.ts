@@ -1,8 +1,6 @@
 import {Args} from '@oclif/core'
 import {guestArg} from '../../../../cli/device/change-command.js'
-import {GuestDiskPlaceCommand, storageFlag, vmPlaceFlags} from '../../../../cli/device/disk-add-commands.js'
-import {textFlag} from '../../../../cli/flags.js'
-import {overcommitFlag} from '../../../../cli/placement-flags.js'
+import {GuestDiskPlaceCommand, diskImportFlags} from '../../../../cli/device/disk-add-commands.js'
 
 export default class VmDiskImport extends GuestDiskPlaceCommand {
   static override summary = 'Import a disk image into a VM.'
@@ -17,13 +15,5 @@ Cloud images and OVAs must be on a storage with the "import" content type, which
     name: guestArg,
     disk: Args.string({description: 'Volume ID to copy, followed by any options for the new disk.', required: true}),
   }
-  static override flags = {
-    ...vmPlaceFlags,
-    ...storageFlag,
-    ...overcommitFlag,
-    'working-storage': textFlag(
-      'File-based storage to extract the image on, if the target storage is not file-based. Requires Proxmox VE 8.4 or later.',
-      'STORAGE',
-    ),
-  }
+  static override flags = diskImportFlags
 }

@@ -1,5 +1,4 @@
-import {Flags} from '@oclif/core'
-import {GuestDiskMoveCommand, moveFlags} from '../../../../cli/device/disk-change-commands.js'
+import {GuestDiskMoveCommand, vmMoveFlags} from '../../../../cli/device/disk-change-commands.js'
 
 export default class VmDiskMove extends GuestDiskMoveCommand {
   static override summary = 'Move a VM disk to another storage or convert its format.'
@@ -9,12 +8,5 @@ export default class VmDiskMove extends GuestDiskMoveCommand {
     '<%= config.bin %> <%= command.id %> web scsi0 nas',
     '<%= config.bin %> <%= command.id %> web scsi0 nas --delete-source --disk-format qcow2',
   ]
-  static override flags = {
-    ...moveFlags,
-    'disk-format': Flags.option({
-      aliases: ['format'],
-      description: 'Disk format on file-based storage. Default: qcow2.',
-      options: ['raw', 'qcow2', 'vmdk'] as const,
-    })(),
-  }
+  static override flags = vmMoveFlags
 }

@@ -268,6 +268,10 @@ export default defineConfig(
       ],
     },
   },
+  {
+    files: ['src/{cli,commands,autopilot/cli}/**/*.ts'],
+    rules: {'house/no-double-cast': 'error'},
+  },
   ...architecture,
   importsOf('commands/autopilot', {
     imports: ['commands', 'autopilot', ...LAYERS.commands.imports],

@@ -1,5 +1,6 @@
 /**
- * Rules that no published ESLint plugin has: no import cycles (including type imports), and file and folder names.
+ * Rules that no published ESLint plugin has: no import cycles (including type imports), file and folder names, and no
+ * double cast without a reason.
  * ARCHITECTURE.md gives the reasons. test/project/architecture.test.ts violates each rule on purpose.
  */
 import fs from 'node:fs'
@@ -110,6 +111,25 @@ const fileNames = {
   },
 }
 
+/** Forbids `as unknown as`, unless the line above the expression has a comment such as `// Cast: the reason`. */
+const noDoubleCast = {
+  meta: {
+    messages: {
+      cast: '"as unknown as" turns off the type check. Derive the type, e.g. with FlagValues, or write "// Cast: REASON" on the line above.',
+    },
+    schema: [],
+    type: 'problem',
+  },
+  create(context) {
+    return {
+      'TSAsExpression > TSAsExpression[typeAnnotation.type="TSUnknownKeyword"]'(node) {
+        const lineAbove = context.sourceCode.lines[node.loc.start.line - 2] ?? ''
+        if (!/^\s*\/\/ Cast: \S/.test(lineAbove)) context.report({messageId: 'cast', node})
+      },
+    }
+  },
+}
+
 export const houseRules = {
-  rules: {'file-names': fileNames, 'no-cycles': noCycles},
+  rules: {'file-names': fileNames, 'no-cycles': noCycles, 'no-double-cast': noDoubleCast},
 }

@@ -54,6 +54,13 @@ const BROKEN: ReadonlyArray<{
     rule: 'no-restricted-globals',
   },
   {what: 'a service prints', file: 'src/services/x.ts', code: "console.log('x');", rule: 'no-console'},
+  {what: 'a double cast', file: 'src/commands/x.ts', code: 'f(x as unknown as Y)', rule: 'house/no-double-cast'},
+  {
+    what: 'a double cast with an empty reason',
+    file: 'src/cli/x.ts',
+    code: '// Cast:\nf(x as unknown as Y)',
+    rule: 'house/no-double-cast',
+  },
   {what: 'a literal spread', file: 'src/domain/x.ts', code: 'f({...{a: 1}})', rule: 'no-restricted-syntax'},
   {
     what: 'an alias of ResultAsync',
@@ -70,6 +77,11 @@ const BROKEN: ReadonlyArray<{
 ]
 
 const ALLOWED: ReadonlyArray<{readonly what: string; readonly file: string; readonly code: string}> = [
+  {
+    what: 'a double cast with a reason',
+    file: 'src/cli/x.ts',
+    code: '// Cast: the library has wrong types.\nf(x as unknown as Y)',
+  },
   {
     what: 'a command uses cli, services and the domain',
     file: 'src/commands/x.ts',

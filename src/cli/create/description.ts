@@ -7,26 +7,16 @@ import {guestNoun, type GuestType} from '../../domain/guest.js'
 import type {Secret} from '../../domain/text/secret.js'
 import type {WaitCondition} from '../../domain/guest/wait-condition.js'
 import type {GuestCreateRequest} from '../../services/create/request.js'
+import type {ContainerOptions} from './container-options.js'
+import type {VmOptions} from './vm-options.js'
+
+type AnyOptions = ContainerOptions | VmOptions
 
 /** Options that all guests have in common, from a file or the command line; sizes are in bytes. */
-export interface GuestFileOptions {
-  readonly name?: string | undefined
-  readonly class?: string | undefined
-  readonly node?: string | undefined
-  readonly vmid?: number | undefined
-  readonly count?: number | undefined
+export interface GuestFileOptions extends Readonly<Pick<AnyOptions, keyof AnyOptions>> {
   /** Maximum fraction of a node's memory to allocate to guests; 1 means all of it. */
   readonly memoryCeiling?: number | undefined
-  readonly storage?: string | undefined
   readonly overcommit?: boolean | undefined
-  readonly pool?: string | undefined
-  readonly tags?: string[] | undefined
-  readonly cores?: number | undefined
-  readonly memory?: number | undefined
-  readonly diskSize?: number | undefined
-  readonly bridge?: string | undefined
-  readonly start?: boolean | undefined
-  readonly rmOnFailure?: boolean | undefined
 }
 
 /** Values of a request that are not options of the guest. */

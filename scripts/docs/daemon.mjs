@@ -19,7 +19,7 @@ const ROUTES = [
     route: 'GET /api/v1/services',
     summary: 'Lists all services, starting with the services that need attention.',
     details: [
-      'Each service in the API response has the same fields as in `homelab autopilot status --json`. The table lists the most important fields.',
+      'Each service in the API response has the same fields as in `homelab autopilot status --json`. As in the commands, ISO 8601 times have whole seconds, and the time of a backup or copy is named `createdAt`. The table lists the most important fields.',
       fields([
         ['name', 'Name of the service.'],
         ['state', 'Overall state: `ok`, `problem` or `unknown`.'],

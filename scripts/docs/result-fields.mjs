@@ -48,8 +48,7 @@ function fieldsOf(checker, type) {
   // `--dry-run` and `--print-native` print a plan instead of the result.
   if (type.getProperty('dryRun') !== undefined || type.symbol?.name === 'NativeScript') return []
   const fields = type.getProperties().filter((property) => !isPlaceholder(property))
-  // `withOutputTimes` renames the time of a backup.
-  return fields.map(({name}) => (name === 'time' ? 'createdAt' : name)).sort()
+  return fields.map(({name}) => name).sort()
 }
 
 /** The result of every change extends `TaskResult`. A change that starts a task declares these fields itself. */

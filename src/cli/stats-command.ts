@@ -12,7 +12,7 @@ import {isAsciiOnly} from './output/sparkline.js'
 import type {Result} from 'neverthrow'
 import type {Failure} from '../domain/failure.js'
 import type {Column} from './output/columns.js'
-import {withOutputTimes} from './output/times.js'
+import {withWholeSeconds} from '../domain/time/output.js'
 
 interface Stats<P extends Point = Point> {
   readonly historySpan?: HistorySpan
@@ -99,7 +99,7 @@ export abstract class StatsCommand<T, S extends Stats<CpuPoint>> extends BaseCom
     this.endWith(exitCodeOfResults(done, targets.length))
     for (const failed of targetErrors(done)) await this.printError(failed)
     // The chart column finds its rows by identity, so the output must have no reason to copy them.
-    const printed = withOutputTimes(rows) as S[]
+    const printed = withWholeSeconds(rows)
     return this.present<Results<S>, S>(resultsOf(done, targets.length), {
       columns: span === undefined ? columns : [...columns, cpuColumn(printed, style)],
       rows: printed,

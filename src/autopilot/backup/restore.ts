@@ -20,6 +20,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Step} from '../core/state/state.js'
 import {openBackup} from './lookup.js'
 import {servicesSharingFiles} from './overlap.js'
+import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
 
 /** How long to wait for a restored service to pass its health checks. */
@@ -207,7 +208,7 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
     const late = (): Result<never, Failure> =>
       fail('task-failed', `${name} was restored, but its health check fails: ${problem}`, {
         hint: `Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
-        details,
+        details: {...restoreOutput(details)},
       })
     return until(check, {clock: timing, deadline: timing.now() + STARTUP_MS, late, pauseMs: CHECK_PAUSE_MS, signal})
   }

@@ -23,6 +23,7 @@ import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import type {AutopilotCommand} from './command.js'
 import {datedId, heldBefore, heldWarning, withDate} from './held-backups.js'
+import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {FlagValues} from '../../cli/list-command.js'
 
@@ -213,10 +214,11 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
       const current = from === backup ? order : yield* orderFor(from, part && {wanted: part.path, isExact: true})
       const {summary: text, ...result} = yield* performRestore(context, current, plan.warnings)
       summary = text
-      return ok(result)
+      return ok(restoreOutput(result))
     })
 
-  const {confirmation, preview, text, warnings} = plan
+  const {confirmation, text, warnings} = plan
+  const preview = restoreOutput(plan.preview)
   const apply = (): ResultAsync<object, Failure> => withCopies(context, backup, restoreFrom)
   return runChange(command, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
     planned: () => (inPlace ? withDate(text, backup) : text),
@@ -284,11 +286,11 @@ export async function undoRestore(context: RestoreCommand): Promise<object> {
   const apply = (): ResultAsync<object, Failure> =>
     performRestore(context, order).map(({summary: text, ...result}) => {
       summary = text
-      return result
+      return restoreOutput(result)
     })
   return runChange(
     command,
-    makePlan({preview: plan.preview, warnings: plan.warnings, destructive: true, apply}),
+    makePlan({preview: restoreOutput(plan.preview), warnings: plan.warnings, destructive: true, apply}),
     flags,
     {
       planned: () => plan.text,

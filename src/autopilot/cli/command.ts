@@ -87,6 +87,8 @@ export interface RunTexts<T> {
   /** Title of the progress display, e.g. `back up services`. */
   readonly title: string
   done(result: T): string
+  /** Builds the JSON of a result. Default: the result as it is stored. */
+  output?(this: void, result: T): object
   readonly nothing: string
   /** Set if the run stops at the first service that fails. The command then exits with that failure's exit code. */
   readonly stopsAtFailure?: true
@@ -107,6 +109,13 @@ export interface RunReport {
  * variable may be meant for another one.
  */
 const {env: _, ...context} = globalFlags.context
+
+interface ShowOptions<T> {
+  readonly nothing?: string
+  readonly output?: RunTexts<T>['output']
+  readonly more?: object
+  readonly exitCode?: number
+}
 
 type Values = Record<string, unknown>
 
@@ -578,7 +587,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected async report<T extends object>(
     autopilot: Autopilot,
     requested: number,
-    {nothing, stopsAtFailure, title, ...words}: RunTexts<T>,
+    {nothing, output, stopsAtFailure, title, ...words}: RunTexts<T>,
     work: (onDone: () => void, onPhase: (text: string) => void) => Promise<RunResult<T>>,
     whole?: (run: string) => RunReport,
   ): Promise<object> {
@@ -625,7 +634,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       return this.present({run, ...value}, {text})
     }
 
-    return this.showAll(results, requested, (result) => words.done(result), {exitCode, more: {run}, nothing})
+    return this.showAll(results, requested, (result) => words.done(result), {exitCode, more: {run}, nothing, output})
   }
 
   /** Prints the dry-run plan for each service. */
@@ -643,10 +652,11 @@ export abstract class AutopilotCommand extends BaseCommand {
     done: readonly TargetResult<T>[],
     requested: number,
     textOf: (value: T, target: string) => string,
-    {nothing = '', ...other}: {readonly nothing?: string; readonly more?: object; readonly exitCode?: number} = {},
+    {nothing = '', output = (value) => value, ...other}: ShowOptions<T> = {},
   ): object {
     const lines = done.map((result) => (result.ok ? textOf(result.value, result.target) : failedLines(result)))
-    return showResults(this, done, requested, {text: this.withFile(lines.join('\n')) || nothing}, other)
+    const printed = done.map((result) => (result.ok ? {...result, value: output(result.value)} : result))
+    return showResults(this, printed, requested, {text: this.withFile(lines.join('\n')) || nothing}, other)
   }
 
   /**

@@ -12,6 +12,7 @@ import type {Backup} from '../core/state/catalog-records.js'
 import {findPath} from '../restore/browse/listing.js'
 import {backupToRestore, performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
 import {datedId, heldBefore, heldWarning, withDate} from './held-backups.js'
+import {restoreOutput} from '../core/runs/output.js'
 
 interface Planned {
   readonly order: RestoreJob
@@ -58,12 +59,12 @@ export async function putBackMissing(context: RestoreCommand): Promise<object> {
         const lost = isEmpty(missing) ? undefined : await lostFiles()
         if (lost !== undefined) await command.warning(lostWarning(service.name, lost))
         if (lost !== undefined || result.missing!.problems.length > 0) command.endWith(EXIT_CODES.partial)
-        return result
+        return restoreOutput(result)
       },
     )
   // Nothing can be lost, so scripts need no --yes. A user can still decline files that were deleted on purpose.
   const asks = command.prompt.possible && missing.folders.length > 0
-  return runChange(command, makePlan({preview: plan.preview, warnings: plan.warnings, apply}), flags, {
+  return runChange(command, makePlan({preview: restoreOutput(plan.preview), warnings: plan.warnings, apply}), flags, {
     planned: () => withHint(plan.text, missing),
     done: () => summary,
     progress: 'put back missing files',

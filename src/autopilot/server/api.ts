@@ -13,6 +13,8 @@ import type {SlowFacts} from './dashboard/data/slow-facts.js'
 import {Metrics} from './metrics.js'
 import {refuse} from './dashboard/refuse.js'
 import {rangeOf} from './dashboard/request.js'
+import {withCreatedAt, withWholeSeconds} from '../../domain/time/output.js'
+import {stepOutput} from '../core/runs/output.js'
 import type {Site} from './dashboard/site.js'
 
 const HEARTBEAT_MS = 15_000
@@ -35,14 +37,23 @@ export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: Dat
   const changes = new Changes(autopilot.state, facts, site.onError)
   const metrics = new Metrics(autopilot, facts, cluster)
 
-  app.get('/api/v1/services', (c) => c.json(facts.services()))
+  app.get('/api/v1/services', (c) => json(c, facts.services()))
   app.get('/api/v1/services/:name', (c) => {
     const found = facts.service(c.req.param('name'), rangeOf(c))
-    const withPushUrl = found.map((service) => ({...service, ...defined({pushUrl: pushUrl(c)})}))
-    return jsonOrFailure(c, withPushUrl)
+    const output = found.map((service) => ({
+      ...service,
+      backups: service.backups.map((backup) => withCreatedAt(backup)),
+      runs: service.runs.map((step) => stepOutput(step)),
+      ...defined({pushUrl: pushUrl(c)}),
+    }))
+    return jsonOrFailure(c, output)
   })
-  app.get('/api/v1/runs', (c) => c.json(facts.runs()))
-  app.get('/api/v1/runs/:run', (c) => jsonOrFailure(c, facts.run(c.req.param('run'))))
+  app.get('/api/v1/runs', (c) => json(c, facts.runs()))
+  app.get('/api/v1/runs/:run', (c) => {
+    const found = facts.run(c.req.param('run'))
+    const output = found.map((run) => ({...run, steps: run.steps.map((step) => stepOutput(step))}))
+    return jsonOrFailure(c, output)
+  })
   app.post('/api/v1/runs', async (c) => {
     const request = parseRunRequest(await c.req.json().catch(() => undefined))
     if (request === undefined) {
@@ -53,25 +64,29 @@ export function addApi(app: Hono, autopilot: Autopilot, site: Site, sources: Dat
     const started = site.start(request.kind, request.services)
     return started.isOk() ? c.json({run: started.value}, 202) : refuse(c, started.error)
   })
-  app.get('/api/v1/transfers', (c) => c.json(facts.transfers()))
+  app.get('/api/v1/transfers', (c) => json(c, facts.transfers()))
   app.get('/api/v1/estimate', (c) => {
     const latest = slow.estimate.latest()
-    return latest === undefined ? c.json({measuring: true}, 202) : c.json(latest)
+    return latest === undefined ? c.json({measuring: true}, 202) : json(c, latest)
   })
   // A HEAD response has no body, so its stream would never be read or closed.
   app.get('/api/v1/events', (c) => (c.req.method === 'HEAD' ? c.body(null) : streamChanges(c, changes)))
   app.get('/metrics', async (c) => c.body(await metrics.text(), 200, {'Content-Type': metrics.contentType}))
 }
 
+function json(c: Context, document: object): Response {
+  return c.json(withWholeSeconds(document))
+}
+
 function jsonOrFailure(c: Context, result: Result<object, Failure>): Response {
-  return result.isOk() ? c.json(result.value) : refuse(c, result.error)
+  return result.isOk() ? json(c, result.value) : refuse(c, result.error)
 }
 
 function streamChanges(c: Context, changes: Changes): Response {
   return streamSSE(c, async (stream) => {
     const stopListening = changes.listen((batch) => {
       if (visitorOf(c)?.isValid() !== true) return stream.abort()
-      for (const {data, event} of batch) void stream.writeSSE({event, data: JSON.stringify(data)})
+      for (const {data, event} of batch) void stream.writeSSE({event, data: JSON.stringify(withWholeSeconds(data))})
     })
     // Proxies close idle connections, so the event stream sends an empty comment at regular intervals.
     const sendHeartbeat = (): void => void stream.write(': \n\n')

@@ -1,13 +1,25 @@
 import {UNKNOWN_CODES} from '../../domain/audit/codes.js'
 import type {AuditReport, GuestAudit} from '../../domain/audit/report.js'
+import type {LastTest} from '../../domain/audit/test-results.js'
+import {defined} from '../../domain/defined.js'
 import {counted} from '../../domain/text/lines.js'
 import type {Column} from '../output/columns.js'
 import {findingLines, paintFindings} from '../output/findings.js'
 import type {View} from '../output/format.js'
 import {asList, asTime, asUptime} from '../output/human.js'
 import {printable} from '../output/text-width.js'
+import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 
-const COLUMNS: readonly Column<GuestAudit>[] = [
+interface GuestRow extends Omit<GuestAudit, 'lastTest' | 'newest'> {
+  readonly newest?: WithCreatedAt<GuestAudit['newest']>
+  readonly lastTest?: Omit<LastTest, 'backup'> & {readonly backup: WithCreatedAt<LastTest['backup']>}
+}
+
+export interface AuditOutput extends Omit<AuditReport, 'guests'> {
+  readonly guests: readonly GuestRow[]
+}
+
+const COLUMNS: readonly Column<GuestRow>[] = [
   {key: 'vmid', header: 'VMID', align: 'right'},
   {key: 'name'},
   {key: 'type', default: false},
@@ -27,9 +39,23 @@ const COLUMNS: readonly Column<GuestAudit>[] = [
   {key: 'newest.volume', header: 'VOLUME', default: false},
 ]
 
+/** Returns the JSON document of an audit, with `createdAt` for each backup. */
+export function auditOutput(report: AuditReport): AuditOutput {
+  return {...report, guests: report.guests.map((guest) => guestRow(guest))}
+}
+
+function guestRow(guest: GuestAudit): GuestRow {
+  const {lastTest, newest} = guest
+  return defined({
+    ...guest,
+    newest: newest && withCreatedAt(newest),
+    lastTest: lastTest && {...lastTest, backup: withCreatedAt(lastTest.backup)},
+  })
+}
+
 /** A headline, one row per guest, then the findings and the skipped checks. */
-export function auditView(report: AuditReport): View<GuestAudit> {
-  const {findings, guests, skipped} = report
+export function auditView(report: AuditReport): View<GuestRow> {
+  const {findings, guests, skipped} = auditOutput(report)
   const blocks = findings.map((finding) =>
     findingLines(UNKNOWN_CODES.has(finding.code) ? {...finding, severity: 'unknown'} : finding),
   )

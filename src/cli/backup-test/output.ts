@@ -6,6 +6,7 @@ import {counted, oneLine} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {asTime} from '../output/human.js'
+import {withCreatedAt} from '../../domain/time/output.js'
 import type {TestPreview} from '../../services/backup-test/backup-test.js'
 
 type Outcome = BackupTest | TestPreview
@@ -60,7 +61,8 @@ function indented(lines: readonly (false | string | undefined)[]): string {
 /** Returns the JSON document of tests or their previews. Only `booted`, or a test that can run, is `ok`. */
 export function testsDocument(outcomes: readonly Outcome[], more: object = {}) {
   const results = outcomes.map((outcome) => {
-    const fields = {target: nameOf(outcome), ok: true, ...more, ...defined({...outcome, screenshot: undefined})}
+    const backup = outcome.backup && withCreatedAt(outcome.backup)
+    const fields = {target: nameOf(outcome), ok: true, ...more, ...defined({...outcome, backup, screenshot: undefined})}
     if (!('result' in outcome) || outcome.result === 'booted') return fields
     return {...fields, ok: false, ...failureDocument(failureOf(outcome))}
   })

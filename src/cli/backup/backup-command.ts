@@ -3,6 +3,7 @@ import {BaseCommand} from '../base-command.js'
 import {textFlag} from '../flags.js'
 import {asBytes, asTime} from '../output/human.js'
 import {BackupInventoryService} from '../../services/backup/find.js'
+import {type WithCreatedAt} from '../../domain/time/output.js'
 
 import type {Backup} from '../../domain/backup/backup.js'
 import type {Column} from '../output/columns.js'
@@ -20,7 +21,7 @@ export const backupNodeFlag = {
 const asTick = (value: unknown): string => (value === true ? 'yes' : value === false ? 'no' : '')
 const asFirstLine = (value: unknown): string => String(value ?? '').split('\n')[0] ?? ''
 
-export const backupColumns: readonly Column<Backup>[] = [
+export const backupColumns: readonly Column<WithCreatedAt<Backup>>[] = [
   {key: 'createdAt', header: 'TIME', format: asTime},
   {key: 'vmid', header: 'VMID', align: 'right'},
   {key: 'guest'},
@@ -37,7 +38,7 @@ export const backupColumns: readonly Column<Backup>[] = [
   {key: 'volume', isId: true},
 ]
 
-export const backupFields: readonly Column<Backup & object>[] = [
+export const backupFields: readonly Column<WithCreatedAt<Backup>>[] = [
   ...backupColumns.map((column) => ({...column, default: true})),
   {key: 'path'},
 ]

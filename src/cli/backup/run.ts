@@ -2,14 +2,16 @@ import {err, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {nameOf, guestLabel, type Guest} from '../../domain/guest.js'
 import {formatSize} from '../../domain/text/size.js'
+import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 import {BackupRunService, type BackupPreview, type BackupResult} from '../../services/backup/run.js'
 import type {BackupRequest} from '../../services/backup/send.js'
+import type {ApplyOptions} from '../../services/operation/plan.js'
 import type {BaseCommand} from '../base-command.js'
 import {runChanges, type ChangeFlags, type ChangeOutput} from '../change.js'
 import {BACKUP_TIMEOUT_MS} from './run-flags.js'
 
 /** The JSON output of `backup run` and `job run`. */
-export type BackupRunOutput = ChangeOutput<Partial<BackupPreview>, BackupResult>
+export type BackupRunOutput = ChangeOutput<Partial<BackupPreview>, WithCreatedAt<BackupResult>>
 
 interface Backups {
   readonly guests: readonly Guest[]
@@ -32,9 +34,15 @@ export async function backUpGuests(
   const plan = async (guest: Guest) => {
     const request = await requestFor(guest)
     if (request.isErr()) return err(request.error)
-    return flags['dry-run'] ? service.plan(guest, request.value) : service.planQueued(guest, request.value, onBusy)
+    const planned = flags['dry-run']
+      ? await service.plan(guest, request.value)
+      : service.planQueued(guest, request.value, onBusy)
+    return planned.map((backup) => ({
+      ...backup,
+      apply: (options: ApplyOptions) => backup.apply(options).map(backupOutput),
+    }))
   }
-  return runChanges<Guest, Partial<BackupPreview>, BackupResult>(
+  return runChanges<Guest, Partial<BackupPreview>, WithCreatedAt<BackupResult>>(
     command,
     {targets: guests, several, nameOf, queueOf: ({node}) => node, plan},
     {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},
@@ -48,7 +56,11 @@ export async function backUpGuests(
   )
 }
 
-function backupText(made: BackupResult): string {
+function backupOutput(result: BackupResult): WithCreatedAt<BackupResult> {
+  return 'volume' in result ? withCreatedAt(result) : result
+}
+
+function backupText(made: WithCreatedAt<BackupResult>): string {
   if (!('volume' in made)) return made.upid
   const size = made.sizeBytes === undefined ? '' : `, ${formatSize(made.sizeBytes)}`
   const how = made.adopted === true ? ' (was already running)' : ''

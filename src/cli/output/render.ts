@@ -3,7 +3,7 @@ import {fieldAt, selectColumns, sortRows, type Column} from './columns.js'
 import {renderCsv} from './csv.js'
 import {renderFields, renderTable} from './table.js'
 import {escapeInvisible, hasInvisible, printable, printableLines} from './text-width.js'
-import {withOutputTimes} from './times.js'
+import {withWholeSeconds} from '../../domain/time/output.js'
 import {wrapProse} from './wrap.js'
 
 import type {Failure} from '../../domain/failure.js'
@@ -38,8 +38,8 @@ export async function render<Row>(
   view: View<Row>,
   options: RenderOptions,
 ): Promise<Result<string, Failure>> {
-  const value = withOutputTimes(original) as object
-  const viewRows = view.rows === original ? value : withOutputTimes(view.rows)
+  const value = withWholeSeconds(original)
+  const viewRows = view.rows === original ? value : withWholeSeconds(view.rows)
   const rows = (viewRows ?? (Array.isArray(value) ? value : [value])) as readonly Row[]
   const columns = view.columns ?? columnsOf(rows)
   // Checked for every format, so that a wrong name is also reported when the output is JSON.

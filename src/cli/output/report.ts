@@ -4,7 +4,7 @@ import {wantsColor, type Runtime} from '../process/runtime.js'
 import {withLocalNetworkHint} from './local-network.js'
 import {jsonText} from './render.js'
 import {printable, printableLines} from './text-width.js'
-import {withOutputTimes} from './times.js'
+import {withWholeSeconds} from '../../domain/time/output.js'
 import {terminalWidth, wrapProse} from './wrap.js'
 
 /**
@@ -21,7 +21,7 @@ export async function reportFailure(cause: Failure, runtime: Runtime, withDocume
   for (const line of failed.taskLog ?? []) lines.push(dim(`  ${printable(line)}`))
   if (failed.hint !== undefined) lines.push(labelled('hint:', printable(oneLine(failed.hint)), bold, runtime))
   runtime.stderr.write(`${lines.join('\n')}\n`)
-  if (withDocument) runtime.stdout.write(jsonText(withOutputTimes(failureDocument(failed))))
+  if (withDocument) runtime.stdout.write(jsonText(withWholeSeconds(failureDocument(failed))))
 }
 
 /** Prints a line to stderr with a highlighted first word, such as `warning: …`. */

@@ -56,7 +56,7 @@ export default class AutopilotDiff extends AutopilotCommand {
     const isEqual = !resources.some(differs)
     if (!isEqual) this.endWith(EXIT_CODES.differences)
     return this.present(
-      {equal: isEqual, export: {id: backup.id, time}, resources},
+      {equal: isEqual, export: {id: backup.id, createdAt: time}, resources},
       planView(changesText(resources), resources),
     )
   }

@@ -38,7 +38,7 @@ export default class AutopilotRollback extends AutopilotCommand {
     const rollbackPoint = await this.unwrap(runs.find(service!, updater))
     if (flags['dry-run']) {
       const backup = autopilot.part(UpdateBackups).find(rollbackPoint.run, service!)
-      const time = new Date(rollbackPoint.time).toISOString()
+      const createdAt = new Date(rollbackPoint.time).toISOString()
       const lines = [`would ${rollbackText(args.service, rollbackPoint)}`]
       if (backup !== undefined) {
         const action = flags['restore-data'] ? 'restore' : 'offer to restore'
@@ -51,7 +51,7 @@ export default class AutopilotRollback extends AutopilotCommand {
         dryRun: true,
         service: args.service,
         wayBack: rollbackPoint.id,
-        time,
+        createdAt,
         ...(backup && {backup: backup.id}),
       }
       return this.present(preview, {text: lines.join('\n  ')})

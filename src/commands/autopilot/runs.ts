@@ -4,6 +4,7 @@ import {AutopilotCommand} from '../../autopilot/cli/command.js'
 import {countFlag, listFlags} from '../../cli/flags.js'
 import {asTime} from '../../cli/output/human.js'
 import {runHistory, runSteps, type StepRow} from '../../autopilot/core/runs/history.js'
+import {stepOutput} from '../../autopilot/core/runs/output.js'
 
 export default class AutopilotRuns extends AutopilotCommand {
   static override summary = 'List recent runs or show the details of one run.'
@@ -29,7 +30,8 @@ export default class AutopilotRuns extends AutopilotCommand {
       const hints = steps.flatMap(({result: {hint} = {}, service}) => (hint ? `${service}: ${String(hint)}` : []))
       // Print the hints when the command closes, so that they appear below the table.
       if (this.format === 'table' && hints.length > 0) this.onClose(() => this.note(['', ...hints].join('\n')))
-      return this.present(steps, {
+      const output = steps.map((step) => stepOutput(step))
+      return this.present(output, {
         ...(this.format === 'table' && {rows: steps.flatMap((step) => [step, ...phaseRows(step)])}),
         columns: [
           {key: 'service'},

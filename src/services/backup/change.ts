@@ -8,6 +8,7 @@ import {Service} from '../service.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {TaskService} from '../task/tasks.js'
+import {withCreatedAt, type WithCreatedAt} from '../../domain/time/output.js'
 
 export interface BackupDetails extends Backup {
   /** Path on the node. */
@@ -15,7 +16,7 @@ export interface BackupDetails extends Backup {
 }
 
 /** A deletion as `--dry-run` prints it. */
-type DeletionPreview = Backup & {readonly action: 'delete'}
+type DeletionPreview = WithCreatedAt<Backup> & {readonly action: 'delete'}
 
 interface DeletedBackup extends TaskResult {
   readonly volume: string
@@ -69,7 +70,7 @@ export class BackupChangeService extends Service {
     if (isGuarded(backup)) return err(protectedBackup(backup.volume))
     return ok(
       makePlan<DeletionPreview, DeletedBackup>({
-        preview: {action: 'delete', ...backup},
+        preview: {action: 'delete', ...withCreatedAt(backup)},
         destructive: true,
         apply: (options) => this.delete(backup, options),
       }),

@@ -37,7 +37,7 @@ interface PruneRequest {
 
 interface PruneDecision {
   readonly volume: string
-  readonly time: string
+  readonly createdAt: string
   readonly mark: RetentionMark
 }
 
@@ -224,9 +224,9 @@ export class BackupPruneService extends Service {
 
   private async deleteEach(plan: PrunePreview, waitOptions: WaitOptions): Promise<Result<Pruned, Failure>> {
     const {node, storage, type, vmid} = plan
-    for (const {mark, time, volume} of plan.backups) {
+    for (const {createdAt, mark, volume} of plan.backups) {
       if (mark !== 'remove') continue
-      const backup = {volume, storage, node, type, vmid, time, shared: false, protected: false}
+      const backup = {volume, storage, node, type, vmid, time: createdAt, shared: false, protected: false}
       const deleted = await this.changes.delete(backup, waitOptions)
       if (deleted.isErr()) return err(deleted.error)
     }
@@ -320,7 +320,7 @@ function plansOf(
     const isSpared = spared.has(volume)
     const mark = isSpared ? 'keep' : entry.mark
     const group = groups.get(key) ?? {...at, vmid, type, removed: 0, backups: []}
-    group.backups.push({volume, time: new Date(time * 1000).toISOString().replace('.000Z', 'Z'), mark})
+    group.backups.push({volume, createdAt: new Date(time * 1000).toISOString().replace('.000Z', 'Z'), mark})
     groups.set(key, {
       ...group,
       removed: group.removed + (mark === 'remove' ? 1 : 0),

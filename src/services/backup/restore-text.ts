@@ -7,6 +7,12 @@ import type {BackupMade} from './verify.js'
 import type {RestoredGuest} from './restore.js'
 import type {PreparedRestore} from './restore-request.js'
 
+/** What the stored and the printed result of a restore have in common. */
+interface RestoreFacts extends Omit<RestoredGuest, 'safetyCopy' | 'source'> {
+  readonly source: Pick<BackupMade, 'volume'>
+  readonly safetyCopy?: Pick<BackupMade, 'volume'>
+}
+
 /** The steps of a restore. */
 export function restoreSteps(prepared: PreparedRestore): string {
   const {backup, node, plan, request, route, running, safetyStorage = backup.storage, target, type} = prepared
@@ -34,7 +40,7 @@ export function rootSteps(node: string, settings: readonly string[]): string[] {
   return [heading, ...settings.map((line) => `  ${line}`)]
 }
 
-export function restoredText(restored: RestoredGuest): string {
+export function restoredText(restored: RestoreFacts): string {
   const {differences = [], leftOutMounts = [], node, safetyCopy, source, status, unpluggedNics = []} = restored
   return [
     `${guestLabel(restored)} on ${node} restored from ${source.volume}, ${status}`,
@@ -45,7 +51,7 @@ export function restoredText(restored: RestoredGuest): string {
   ].join('\n')
 }
 
-function safetyCopyLines({volume}: BackupMade, status: string): string[] {
+function safetyCopyLines({volume}: Pick<BackupMade, 'volume'>, status: string): string[] {
   const stop = status === 'stopped' ? '' : ' --stop'
   const needsTest = parseBackupVolume(volume)?.server === true
   const test = needsTest ? `homelab proxmox backup test ${shellWord(volume)} --full; ` : ''
@@ -55,6 +61,6 @@ function safetyCopyLines({volume}: BackupMade, status: string): string[] {
   ]
 }
 
-function nicCommand({type, vmid}: RestoredGuest, key: string): string {
+function nicCommand({type, vmid}: RestoreFacts, key: string): string {
   return `homelab proxmox ${topicOf(type)} nic set ${vmid} ${key} --link-up`
 }

@@ -287,6 +287,8 @@ const ERROR = /^error: .*\n(?:(?:task: |hint: | {2}).*\n)*/gm
 
 /** Lines of stderr begin with `|`; of a question only the answered one is left. */
 function shown({exitCode, stderr, stdout}: RunOutcome): string[] {
+  // Times are masked below, so their form is checked here.
+  if (/T\d\d:\d\d:\d\d\.\d+Z"/.test(stdout)) throw new Error(`a time has fractions of a second: ${stdout}`)
   const printed = steady(isJson(stdout) ? compact(JSON.parse(stdout)) : stdout.trim())
   const repeatsErrors = isJson(stdout) && stdout.includes('"error":')
   const remarks = steady(repeatsErrors ? stderr.replaceAll(ERROR, '') : stderr)

@@ -20,7 +20,14 @@ const SAMPLES = [
   'snapshot show db first',
   'backup run dns --storage nas',
   'backup show dns',
+  'backup notes dns',
+  'backup delete dns@latest --dry-run',
+  'backup prune dns --keep-last 1 --dry-run',
+  'backup test dns --dry-run',
+  'backup protect dns',
+  'backup restore dns --as restored --dry-run',
   'backup restore dns --as restored',
+  'backup restore dns --in-place --stop --yes',
   'job create db --id extra --schedule 02:00 --storage nas',
   'storage content nas',
   'node certificates pve1',
@@ -88,6 +95,16 @@ describe('the conventions of all commands', () => {
         if ('exitStatus' in row) expect(row, line).to.have.property('outcome')
       }
     }
+  })
+
+  it('yaml, csv, --columns and --sort know the time of a backup as createdAt', async () => {
+    const lines = [
+      'backup run dns --storage nas -o yaml',
+      'backup show dns -o csv',
+      'backup list --columns createdAt --sort createdAt -o csv',
+      'backup audit dns --columns newest.createdAt --sort newest.createdAt -o csv',
+    ]
+    for (const line of lines) expect((await run(line)).stdout, line).to.match(/createdAt(: |.*\s+)[\d-]+T[\d:]+Z/)
   })
 
   it('a time that a user wrote, and the time of a log entry, keep their form', async () => {

@@ -4,7 +4,7 @@ import {readProvenance} from '../../../src/domain/template/provenance.js'
 import {startCluster, type Interceptor, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ImageServer} from '../../helpers/network/image-server.js'
 import {RELEASES} from '../../helpers/proxmox/releases.js'
-import {withOutputTimes} from '../../../src/cli/output/times.js'
+import {withWholeSeconds} from '../../../src/domain/time/output.js'
 
 const BROKEN = {answer: {status: 500, reason: 'disk quota exceeded', body: ''}}
 
@@ -59,7 +59,7 @@ for (const pveVersion of RELEASES) {
       expect(made).to.include({ciuser: 'ops', ipconfig0: 'ip=dhcp', boot: 'order=scsi0', scsihw: 'virtio-scsi-single'})
       expect(made.scsi0).to.match(/base-\d+-disk-0/)
       expect(made.scsi30).to.contain('cloudinit')
-      expect(withOutputTimes(readProvenance(made.description))).to.deep.equal({
+      expect(withWholeSeconds(readProvenance(made.description))).to.deep.equal({
         image: 'lab-1',
         vmid: built.vmid,
         builtAt: built.builtAt,

@@ -392,8 +392,8 @@ describe('pruning backups', () => {
     keep: 'keep-last=1',
     removed: 1,
     backups: [
-      {volume: NEW.volume, time: '', mark: 'keep'},
-      {volume: OLD.volume, time: '', mark: 'remove'},
+      {volume: NEW.volume, createdAt: '', mark: 'keep'},
+      {volume: OLD.volume, createdAt: '', mark: 'remove'},
     ],
   }
   for (const [title, sent, listed, kind] of [

@@ -83,7 +83,7 @@ export interface CopyStatus {
   readonly place: string
   readonly state: Condition
   /** Time of the backup that was copied. */
-  readonly time?: string
+  readonly createdAt?: string
   readonly ageSeconds?: number
   /** Set if the copy counts as ok while its destination is offline as planned, such as an unplugged USB disk. */
   readonly offline?: true
@@ -343,7 +343,7 @@ function interruptedRestore(state: AutopilotState, name: string): string | undef
 
 /** Returns the message for a service that has no backups at the primary destination, but still has copies elsewhere. */
 function lostPrimary(copies: readonly CopyStatus[]): string | undefined {
-  const places = copies.filter(({time}) => time !== undefined).map(({place}) => place)
+  const places = copies.filter(({createdAt}) => createdAt !== undefined).map(({place}) => place)
   if (places.length === 0) return undefined
   return `the primary destination has no backups of this service; copies exist only in ${places.join(', ')}. Connect or replace the primary destination, then run: homelab autopilot backup run`
 }
@@ -386,8 +386,8 @@ function copyStatus(records: AutopilotState, {destination, name}: BackupTarget, 
   }
   const problem = state === 'ok' ? undefined : [summaries[state], reason].filter(Boolean).join(': ')
   const isOffline = state === 'ok' && status.evidence.some(({kind}) => kind === 'scan-failed')
-  const time = newest && iso(newest.time)
-  return {place, state, ...defined({time, ageSeconds, problem}), ...(isOffline && {offline: true})}
+  const createdAt = newest && iso(newest.time)
+  return {place, state, ...defined({createdAt, ageSeconds, problem}), ...(isOffline && {offline: true})}
 }
 
 function findingsAbout(

@@ -16,7 +16,7 @@ export interface Survivor {
    * destination, or the name of another Proxmox storage.
    */
   readonly place?: string
-  readonly time?: string
+  readonly createdAt?: string
   readonly ageSeconds?: number
   /** Why no backup of the service would be usable after the disaster, or why that is uncertain. */
   readonly problem?: string
@@ -70,7 +70,7 @@ export function survivorOf(placement: Placement, lost: readonly string[], now: n
     ...defined({
       isThere: originalSurvives,
       place: best?.destination,
-      time: best && new Date(best.time).toISOString(),
+      createdAt: best && new Date(best.time).toISOString(),
       ageSeconds: best && Math.max(0, Math.round((now - best.time) / 1000)),
       problem: locked
         ? `the password of ${locked.destination} might exist only on this machine; to print it: homelab autopilot recovery-kit`

@@ -9,6 +9,7 @@ import {sortNotes, type RecoveryReport, type ServiceReport} from '../../restore/
 import {stoppedText} from '../../restore/recover/stored-guests.js'
 import type {PlannedService, RecoveryPlan} from '../../restore/recover/types.js'
 import {PRIMARY} from '../../core/settings/target.js'
+import {withCreatedAt} from '../../../domain/time/output.js'
 
 const DELETED = 'Deleted before the disaster, and not restored'
 
@@ -38,7 +39,7 @@ export function planDocument(plan: RecoveryPlan): object {
   return {
     dryRun: true,
     ok: isComplete(plan),
-    bundle,
+    bundle: withCreatedAt(bundle),
     services,
     deleted,
     unsearched,

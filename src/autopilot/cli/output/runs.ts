@@ -18,10 +18,13 @@ import {type AvailableUpdate, type RollbackPoint, updatesText} from '../../core/
 import {isInstallable} from '../../updates/found.js'
 import {leftOutText} from '../../core/settings/component.js'
 import {findingLines} from './findings.js'
+import {withCreatedAt} from '../../../domain/time/output.js'
+import {restoreOutput} from '../../core/runs/output.js'
 import type {RunTexts} from '../command.js'
 
 export const BACKUPS: RunTexts<ServiceResult> = {
   title: 'back up services',
+  output: withCreatedAt,
   done({backup, copies = [], deleted, findings = [], leftOut = [], service, sizeBytes, warnings = []}) {
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
     const copied = copies.length === 0 ? '' : `, copied to ${copies.join(', ')}`
@@ -37,6 +40,7 @@ export const BACKUPS: RunTexts<ServiceResult> = {
 
 export const COPIES: RunTexts<CopyResult> = {
   title: 'copy backups',
+  output: withCreatedAt,
   done({backup, deleted, isNew, place, service, sizeBytes, warnings = []}) {
     const pruned = deleted.length === 0 ? '' : `, ${counted(deleted.length, 'old backup')} deleted`
     const what = isNew ? `copied to ${place}` : `is already in ${place}`
@@ -59,6 +63,7 @@ export const UPDATES: RunTexts<UpdateResult> = {
 
 export const ROLLBACKS: RunTexts<Rollback> = {
   title: 'roll back services',
+  output: withCreatedAt,
   done: ({restored, service, time, wayBack: rollbackPointId}) => {
     const headline = hasOnlyImages(rollbackPointId)
       ? `${service}: rolled back to its images from ${asTime(time)}`
@@ -76,6 +81,7 @@ export const STOPS: RunTexts<PowerResult> = {title: 'stop services', done: chang
 
 export const RESTORES: RunTexts<RestoreResult> = {
   title: 'restore services',
+  output: restoreOutput,
   done: ({summary}) => summary,
   nothing: 'nothing to restore',
 }

@@ -223,6 +223,8 @@ export interface RestoreResult {
   readonly backup?: string
   readonly time?: string
   readonly source?: {readonly time: string}
+  /** The backup of a Proxmox guest from just before it was overwritten. */
+  readonly safetyCopy?: {readonly time: string}
   /**
    * The folder that files were restored to, or `/` if all of them were restored in place. `path` is set if only that
    * file or folder was restored.

@@ -41,7 +41,7 @@ export function weeklySummary(autopilot: Autopilot): GoodNews & {readonly title:
       const copied = backedUp.filter((status) => copyOf(status) !== undefined)
       const hasCopy = (status: ServiceStatus): boolean => {
         const copy = copyOf(status)
-        return copy !== undefined && copyVerdict(status, copy) === 'ok' && isThisWeek(copy.time)
+        return copy !== undefined && copyVerdict(status, copy) === 'ok' && isThisWeek(copy.createdAt)
       }
       return tally(`Copied to ${name}`, copied, hasCopy)
     }),

@@ -71,7 +71,7 @@ export default class AutopilotBackupList extends AutopilotCommand {
       .filter((backup) => !isListedAsCopy(backup))
       .map(({from, heldBy, id, notes, place, reason, run, service, sizeBytes, state, time}) => ({
         service,
-        time: new Date(time).toISOString(),
+        createdAt: new Date(time).toISOString(),
         sizeBytes,
         state,
         id,

@@ -16,6 +16,7 @@ import {Monitor} from '../../../autopilot/monitoring/monitor.js'
 import {loadDueDumps} from '../../../autopilot/restore/restore-tests/dumps.js'
 import {BACKUPS, backupPreviewText} from '../../../autopilot/cli/output/runs.js'
 import {AutopilotCommand, serviceArgs, runFlags} from '../../../autopilot/cli/command.js'
+import {withCreatedAt} from '../../../domain/time/output.js'
 
 export default class AutopilotBackupRun extends AutopilotCommand {
   static override summary = 'Back up services and verify the backups.'
@@ -66,7 +67,9 @@ export default class AutopilotBackupRun extends AutopilotCommand {
       const exported = await storeExport(autopilot, clusterExport, true)
       await this.deliver(autopilot)
       const value = this.unwrap(exported)
-      return this.showAll([{target: value.service, ok: true, value}], 1, (result) => BACKUPS.done(result))
+      return this.showAll([{target: value.service, ok: true, value}], 1, (result) => BACKUPS.done(result), {
+        output: withCreatedAt,
+      })
     }
 
     return this.report(autopilot, services.length, BACKUPS, async (onDone, onPhase) => {

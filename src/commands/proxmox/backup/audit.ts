@@ -1,18 +1,17 @@
 import {Args, Flags} from '@oclif/core'
 import {Result} from 'neverthrow'
-import {auditView} from '../../../cli/audit/text.js'
+import {auditOutput, auditView, type AuditOutput} from '../../../cli/audit/text.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {allContextsFlag, durationFlag, listFlags, selectorFlag} from '../../../cli/flags.js'
 import {TestFiles} from '../../../cli/backup-test/history.js'
 import {parseIgnoreRule} from '../../../domain/audit/ignore.js'
-import type {AuditReport} from '../../../domain/audit/report.js'
 import {defined} from '../../../domain/defined.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
 import {BackupAuditService} from '../../../services/audit/audit.js'
 import {GuestService} from '../../../services/lookup/guests.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
 
-export default class BackupAudit extends BaseCommand<AuditReport> {
+export default class BackupAudit extends BaseCommand<AuditOutput> {
   static override summary = 'Check whether your existing backups would bring each guest back.'
   static override description = `The audit changes nothing, and usually works with a read-only login. It asks six questions about each guest: Will it be backed up? Was it? Is everything in the backup? Is the backup its own, and intact? Would the backup survive? Would anybody hear of a failure?
 
@@ -52,7 +51,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     ...allContextsFlag,
   }
 
-  async run(): Promise<AuditReport> {
+  async run(): Promise<AuditOutput> {
     const {argv, flags} = await this.parse(BackupAudit)
     const {auditIgnore = [], endpoints} = await this.settings()
     const ignore = this.unwrap(Result.combine((flags.ignore ?? []).map(parseIgnoreRule)))
@@ -74,7 +73,7 @@ To silence a finding for good, list it under audit.ignore in the cluster's conte
     await this.warnAboutClockSkew()
     if (report.guests.some(({state}) => state === 'problem' || state === 'unknown'))
       this.endWith(EXIT_CODES['check-failed'])
-    return this.present(report, auditView(report))
+    return this.present(auditOutput(report), auditView(report))
   }
 
   /** Undefined for all guests. */

@@ -67,7 +67,7 @@ To delete backups according to a retention policy, use "backup prune".`
       },
       flags,
       {
-        planned: (backup) => `would delete ${backup.volume}, ${ownerLabel(backup)}, ${asTime(backup.time)}`,
+        planned: (backup) => `would delete ${backup.volume}, ${ownerLabel(backup)}, ${asTime(backup.createdAt)}`,
         done: ({volume}) => `deleted ${volume}`,
         progress: 'delete backups',
         question: found.size === 1 ? 'Delete this backup?' : `Delete these ${found.size} backups?`,

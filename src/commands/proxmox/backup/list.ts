@@ -8,8 +8,9 @@ import {EXIT_CODES} from '../../../domain/failure.js'
 import {checkSingleSelection} from '../../../domain/guest/choose.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
+import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 
-export default class BackupList extends BaseCommand<Backup[]> {
+export default class BackupList extends BaseCommand<WithCreatedAt<Backup>[]> {
   static override summary = 'List backups.'
   static override description =
     'By default, the command lists the backups of all guests on all storages. To list the backups of a deleted guest, pass its VMID. Storages that cannot be read are skipped with a warning. If no backup is found on the others, the exit code is 9.'
@@ -37,7 +38,7 @@ export default class BackupList extends BaseCommand<Backup[]> {
     ...allContextsFlag,
   }
 
-  async run(): Promise<Backup[]> {
+  async run(): Promise<WithCreatedAt<Backup>[]> {
     const {argv, flags} = await this.parse(BackupList)
     const names = argv as string[]
     this.unwrap(checkSingleSelection({names, selectors: flags.selector ?? [], all: false}))
@@ -69,7 +70,8 @@ export default class BackupList extends BaseCommand<Backup[]> {
       await this.warning(`storage ${storage} is disabled, so its backups cannot be listed`)
     const isInconclusive = chosen.length === 0 && unseen.length + disabled.length > 0
     if (isInconclusive) this.endWith(EXIT_CODES.partial)
-    return this.present<Backup[], Backup>(chosen, {
+    const rows = chosen.map((backup) => withCreatedAt(backup))
+    return this.present(rows, {
       columns: backupColumns,
       empty: isInconclusive ? 'cannot tell whether there are backups' : 'no backups found',
       nameKey: 'volume',

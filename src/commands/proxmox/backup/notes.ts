@@ -2,8 +2,9 @@ import {Args, Flags} from '@oclif/core'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {readStdin} from '../../../cli/process/read-file.js'
 import {BackupChangeService, type BackupDetails, type ChangedBackup} from '../../../services/backup/change.js'
+import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 
-export default class BackupNotes extends BackupCommand<BackupDetails | ChangedBackup> {
+export default class BackupNotes extends BackupCommand<WithCreatedAt<BackupDetails | ChangedBackup>> {
   static override summary = "Show or edit a backup's notes."
   static override args = {
     backup: backupArg,
@@ -24,19 +25,19 @@ export default class BackupNotes extends BackupCommand<BackupDetails | ChangedBa
     },
   ]
 
-  async run(): Promise<BackupDetails | ChangedBackup> {
+  async run(): Promise<WithCreatedAt<BackupDetails | ChangedBackup>> {
     const {args, flags} = await this.parse(BackupNotes)
     if (flags.clear && args.text !== undefined) this.fail('usage', '--clear cannot be used with new notes')
     const backup = await this.backup(args.backup, flags.node)
     const changes = await this.use(BackupChangeService)
     if (args.text === undefined && !flags.clear) {
       const shown = await this.unwrap(changes.show(backup))
-      return this.present(shown, {text: shown.notes ?? '', nameKey: 'volume', verbatim: true})
+      return this.present(withCreatedAt(shown), {text: shown.notes ?? '', nameKey: 'volume', verbatim: true})
     }
 
     const text = flags.clear ? '' : args.text === '-' ? await this.unwrap(readStdin(this.runtime)) : (args.text ?? '')
     const changed = await this.unwrap(changes.setNotes(backup, text))
-    return this.present(changed, {
+    return this.present(withCreatedAt(changed), {
       text: `notes of ${changed.volume}: ${changed.changed ? 'changed' : 'no changes'}`,
       nameKey: 'volume',
     })

@@ -1,8 +1,9 @@
 import {Flags} from '@oclif/core'
 import {backupArg, BackupCommand, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {BackupChangeService, type ChangedBackup} from '../../../services/backup/change.js'
+import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 
-export default class BackupProtect extends BackupCommand<ChangedBackup> {
+export default class BackupProtect extends BackupCommand<WithCreatedAt<ChangedBackup>> {
   static override summary = 'Protect a backup from pruning and deletion.'
   static override args = {backup: backupArg}
   static override flags = {
@@ -14,12 +15,12 @@ export default class BackupProtect extends BackupCommand<ChangedBackup> {
     '<%= config.bin %> <%= command.id %> nas:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst --off',
   ]
 
-  async run(): Promise<ChangedBackup> {
+  async run(): Promise<WithCreatedAt<ChangedBackup>> {
     const {args, flags} = await this.parse(BackupProtect)
     const backup = await this.backup(args.backup, flags.node)
     const changes = await this.use(BackupChangeService)
     const changed = await this.unwrap(changes.protect(backup, !flags.off))
     const state = `${changed.changed ? 'now' : 'already'} ${changed.protected ? 'protected' : 'unprotected'}`
-    return this.present(changed, {text: `${changed.volume} is ${state}`, nameKey: 'volume'})
+    return this.present(withCreatedAt(changed), {text: `${changed.volume} is ${state}`, nameKey: 'volume'})
   }
 }

@@ -15,10 +15,11 @@ import {defined} from '../../../domain/defined.js'
 import {nameOf, guestLabel} from '../../../domain/guest.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {GuestService} from '../../../services/lookup/guests.js'
-import {BackupRestoreService} from '../../../services/backup/restore.js'
+import {BackupRestoreService, type RestoredGuest} from '../../../services/backup/restore.js'
 import {ExistingGuests} from '../../../services/create/existing.js'
 import {createdText} from '../../../cli/create/created-text.js'
 import {identifyCluster} from '../../../services/backup-test/identify.js'
+import {withCreatedAt} from '../../../domain/time/output.js'
 
 export default class BackupRestore extends BaseCommand {
   static override summary = 'Restore a VM or container from a backup.'
@@ -105,9 +106,10 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
     await identifyCluster(await this.pve(), testRecord)
     const plan = await this.unwrap((await this.use(BackupRestoreService)).plan({...request, ssh, testRecord}))
     const {target} = plan.prepared
+    const preview = {...plan.preview, source: withCreatedAt(plan.preview.source)}
     const result = await runChange(
       this,
-      plan,
+      {...plan, preview, apply: (options) => plan.apply(options).map(restoredOutput)},
       {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},
       {
         planned: () => restoreSteps(plan.prepared),
@@ -123,4 +125,9 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
       this.checkWarnings(flags, [result.safetyCopy.task], result)
     return result
   }
+}
+
+function restoredOutput(restored: RestoredGuest) {
+  const {safetyCopy, source} = restored
+  return defined({...restored, source: withCreatedAt(source), safetyCopy: safetyCopy && withCreatedAt(safetyCopy)})
 }

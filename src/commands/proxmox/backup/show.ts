@@ -1,7 +1,8 @@
 import {backupArg, BackupCommand, backupFields, backupNodeFlag} from '../../../cli/backup/backup-command.js'
 import {BackupChangeService, type BackupDetails} from '../../../services/backup/change.js'
+import {withCreatedAt, type WithCreatedAt} from '../../../domain/time/output.js'
 
-export default class BackupShow extends BackupCommand<BackupDetails> {
+export default class BackupShow extends BackupCommand<WithCreatedAt<BackupDetails>> {
   static override summary = 'Show the details of a backup.'
   static override args = {backup: backupArg}
   static override flags = backupNodeFlag
@@ -10,10 +11,11 @@ export default class BackupShow extends BackupCommand<BackupDetails> {
     '<%= config.bin %> <%= command.id %> nas:backup/vzdump-qemu-101-2026_01_02-03_04_05.vma.zst',
   ]
 
-  async run(): Promise<BackupDetails> {
+  async run(): Promise<WithCreatedAt<BackupDetails>> {
     const {args, flags} = await this.parse(BackupShow)
     const backup = await this.backup(args.backup, flags.node)
     const changes = await this.use(BackupChangeService)
-    return this.present(await this.unwrap(changes.show(backup)), {columns: backupFields, nameKey: 'volume'})
+    const details = await this.unwrap(changes.show(backup))
+    return this.present(withCreatedAt(details), {columns: backupFields, nameKey: 'volume'})
   }
 }

@@ -387,6 +387,22 @@ describe('dashboard', () => {
     expect(await read('/'))
       .to.contain('3h ago')
       .and.contain('Copies 1/1')
+    expect(JSON.parse(await read('/api/v1/services/db')).copies[0].createdAt).to.match(/T\d\d:00:00Z$/)
+  })
+
+  it('the API gives times as the commands do, and leaves the records unchanged', async () => {
+    const result = {backup: 'db', time: '2026-01-02T03:04:05.678Z'}
+    store('db', Date.parse(result.time), GIB)
+    state.addRun('dated', 'backup', ['db'])
+    state.startStep('dated', 'db')._unsafeUnwrap()
+    state.endStep('dated', 'db', 'ok', result)
+    for (const path of ['services', 'services/db', 'runs', 'runs/dated'])
+      expect(await read(`/api/v1/${path}`), path)
+        .to.match(/:\d\dZ"/)
+        .and.not.match(/\.\d+Z"|"time":"/)
+    const {backups, runs} = JSON.parse(await read('/api/v1/services/db'))
+    for (const backup of [backups[0], runs[0].result]) expect(backup.createdAt).to.equal('2026-01-02T03:04:05Z')
+    expect(state.step('dated', 'db')?.result).to.deep.equal(result)
   })
 
   it('shows what would survive each disaster', async () => {

@@ -54,7 +54,7 @@ export function BackupState({clock, service}: StateProps) {
 }
 
 export function CopyState({clock, copy, service}: StateProps & {readonly copy: CopyStatus}) {
-  return <Verdict verdict={copyVerdict(service, copy)} time={copy.time} isOffline={copy.offline} clock={clock} />
+  return <Verdict verdict={copyVerdict(service, copy)} time={copy.createdAt} isOffline={copy.offline} clock={clock} />
 }
 
 interface VerdictProps {

@@ -79,7 +79,9 @@ function Outcome({clock, survivors}: {readonly survivors: readonly Survivor[]; r
     <>
       <State tone={tone}>{summary}</State>
       {[...groups].map(([text, members]) => {
-        const times = members.flatMap(({state, time}) => (state === 'ok' && time !== undefined ? Date.parse(time) : []))
+        const times = members.flatMap(({createdAt, state}) =>
+          state === 'ok' && createdAt !== undefined ? Date.parse(createdAt) : [],
+        )
         return (
           <p class="detail">
             <ServiceLinks names={members.map(({service}) => service)} />: <TextWithCommands text={text} />

@@ -49,7 +49,7 @@ function applicability({state}: Autopilot, view: ServiceView): Readonly<Record<s
   const {backupTime, copies = [], name, power, run, updates} = view
   const isIdle = run === undefined
   const isAvailable = isReady(view)
-  const hasBackup = backupTime !== undefined || copies.some(({time}) => time !== undefined)
+  const hasBackup = backupTime !== undefined || copies.some(({createdAt}) => createdAt !== undefined)
   const lastUpdate = state.lastStep(name, 'update')
   return {
     // Offer no general Acknowledge or Ignore button for the service, because each listed finding has its own.

@@ -206,10 +206,10 @@ describe('surviving backups after a loss', () => {
           return {service: service.name, isThere: !itself.lost.has(lost), time: left?.time}
         })
         expect(
-          found.map(({isThere: survives, service, time}) => ({
+          found.map(({createdAt, isThere: survives, service}) => ({
             service,
             isThere: survives,
-            time: time && Date.parse(time),
+            time: createdAt && Date.parse(createdAt),
           })),
           `seed ${seed}, without ${lost}`,
         ).to.deep.equal(expected)

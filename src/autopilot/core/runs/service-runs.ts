@@ -206,6 +206,7 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
 
   /** Sends one alert per cause for the steps that were missed because a host or storage was unreachable. */
   private reportMissed(run: string, steps: readonly Step[], isScheduled: boolean): void {
+    if (missedIn(steps).length === 0) return
     const retry = nextStep('To retry', 'autopilot', 'resume', run)
     const willRetry = isScheduled && !this.isTooLate?.(run)
     const limit = this.kind === 'update' ? 'the update window ends' : 'the next scheduled run'

@@ -26,7 +26,7 @@ export const containerPlaceFlags = {
   slot: textFlag('Slot for the mount point, e.g. mp3. Default: the next free slot.', 'mpN'),
 }
 
-export const storageFlag = {
+const storageFlag = {
   storage: textFlag("Storage for the new disk. Default: the storage of the guest's first disk.", 'STORAGE'),
 }
 

@@ -139,7 +139,7 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport | WebPage
   }
 }
 
-export const guestConsoleFlags = {
+const guestConsoleFlags = {
   ...consoleFlags,
   web: Flags.boolean({
     description: "Open the console in the Proxmox VE web UI, and print the address. It shows a VM's graphical screen.",

@@ -95,7 +95,8 @@ if (names.length === 0 || names.some((name) => !Object.hasOwn(SUITES, name))) {
   process.exit(2)
 }
 
-if (!node(['scripts/build/build.mjs'])) process.exit(1)
+// The build is no test, so it must not count as coverage.
+if (!node(['scripts/build/build.mjs'], {env: {NODE_V8_COVERAGE: ''}})) process.exit(1)
 const failed = names.filter((name) => !SUITES[name]())
 if (failed.length > 0) {
   console.error(`ERROR: these suites failed: ${failed.join(', ')}`)

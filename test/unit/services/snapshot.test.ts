@@ -124,6 +124,28 @@ describe('snapshots', () => {
     })
   }
 
+  it('deleting several snapshots stops at a failure, and names those that are gone', async () => {
+    const names = ['one', 'two', 'three']
+    const all = names.map((name) => ({...firstSnapshot, name}))
+    const pve = setUp({lists: [all, all.slice(1)]})
+    const snapshots = pve.stub(SnapshotRepository)
+    snapshots.delete.onSecondCall().returns(errAsync(failure('permission', 'no')))
+    const plan = await pve.service(SnapshotDeleteService).plan(db, names, {force: false, whenMissing: 'fail'})
+    const deleted = await plan._unsafeUnwrap().apply(IN_TIME)
+    expect(deleted._unsafeUnwrapErr().message).to.equal('no (already deleted: one)')
+    expect(snapshots.delete.args.map(([, name]) => name)).to.deep.equal(['one', 'two'])
+  })
+
+  it('a rollback whose result cannot be read is neither ok nor repeated', async () => {
+    const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
+    const snapshots = pve.stub(SnapshotRepository)
+    const plan = await pve.service(SnapshotRollbackService).plan(db, 'one', false)
+    snapshots.list.callsFake(() => errAsync(failure('unreachable', 'timed out')))
+    const rolledBack = await plan._unsafeUnwrap().apply(IN_TIME)
+    expect(rolledBack._unsafeUnwrapErr()).to.include({kind: 'unreachable', upid: UPID})
+    expect(snapshots.rollback.callCount).to.equal(1)
+  })
+
   describe('after a rollback', () => {
     /** Takes the guest's status at each poll, and whether the server starts the guest in the meantime. */
     const settled = async (statuses: readonly string[], start: boolean, starting: readonly boolean[] = []) => {

@@ -89,7 +89,7 @@ async function restore(
     const failed = act(verb as 'start')
     return failed === undefined ? okAsync({} as never) : errAsync(failed)
   })
-  const exitStatus = fails.task === undefined ? 'OK' : 'no space left'
+  const exitStatus = fails.task?.message ?? 'OK'
   pve.stub(TaskRepository).status.callsFake(() => okAsync({running: false, exitStatus, startedAt: new Date(0)}))
   const guests = pve.stub(GuestRepository)
   guests.config.callsFake(() => ('kind' in config ? errAsync(config as Failure) : okAsync(config)))
@@ -177,6 +177,11 @@ describe('a guest that is overwritten', () => {
       'is only started again if it is a container that survived the failed task',
       {type: 'lxc', running, fails: {task: broken}},
       `stop copy restore start: rolled-back ${copy}`,
+    ],
+    [
+      'is not overwritten with its safety copy if the task refused to begin',
+      {running, fails: {task: failure('task-failed', 'backup belongs to another guest')}},
+      `stop copy restore start: task-failed ${copy}`,
     ],
     [
       'stays incomplete after a failed task without a safety copy',

@@ -113,3 +113,24 @@ describe('steps after the creation of a guest', () => {
     })
   }
 })
+
+describe('removing the guest of a failed creation', () => {
+  for (const [title, done, smbios1, kind, deletions] of [
+    ['deletes the guest that it created', ['clone'], 'uuid=1', 'rolled-back', 1],
+    ['keeps a guest that has the VMID although the creation failed', [], 'uuid=1', 'rollback-failed', 0],
+    ['keeps a VM that has replaced the created one', ['clone'], 'uuid=2', 'rollback-failed', 0],
+  ] as const) {
+    it(title, async () => {
+      const pve = new StubPve()
+      const guests = pve.stub(GuestRepository)
+      guests.status.returns(okAsync('stopped'))
+      guests.config.returns(okAsync({smbios1}))
+      guests.delete.returns(okAsync(undefined as never))
+      const guest = {vmid: 101, name: 'web', type: 'qemu', node: 'a', smbios: 'uuid=1'} as const
+      const at = done.length === 0 ? 'clone' : 'start'
+      const failed = await pve.service(GuestFinishService).undo(guest, {at, done, cause: no}, {deadline: 9})
+      expect(guests.delete.callCount).to.equal(deletions)
+      expect(failed.kind).to.equal(kind)
+    })
+  }
+})

@@ -59,7 +59,7 @@ describe('deleting a guest', () => {
     storages.volumes.callsFake((_node, name) =>
       okAsync(volumes.map((volume) => ({volume: `${name}:${volume}`, content: 'images'}))),
     )
-    return {did, service: pve.service(DeleteService)}
+    return {did, guests, service: pve.service(DeleteService)}
   }
 
   for (const [title, course, end] of [
@@ -82,6 +82,15 @@ describe('deleting a guest', () => {
       expect(`${did.join(' ')}: ${how}`).to.equal(end)
     })
   }
+
+  it('neither stops nor deletes a guest that took the VMID after the plan', async () => {
+    const {did, guests, service} = setUp()
+    const plan = await service.plan(db, {...OPTIONS, stopFirst: true}, {backups: [], replications: []})
+    guests.config.callsFake(() => okAsync({name: 'mail'}))
+    const deleted = await plan._unsafeUnwrap().apply({deadline: 1e9})
+    expect(did).to.deep.equal([])
+    expect(deleted._unsafeUnwrapErr().details).to.include({reason: 'other-guest'})
+  })
 
   it('a deletion does not wait with --no-wait', async () => {
     const plan = (await setUp().service.plan(db, OPTIONS, {backups: [], replications: []}))._unsafeUnwrap()

@@ -26,12 +26,21 @@ interface Course {
   /** What becomes of the new names, by VMID: `lost` ones arrive unless `unnamed` says otherwise. */
   readonly names?: Readonly<Record<number, Failure>>
   readonly unnamed?: readonly number[]
+  /** Makes the check of a new name fail. */
+  readonly readBack?: Failure
   readonly needed?: Failure
   readonly removal?: Failure
 }
 
 /** How it ended, and what the templates are called now; what is gone has no name. */
-async function replace({keepOld = false, names = {}, needed, removal, unnamed = []}: Course): Promise<string> {
+async function replace({
+  keepOld = false,
+  names = {},
+  needed,
+  readBack,
+  removal,
+  unnamed = [],
+}: Course): Promise<string> {
   const pve = new StubPve()
   const now = new Map<number, string | undefined>([
     [old.vmid, NAME],
@@ -44,7 +53,7 @@ async function replace({keepOld = false, names = {}, needed, removal, unnamed = 
     return failed === undefined ? okAsync(undefined) : errAsync(failed)
   })
   const guests = pve.stub(GuestRepository)
-  guests.config.callsFake(({vmid}) => okAsync({name: now.get(vmid)}))
+  guests.config.callsFake(({vmid}) => (readBack ? errAsync(readBack) : okAsync({name: now.get(vmid)})))
   guests.delete.callsFake(({vmid}) => {
     if (removal === undefined) now.set(vmid, undefined)
     return removal === undefined ? okAsync(UPID) : errAsync(removal)
@@ -79,6 +88,7 @@ describe('a new template', () => {
     ['goes again when the old one keeps the name', {names: {9000: no}}, `rolled-back: ${NAME}, undefined`],
     ['is left when it does not go', {names: {9001: no}, removal: no}, `rollback-failed: ${NAME}, ${made.name}`],
     ['is left when it may still get the name', {names: {9001: late}}, `timeout: ${NAME}, ${made.name}`],
+    ['does not displace the old one if its name cannot be checked', {readBack: late}, `timeout: ${NAME}, ${NAME}`],
     ['is left when nobody knows', {names: {9001: lost}, unnamed: [9001]}, `outcome-unknown: ${NAME}, ${made.name}`],
   ] as [string, Course, string][]) {
     it(title, async () => {

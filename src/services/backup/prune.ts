@@ -157,7 +157,7 @@ export class BackupPruneService extends Service {
     if (checkFutureDates !== undefined) return err(checkFutureDates)
     const checked = request.trustServer ? ok(undefined) : await this.compare(node, storage, entries, rules.value)
     if (checked.isErr()) return err(checked.error)
-    const foreignVolumes = await this.foreignVolumes(node, entries, rules.value, guests)
+    const foreignVolumes = await this.foreignVolumes(node, entries, rules.value, guests, request.trustServer)
     return foreignVolumes.map((volumes) => plansOf(entries, {keep, node, storage}, volumes))
   }
 
@@ -167,6 +167,7 @@ export class BackupPruneService extends Service {
     entries: readonly PruneEntry[],
     keep: Retention,
     guests: readonly Guest[],
+    trustServer: boolean,
   ): Promise<Result<ReadonlySet<string>, Failure>> {
     const foreignVolumes: PruneEntry[] = []
     for (const guest of guests) {
@@ -175,7 +176,8 @@ export class BackupPruneService extends Service {
       )
       if (counted.every(({mark}) => mark === 'keep')) continue
       const config = await followingMigration(this.cluster, guest, (located) => this.guests.config(located))
-      if (config.isErr()) continue
+      if (config.isErr() && (trustServer || config.error.kind === 'not-found')) continue
+      if (config.isErr()) return err(unknownOwner(guest, config.error))
       const foreign = await this.ofOtherServers(node, guest, config.value, counted)
       if (foreign.isErr()) return err(foreign.error)
       // Proxmox VE reuses the VMIDs of deleted VMs. Apply the policy to each of these VMs separately.
@@ -336,4 +338,13 @@ function noRules(storage: string): Failure {
     hint: 'Add one, e.g. --keep-last 3 --keep-weekly 4',
     details: {storage, field: 'keep'},
   })
+}
+
+/** Without a guest's configuration, its backups cannot be told from those of another guest with its VMID. */
+function unknownOwner({type, vmid}: Guest, cause: Failure): Failure {
+  return {
+    ...cause,
+    message: `cannot tell which backups belong to ${guestNoun(type)} ${vmid}, so nothing was deleted: ${cause.message}`,
+    hint: `Try again later, or select other guests. If no other guest has ever had the VMID ${vmid} on this storage, use --trust-server`,
+  }
 }

@@ -29,7 +29,8 @@ function setUp() {
   }))
   const resources = {nodes: [{node: 'a', status: 'online'}], guests: [db], storages: [nas]}
   pve.stub(Inventory).resources.callsFake(() => okAsync(resources as never))
-  pve.stub(GuestRepository).config.returns(okAsync({name: 'db'}))
+  const guests = pve.stub(GuestRepository)
+  guests.config.returns(okAsync({name: 'db'}))
   pve.stub(NodeRepository).timeZone.returns(okAsync('UTC'))
   const backups = pve.stub(BackupRepository)
   backups.prunePlan.returns(okAsync(entries))
@@ -37,8 +38,8 @@ function setUp() {
   backups.config.returns(okAsync('name: db'))
   backups.config.withArgs('a', volumeOf(3)).returns(okAsync('name: other'))
   const changes = pve.stub(BackupChangeService)
-  const plan = () => pve.service(BackupPruneService).plan({places: {}, keep: {last: 1}, trustServer: false})
-  return {backups, changes, plan}
+  const plan = (trustServer = false) => pve.service(BackupPruneService).plan({places: {}, keep: {last: 1}, trustServer})
+  return {backups, changes, guests, plan}
 }
 
 describe('pruning a storage that another server shares', () => {
@@ -46,6 +47,13 @@ describe('pruning a storage that another server shares', () => {
     const {backups, plan} = setUp()
     backups.config.withArgs('a', volumeOf(3)).returns(errAsync(unreachable))
     expect((await plan())._unsafeUnwrapErr()).to.equal(unreachable)
+  })
+
+  it('needs --trust-server if the guest itself cannot be read', async () => {
+    const {guests, plan} = setUp()
+    guests.config.returns(errAsync(unreachable))
+    expect((await plan())._unsafeUnwrapErr().hint).to.contain('--trust-server')
+    expect((await plan(true)).isOk()).to.equal(true)
   })
 
   it("skips the other server's backup, and stops at the first failed deletion", async () => {

@@ -1,4 +1,4 @@
-/** Records the pictures of the README, `docs/images/*.png`, from the built program and a simulated cluster. Needs Linux and Chromium. */
+/** Records the pictures of the README, `docs/images/*.png`, from the built program and a simulated cluster. Needs Linux, OpenSSH and Chromium. */
 import xterm from '@xterm/headless'
 import {execFileSync, spawn, spawnSync} from 'node:child_process'
 import {once} from 'node:events'
@@ -43,6 +43,9 @@ function writeMonthFixture() {
 
 /** Runs the session in a pseudo-terminal, and returns the screen after a terminal emulator has processed the output. */
 async function recordSession() {
+  // Most users have a key. Without one, `vm create` prints a warning.
+  fs.mkdirSync(path.join(home, '.ssh'))
+  execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', path.join(home, '.ssh/id_ed25519')])
   const lines = SESSION.map((command) => `printf '\\033[32m$\\033[0m \\033[1m%s\\033[0m\\n' '${command}'; ${command}`)
   // The audit's exit code reports its finding, so it must not end the session.
   const line = `stty cols ${COLUMNS} rows 50; ${lines.join(' || [ $? = 10 ] && echo && ')}`

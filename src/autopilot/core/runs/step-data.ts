@@ -4,7 +4,7 @@ import type {FailureKind} from '../../../domain/failure.js'
  * The data that each kind of run records for its steps. The file that implements a kind adds its entry with
  * `declare module`:
  * - `progress` is saved while a step runs, so that it can be resumed. It is `never` if the kind saves none.
- * - `result` replaces the progress when the step succeeds, and is what `--json` prints.
+ * - `result` replaces the progress when the step succeeds, and is the source of the JSON output.
  * @public Tells knip to keep the export, which `declare module` needs.
  */
 export interface RunData {}

@@ -107,17 +107,18 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
    */
   plan(targets: readonly Target[], isScheduled = false): string {
     const {state, timing} = this.autopilot
-    const run = newRunId(timing.now(), () => timing.random())
     const names = targets.map(({name}) => name)
-    state.transaction(() => {
+    return state.transaction(() => {
+      const now = timing.now()
+      const run = newRunId(now, () => timing.random(), state.latestRunId(now))
       // A new scheduled run cancels the earlier jobs that are still waiting for a retry. Report each one as missed,
       // unless it has already raised an alert.
       for (const {result, service} of isScheduled ? state.closeMissed(this.kind, names, run) : [])
         if (result?.isReported !== true) this.notifyMissed(run, service, failure('locked', String(result?.message)))
       state.addRun(run, this.kind, names)
       ignoreFailure(state.lock(run, runLockName(run)), 'nobody else knows the new run yet')
+      return run
     })
-    return run
   }
 
   /**

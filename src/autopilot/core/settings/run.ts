@@ -35,12 +35,18 @@ export function outcomeOf(kind: FailureKind): StepOutcome {
   return UNDECIDED.has(kind) ? 'unknown' : 'failed'
 }
 
-/** Returns a new run ID such as `20260131-033000-k3v9`. Run IDs sort by time and are short enough to type. */
-export function newRunId(now: number, random: () => number): string {
-  const suffix = Math.floor(random() * 36 ** 4)
-    .toString(36)
-    .padStart(4, '0')
-  return `${timestampOf(now)}-${suffix}`
+const SUFFIX_COUNT = 36 ** 4
+
+/**
+ * Returns a new run ID such as `20260131-033000-k3v9`. Run IDs sort by time and are short enough to type.
+ * @param latest the ID of the latest run. The new ID sorts after it even within the same second, because the order
+ * decides which result counts.
+ */
+export function newRunId(now: number, random: () => number, latest = ''): string {
+  const prefix = `${timestampOf(now)}-`
+  const following = latest.startsWith(prefix) ? Number.parseInt(latest.slice(prefix.length), 36) + 1 : SUFFIX_COUNT
+  const suffix = following < SUFFIX_COUNT ? following : Math.floor(random() * SUFFIX_COUNT)
+  return prefix + suffix.toString(36).padStart(4, '0')
 }
 
 /**
@@ -56,7 +62,8 @@ export function isExternalRun(run: string): boolean {
   return run.endsWith('-pve')
 }
 
-function timestampOf(ms: number): string {
+/** Returns the part of a run ID that has its time, such as `20260131-033000`. */
+export function timestampOf(ms: number): string {
   const [date = '', time = ''] = new Date(ms).toISOString().split('T')
   return `${date.replaceAll('-', '')}-${time.slice(0, 8).replaceAll(':', '')}`
 }

@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import type {AvailableUpdate, Sighting} from '../settings/update.js'
 import type {KnownGuest} from '../settings/known-guest.js'
-import type {StepOutcome} from '../settings/run.js'
+import {timestampOf, type StepOutcome} from '../settings/run.js'
 import type {StepData, StepFailure} from '../runs/step-data.js'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -151,6 +151,12 @@ export class AutopilotState implements ValueStore {
       for (const service of services)
         this.database.run("insert into steps (run, service, state) values (?, ?, 'planned')", run, service)
     })
+  }
+
+  /** Returns the highest run ID up to the end of the second that contains `time` (ms since 1970). */
+  latestRunId(time: number): string | undefined {
+    const row = this.database.get('select id from runs where id < ? order by id desc limit 1', timestampOf(time + 1000))
+    return row && String(row['id'])
   }
 
   endRun(run: string): void {

@@ -6,6 +6,12 @@ import {isSchedule, nextScheduled} from '../../../../src/domain/time/schedule.js
 import {DEFAULTS} from '../../../helpers/autopilot/autopilot-settings.js'
 
 describe('autopilot runs', () => {
+  it('runs that start in the same second sort in their order', () => {
+    const now = Date.UTC(2026, 0, 31, 3, 30)
+    expect(newRunId(now, () => 0, '20260131-033000-k3vz')).to.equal('20260131-033000-k3w0')
+    expect(newRunId(now, () => 0, '20260131-032959-k3vz')).to.equal('20260131-033000-0000')
+  })
+
   it('a run writes its ID into the notes of a backup', () => {
     const run = newRunId(Date.UTC(2026, 0, 31, 3, 30), () => 0.5)
     expect(run).to.match(/^20260131-033000-[0-9a-z]{4}$/)

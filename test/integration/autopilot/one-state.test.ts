@@ -143,8 +143,11 @@ async function play(owner: StateLab['owner'], history: readonly HistoryEvent[]):
   }
 }
 
-/** Findings about a Proxmox job itself, which the autopilot's schedule cannot have. A job also prunes a damaged backup sooner. */
-const ABOUT_JOB = /^(?:job-|run-|no-notification|replica-damaged)/
+/**
+ * Findings about a Proxmox job itself, which the autopilot's schedule cannot have. A job also prunes a damaged backup
+ * sooner, and a second job doubles only the autopilot's own backups.
+ */
+const ABOUT_JOB = /^(?:job-|run-|no-notification|replica-damaged|storage-setting)/
 
 /** Returns what decides the outputs: the state, and for `ok` whether the headline asks for a review. */
 function answerOf({findings = [], state}: ServiceStatus): string {

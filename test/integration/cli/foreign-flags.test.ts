@@ -17,7 +17,7 @@ const HINTS: Readonly<Record<string, string>> = {
   'top --watch': 'omit --watch; homelab top refreshes automatically',
   'vm list --watch --password=secret': 'see homelab proxmox vm list --help',
   'vm reboot db --watch': 'see homelab proxmox vm reboot --help',
-  'vm list -A': 'omit -A; the list already includes all nodes',
+  'template list -A': 'omit -A; the list already includes all nodes',
   'vm list --all': 'omit --all; the list already includes all nodes',
   'vm stop -A': 'see homelab proxmox vm stop --help',
   'vm list -o jsonpath={.items}': JQ,

@@ -20,6 +20,7 @@ import {missing, mostlyEmpty, type VolumeSpaceNeed} from '../../domain/placement
 import {placeClone, type Candidate, type CloneRoutes, type Placement} from '../../domain/placement/placement.js'
 import {reservedSpaceOn} from '../../domain/placement/planned-guest.js'
 import {noLinkedClones, type StorageRule} from '../../domain/snapshot/limits.js'
+import {isTrueWord} from '../../domain/text/property-string.js'
 import {Secret} from '../../domain/text/secret.js'
 import {formatSize} from '../../domain/text/size.js'
 import {AccessRepository} from '../../repositories/access/access.js'
@@ -29,6 +30,7 @@ import {requiredCpuLevel} from '../../domain/placement/cpu-level.js'
 import type {Pve} from '../../repositories/pve.js'
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {Visibility} from '../access/visibility.js'
+import {privilegedRefusal} from '../guest-config/as-root.js'
 import {chooseNode} from '../lookup/node.js'
 import {ReachCheck, type ReachNeeds} from '../placement/reach.js'
 import {findTemplate} from './find-template.js'
@@ -212,7 +214,7 @@ function migrationOf({migration, node, source, storage}: Candidate): CloneMigrat
   return {from: source.node, to: node, storage: storage === migration.cloneStorage ? undefined : storage}
 }
 
-/** Describes the clone on its chosen node. Fails if an option is invalid. */
+/** Describes the clone on its chosen node. Fails if an option is invalid, or with `privilegedRefusal`. */
 function placedClone(
   pve: Pve,
   clones: Clones,
@@ -224,6 +226,8 @@ function placedClone(
   const {format, node, source, storage} = candidate
   return safeTry(async function* () {
     const config = yield* clones.configOf(source)
+    if (request.refuseRootOptions && type === 'lxc' && !isTrueWord(config['unprivileged']))
+      return err(privilegedRefusal(guestLabel(source)))
     const migration = migrationOf(candidate)
     // Additional disks follow the boot disk, whose storage may have another name on the final node.
     const arrived = migration === undefined || storage === undefined ? config : withDisksOn(storage, source, config)

@@ -51,9 +51,13 @@ export function fileRefusal(keys: readonly string[]): Failure {
   })
 }
 
-/** The `permission` failure for a file that creates a privileged container without the user's consent. */
-export function privilegedRefusal(): Failure {
-  return failure('permission', 'a file may create a privileged container only with --allow-root-options', {
+/**
+ * The `permission` failure for a file that creates a privileged container without the user's consent.
+ * @param template the label of the privileged template, for a clone
+ */
+export function privilegedRefusal(template?: string): Failure {
+  const action = template === undefined ? 'create a privileged container' : `clone the privileged template ${template}`
+  return failure('permission', `a file may ${action} only with --allow-root-options`, {
     hint: 'Review the file first: root in a privileged container can take over its node',
     details: {rootOnly: ['privileged']},
   })

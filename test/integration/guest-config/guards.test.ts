@@ -41,6 +41,22 @@ describe('guards that several commands share', () => {
     })
   }
 
+  for (const command of ['lxc create -f demo.yaml', 'apply -f demo.yaml --yes']) {
+    it(`${command} needs consent for a clone only if its template is privileged`, async () => {
+      await run('lxc create trusted debian-12 --node pve1 --privileged --set template=1')
+      await run('lxc create plain debian-12 --node pve1 --set template=1')
+      const file = path.join(folder.path, 'demo.yaml')
+
+      fs.writeFileSync(file, '{kind: lxc, name: demo, vmid: 700, template: trusted}')
+      expect(await refused(command)).to.contain('--allow-root-options')
+      expect(cluster.simulator.world.store.of('guests').get(700)).to.equal(undefined)
+      await run(`${command} --allow-root-options`)
+
+      fs.writeFileSync(file, '{kind: lxc, name: other, vmid: 701, template: plain}')
+      await run(command)
+    })
+  }
+
   it('refuses raw LXC lines in a dry run, also for a newer server', async () => {
     for (const line of [
       'set dns lxc.idmap=u lxc.idmap=g',

@@ -14,8 +14,8 @@ export interface Failure {
   /** The last lines of the failed task's log. */
   readonly taskLog?: readonly string[]
   /**
-   * Set on `not-found` and `already-exists` if a complete list was searched for the target itself. Only these failures
-   * satisfy `--if-exists` and `--if-not-exists`.
+   * True on `not-found` and `already-exists` if a complete list was searched for the target itself. Only these failures
+   * satisfy `--if-exists` and `--if-not-exists`. False if the target may exist nevertheless, e.g. on an offline node.
    */
   readonly isDefinite?: boolean
   /** Facts for scripts: camelCase keys, plain JSON values. */

@@ -121,9 +121,10 @@ function namesSeveralTargets(tokens: Invocation['tokens']): boolean {
 
 /** Omits contexts that lack the requested guest, node or storage. Ends the command if all of them do. */
 function withoutUnmatched(outcomes: readonly ContextOutcome[], command: Command): ContextOutcome[] {
-  const matched = outcomes.filter(({result}) => result.isOk() || result.error.kind !== 'not-found')
+  const isAbsent = ({isDefinite, kind}: Failure) => kind === 'not-found' && isDefinite !== false
+  const matched = outcomes.filter(({result}) => result.isOk() || !isAbsent(result.error))
   for (const {name, result} of outcomes) {
-    if (result.isOk() || result.error.kind !== 'not-found') continue
+    if (result.isOk() || !isAbsent(result.error)) continue
     if (matched.length === 0) command.fail(result.error)
     command.note(`skipping ${name}: ${result.error.message}`)
   }

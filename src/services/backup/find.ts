@@ -401,10 +401,12 @@ function sameOwner(backups: readonly Backup[], name: string): Result<void, Failu
 }
 
 function noGuest(name: string, guests: readonly Guest[]): Failure {
-  const useVmid = namelessHint(guests, undefined) ?? 'Use the VMID of a deleted guest'
+  const nameless = namelessHint(guests, undefined)
+  const useVmid = nameless ?? 'Use the VMID of a deleted guest'
   return failure('not-found', `guest "${name}" not found`, {
     hint: `${useVmid}. To list all backups: homelab proxmox backup list`,
     details: {name},
+    ...(nameless !== undefined && {isDefinite: false}),
   })
 }
 

@@ -197,6 +197,7 @@ export function resolveGuest(
       `See: ${list}`,
     ].join(' '),
     details: {name: nameOrId},
+    ...(nameless !== undefined && {isDefinite: false}),
   })
 }
 

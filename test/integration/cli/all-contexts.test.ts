@@ -13,13 +13,13 @@ describe('--all-contexts', () => {
 
   const run = (line: string, options: RunOptions = {}) => runCommand(line.split(' '), {configDir, ...options})
   const contextsIn = (rows: {context: string}[]) => [...new Set(rows.map(({context}) => context))]
+  const contextOf = ({simulator}: TestCluster) => ({
+    endpoints: [simulator.url],
+    fingerprint: simulator.fingerprint,
+    token: {id: simulator.tokenId, secret: simulator.tokenSecret},
+  })
 
   function configure(changesToParents: object = {}): void {
-    const contextOf = ({simulator}: TestCluster) => ({
-      endpoints: [simulator.url],
-      fingerprint: simulator.fingerprint,
-      token: {id: simulator.tokenId, secret: simulator.tokenSecret},
-    })
     const contexts = {
       home: contextOf(home),
       attic: contextOf(attic),
@@ -112,6 +112,32 @@ describe('--all-contexts', () => {
     await attic.run(['proxmox', 'api', 'put', '/nodes/pve1/qemu/100/config', '-d', 'tags=rare'])
     expect((await run('backup audit -A -l tag=rare --jq .results[].target')).stdout).to.equal('attic\n')
     expect((await run('vm list -A --node absent')).exitCode).to.equal(5)
+  })
+
+  describe('with a node that has been offline for ten minutes', () => {
+    let degraded: TestCluster
+
+    before(async () => {
+      degraded = await startCluster()
+      await home.run('proxmox vm create photos ubuntu-22.04 --vmid 700'.split(' '))
+      await degraded.run('proxmox vm create photos ubuntu-22.04 --node pve2'.split(' '))
+      await degraded.simulator.powerOff('pve2')
+      await degraded.simulator.advance(600)
+    })
+    beforeEach(() => configure(contextOf(degraded)))
+    after(() => degraded.stop())
+
+    for (const command of ['backup audit', 'backup list']) {
+      it(`${command} does not skip a server whose nameless guest may be the requested one`, async () => {
+        const {exitCode, stderr} = await run(`${command} photos -A`)
+        expect(stderr).to.include('skipping attic').and.include('error: parents: ').and.include('have no names now')
+        expect(exitCode).to.be.oneOf([9, 10])
+      })
+    }
+
+    it('skips that server if it lacks the requested VMID', async () => {
+      expect((await run('backup audit 700 -A')).stderr).to.include('skipping parents')
+    })
   })
 
   it('names a single context in hints, unless it is the default', async () => {

@@ -1,7 +1,9 @@
-import {ok, Result} from 'neverthrow'
+import {err, ok, Result} from 'neverthrow'
 import {dictionary} from '../dictionary.js'
 import {fail, type Failure} from '../failure.js'
 import {GUEST_STATUSES, type Guest} from '../guest.js'
+import {shellWord} from '../text/shell-words.js'
+import {isNameUnknown, vmidsByNode} from './nameless.js'
 import {LOWEST_VMID} from './vmid.js'
 
 /** The guests that a command applies to: names or VMIDs, selectors, or all guests. */
@@ -216,6 +218,27 @@ export function checkExcludedNodes(
     const pattern = wildcardPattern('node', excluded)
     if (!names.some((name) => pattern.test(name)))
       return refuse(term, `unknown node "${excluded}"`, `Nodes: ${names.join(', ')}`)
+  }
+
+  return ok()
+}
+
+/**
+ * Fails with `node-offline` if a selector with a `name!=` term matches a nameless guest of an offline node. That guest
+ * may be the excluded one, and its backups can still be deleted.
+ */
+export function checkExcludedNames(texts: readonly string[], guests: readonly Guest[]): Result<void, Failure> {
+  for (const text of texts.filter((selector) => /(?:^|,)\s*name!=/.test(selector))) {
+    const matches = parseSelector([text])
+    if (matches.isErr()) return err(matches.error)
+    const nameless = guests.filter((guest) => isNameUnknown(guest) && matches.value(guest))
+    if (nameless.length === 0) continue
+    const narrower = [text, ...new Set(nameless.map(({node}) => `node!=${node}`))].join(',')
+    const reason = `guests of offline nodes have no names now (${vmidsByNode(nameless)})`
+    return fail('node-offline', `cannot tell which guests ${text} excludes: ${reason}`, {
+      hint: `Try again when the node is back, or leave out its guests: -l ${shellWord(narrower)}`,
+      details: {field: 'selector', value: text},
+    })
   }
 
   return ok()

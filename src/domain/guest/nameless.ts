@@ -50,7 +50,7 @@ function uncertainty(name: string, nameless: readonly Guest[]): string {
 }
 
 /** For example "101 on pve2; 102, 103 on pve3". */
-function vmidsByNode(guests: readonly Guest[]): string {
+export function vmidsByNode(guests: readonly Guest[]): string {
   const nodes = [...new Set(guests.map(({node}) => node))].sort()
   const byNode = nodes.map((node) => {
     const vmids = guests.filter((guest) => guest.node === node).map(({vmid}) => vmid)

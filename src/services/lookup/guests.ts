@@ -14,6 +14,7 @@ import {
 } from '../../domain/guest.js'
 import {ambiguousGuest} from '../../domain/guest/ambiguous.js'
 import {
+  checkExcludedNames,
   checkExcludedNodes,
   checkSingleSelection,
   parseSelector,
@@ -80,7 +81,8 @@ export class GuestService extends Service {
         .map(({guests: all}) => ({
           guests: all.filter((guest) => isOf(guest, type) && matches(guest)).sort(byVmid),
           all,
-        })),
+        }))
+        .andThrough(({guests}) => (allowsEmptyPattern ? ok() : checkExcludedNames(selectors, guests))),
     )
   }
 

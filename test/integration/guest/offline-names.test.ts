@@ -104,7 +104,7 @@ describe('guests of a node that has been offline for ten minutes', () => {
     await succeed('lxc create box debian-12 --node pve2')
     await succeed('lxc create visible debian-12 --node pve1')
     await succeed('vm create saved ubuntu-22.04 --node pve2 --vmid 501')
-    await succeed('backup run saved --storage nas')
+    await succeed('backup run saved visible --storage nas')
     await cluster.simulator.powerOff('pve2')
     await cluster.simulator.advance(600)
     cluster.requests.length = 0
@@ -152,6 +152,18 @@ describe('guests of a node that has been offline for ten minutes', () => {
     for (const line of ['lxc create visible debian-12', 'backup restore saved --as visible'])
       expect((await succeed(`${line} --if-not-exists --json`)).json()).to.include({changed: false})
   })
+
+  for (const command of ['backup prune --keep-last 1 --trust-server --yes', 'backup list']) {
+    it(`${command} does not select a nameless guest that name!= may exclude`, async () => {
+      const refused = await run(`${command} -l name!=saved --json`)
+      expect(refused.json().error, refused.stdout).to.include({code: 'node-offline'})
+      const selector = /-l '(.+)'$/.exec(refused.json().error.hint)?.[1]
+      expect(selector).to.equal('name!=saved,node!=pve2')
+      expect((await succeed(`${command} -l ${selector} --json`)).stdout)
+        .to.contain('vzdump-lxc-')
+        .and.not.contain('vzdump-qemu-501')
+    })
+  }
 
   it('backup list finds a nameless guest by the notes of its backups, but backup prune needs its VMID', async () => {
     const listed = await succeed('backup list saved --json')

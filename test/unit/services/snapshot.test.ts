@@ -136,6 +136,19 @@ describe('snapshots', () => {
     expect(snapshots.delete.args.map(([, name]) => name)).to.deep.equal(['one', 'two'])
   })
 
+  it('a rollback is refused if one of its disks is on an inactive storage', async () => {
+    const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
+    const disks = {scsi0: 'local:101/vm-101-disk-0.qcow2', scsi1: 'nas:101/vm-101-disk-1.qcow2'}
+    const storages = [
+      {storage: 'local', enabled: true, active: true},
+      {storage: 'nas', enabled: true, active: false},
+    ]
+    pve.stub(SnapshotRepository).config.callsFake(() => okAsync(disks))
+    pve.stub(NodeStorageRepository).list.callsFake(() => okAsync(storages as never))
+    const plan = await pve.service(SnapshotRollbackService).plan(db, 'one', false)
+    expect(plan._unsafeUnwrapErr().details).to.include({reason: 'storage-not-on-node', storage: 'nas'})
+  })
+
   it('a rollback whose result cannot be read is neither ok nor repeated', async () => {
     const pve = setUp({lists: [[firstSnapshot]], parents: ['one']})
     const snapshots = pve.stub(SnapshotRepository)

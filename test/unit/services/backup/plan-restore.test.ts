@@ -41,3 +41,20 @@ describe('restoring a VM that has more memory than the node has free', () => {
       expect((await prepare(request))._unsafeUnwrapErr().message).to.contain('memory')
   })
 })
+
+describe('restoring in place', () => {
+  async function refusalFor(backup: Partial<Backup>, request: Partial<RestoreRequest> = {}): Promise<string> {
+    const pve = new StubPve()
+    pve.stub(BackupInventoryService).find.returns(okAsync(backup as Backup))
+    const prepared = await pve.service(RestorePreparation).prepare({inPlace: true, ...request} as RestoreRequest)
+    return prepared._unsafeUnwrapErr().message
+  }
+
+  it('is refused with a VMID, which may name another guest than the backup does', async () => {
+    expect(await refusalFor({volume: VOLUME, type: 'qemu', vmid: 101}, {vmid: 102})).to.contain('--vmid cannot be used')
+  })
+
+  it('is refused for a renamed backup', async () => {
+    expect(await refusalFor({volume: 'nas:backup/photos.vma.zst'})).to.contain('its guest is unknown')
+  })
+})

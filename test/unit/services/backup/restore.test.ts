@@ -33,6 +33,8 @@ interface Course {
   readonly config?: Failure | Record<string, unknown>
   /** The status of the restored guest. */
   readonly status?: 'running' | 'stopped'
+  /** The step at whose end the user presses Ctrl-C. */
+  readonly interruptedAt?: 'copy' | 'stop'
   /** The steps that fail. */
   readonly fails?: Partial<Record<'copy' | 'restore' | 'start' | 'stop' | 'task', Failure>>
 }
@@ -40,12 +42,14 @@ interface Course {
 /** Runs a restore, and returns its actions and outcome. */
 async function restore(
   inPlace: boolean,
-  {config = {}, fails = {}, plan, request, running = false, status = 'running', type = 'qemu'}: Course,
+  {config = {}, fails = {}, interruptedAt, plan, request, running = false, status = 'running', type = 'qemu'}: Course,
 ) {
   const pve = new StubPve()
   const did: string[] = []
+  const interruption = new AbortController()
   const act = (what: keyof typeof fails) => {
     did.push(what)
+    if (what === interruptedAt) interruption.abort()
     return fails[what]
   }
   const prepared = {
@@ -97,7 +101,7 @@ async function restore(
   const done = await pve
     .service(BackupRestoreService)
     .plan({} as never)
-    .andThen((planned) => planned.apply({deadline: 9}))
+    .andThen((planned) => planned.apply({deadline: 9, signal: interruption.signal}))
   const end = done.match(
     () => 'ok',
     ({details = {}, kind}) =>
@@ -163,6 +167,16 @@ describe('a guest that is overwritten', () => {
     ['stays stopped on request', {running, request: {start: false}}, 'stop copy restore: ok'],
     ['is as before when it does not stop', {running, fails: {stop: no}}, 'stop: permission'],
     ['runs again when it cannot be backed up', {running, fails: {copy: no}}, 'stop copy start: permission'],
+    [
+      'is kept after Ctrl-C at the end of its safety copy',
+      {running, interruptedAt: 'copy'},
+      `stop copy start: interrupted ${copy}`,
+    ],
+    [
+      'is kept after Ctrl-C while it stops',
+      {running, interruptedAt: 'stop', request: {safetyCopy: false}},
+      'stop start: interrupted',
+    ],
     [
       'runs again when it is not restored',
       {running, fails: {restore: no}},

@@ -131,7 +131,7 @@ describe('--all-contexts', () => {
       it(`${command} does not skip a server whose nameless guest may be the requested one`, async () => {
         const {exitCode, stderr} = await run(`${command} photos -A`)
         expect(stderr).to.include('skipping attic').and.include('error: parents: ').and.include('have no names now')
-        expect(exitCode).to.be.oneOf([9, 10])
+        expect(exitCode).to.equal(9)
       })
     }
 

@@ -98,9 +98,11 @@ export class GuestService extends Service {
   /** Like `find`, but `not-found` is definite unless the name may belong to a guest of an offline node, or of the other type. */
   findForDeletion(type: GuestType | undefined, nameOrId: string): ResultAsync<Guest, Failure> {
     return this.cluster.current({type, names: [nameOrId]}).andThen(({guests}) => {
-      const mayBeNameless = vmidIn(nameOrId) === undefined && namelessHint(guests, type) !== undefined
-      const isDefinite = !mayBeNameless && findGuestsByName(guests, nameOrId).length === 0
-      return resolveGuest(guests, type, nameOrId).mapErr((failed) => ({...failed, isDefinite}))
+      const isUnlisted = findGuestsByName(guests, nameOrId).length === 0
+      return resolveGuest(guests, type, nameOrId).mapErr((failed) => ({
+        ...failed,
+        isDefinite: failed.isDefinite ?? isUnlisted,
+      }))
     })
   }
 

@@ -1,5 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
+import {isDeepStrictEqual} from 'node:util'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {errAsync, type ResultAsync} from 'neverthrow'
 
@@ -19,7 +20,7 @@ import {AccessService} from '../../services/access/tokens.js'
 import {pinFallback, saveTicket} from '../connect.js'
 import {ConfigurationCommand} from './configuration-command.js'
 import {loginFrom, wasTyped, type LoginFlagValues, type authLoginFlags} from './login-flags.js'
-import {contextNameOf, decideTrust, endpointOf, provisionalContext} from './login.js'
+import {contextNameOf, decideTrust, endpointOf, provisionalContext, type KnownContexts} from './login.js'
 import {ownContextsAt, repeatedContext} from './saved-login.js'
 import {printable} from '../output/text-width.js'
 import {terminalWidth, wrapProse} from '../output/wrap.js'
@@ -68,41 +69,62 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     // Report a name conflict before the first question.
     if (repeated === undefined) await this.#contextToReplace(newName, endpoint)
 
-    const server = {endpoint, trust: await this.#trust(endpoint, contexts, flags)}
-    const renewed = await this.#renewFingerprint(contexts, server)
-    if (repeated === undefined) return this.#newLogin(newName, server, flags)
+    const renewable = contexts.filter(({trust}) => isDeepStrictEqual(trust, repeated?.trust))
+    const server = {endpoint, trust: await this.#trust(endpoint, {contexts, renewable}, flags)}
+    const loggingIn =
+      repeated === undefined
+        ? this.#newLogin(newName, server, flags)
+        : this.#repeatLogin({repeated, renewable, newName}, server, flags)
+    return loggingIn.finally(() => this.#warnAboutOutdated(server))
+  }
+
+  /**
+   * Logs in again to an existing context.
+   * @param renewable the contexts that trusted the same certificate as the repeated one
+   */
+  async #repeatLogin(
+    {newName, renewable, repeated}: {newName: string; renewable: ContextSettings[]; repeated: ContextSettings},
+    server: Server,
+    flags: LoginCommandFlags,
+  ): Promise<LoggedIn> {
+    await this.#renewFingerprint([repeated], server)
 
     // Without a renewal, the user of a password logs in again to change it, or to get a token.
-    const isKeepable = repeated.login?.kind === 'token' || renewed.includes(repeated.name)
+    const isKeepable = repeated.login?.kind === 'token' || isOutdated(repeated, server)
     const hasNewSecret = !wasTyped(flags)
     const replacesSecret = hasNewSecret && flags.user === undefined
     const saved = isKeepable && !replacesSecret ? await this.#testSaved(repeated, server) : undefined
     if (saved === undefined) return this.#newLogin(repeated.name, server, flags)
 
+    // Another server can answer at the same address, as through an SSH tunnel. This one has accepted the saved login,
+    // so it is the server of the other contexts too.
+    const others = renewable.filter((context) => context !== repeated)
+    await this.#renewFingerprint(others, server)
     const needsPassword = hasNewSecret || choosesRole(flags)
     return needsPassword ? this.#newLogin(newName, server, flags, saved) : this.#keep(saved, server, flags)
   }
 
-  /** Saves a confirmed fingerprint in the pinned contexts. Returns the names of those changed in the config file. */
-  async #renewFingerprint(contexts: readonly ContextSettings[], {endpoint, trust}: Server): Promise<string[]> {
-    if (trust.kind !== 'pin') return []
-    const {fingerprint} = trust
-    const isOutdated = (context: ContextSettings): boolean =>
-      context.endpoints[0] === endpoint && context.trust.kind === 'pin' && context.trust.fingerprint !== fingerprint
-    const names = contexts.filter(isOutdated).map(({name}) => name)
+  /** Saves a confirmed fingerprint in those of the contexts that are pinned. */
+  async #renewFingerprint(contexts: readonly ContextSettings[], server: Server): Promise<void> {
+    const {endpoint, trust} = server
+    if (trust.kind !== 'pin') return
+    const names = contexts.filter((context) => isOutdated(context, server)).map(({name}) => name)
     if (names.length > 0) await this.unwrap(setTrust(this.environment, names, trust))
     for (const name of names) this.note(`renewed the fingerprint of context ${name}`)
-    for (const context of contexts)
-      if (context.endpoints[0] !== endpoint) pinFallback(context, {endpoint, fingerprint}, this.environment)
+    for (const context of contexts.filter(({endpoints}) => endpoints[0] !== endpoint))
+      pinFallback(context, {endpoint, fingerprint: trust.fingerprint}, this.environment)
+  }
 
-    const configuration = await this.unwrap(this.configuration())
-    for (const {file, name} of Object.values(configuration.contexts).filter(isOutdated)) {
+  async #warnAboutOutdated(server: Server): Promise<void> {
+    const {contexts = {}} = (await this.configuration()).unwrapOr(undefined) ?? {}
+    for (const {file, name, project} of Object.values(contexts).filter((context) => isOutdated(context, server))) {
+      const remedy = project
+        ? `change it in ${file}, then run: homelab config trust`
+        : `run: homelab auth login ${server.endpoint} --name ${shellWord(name)}`
       await this.warning(
-        `context ${name} still has the old fingerprint. Change it in ${file}, then run: homelab config trust`,
+        `context ${name} has another fingerprint for this address. If it is the same server, ${remedy}`,
       )
     }
-
-    return names
   }
 
   /** Tests a context's saved login. Returns undefined if it is missing, unreadable or rejected. */
@@ -264,12 +286,12 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     )
   }
 
-  #trust(url: string, contexts: readonly ContextSettings[], flags: LoginCommandFlags): Promise<TrustSetting> {
+  #trust(url: string, known: KnownContexts, flags: LoginCommandFlags): Promise<TrustSetting> {
     const caFile = flags['ca-file']
     return this.unwrap(
       decideTrust({
         url,
-        contexts,
+        ...known,
         caFile: caFile === undefined ? undefined : path.resolve(this.runtime.cwd, caFile),
         fingerprint: flags.fingerprint,
         prompt: this.prompt,
@@ -320,6 +342,12 @@ type NewToken = Extract<NewLogin, {kind: 'token'}>
 
 /** Failures that a new login repairs. `usage` means that the password cannot be asked for. */
 const UNUSABLE_LOGIN_KINDS: ReadonlySet<FailureKind> = new Set(['authentication', 'config-invalid', 'usage'])
+
+/** True if a context expects another certificate at the server's address. */
+function isOutdated(context: ContextSettings, {endpoint, trust}: Server): boolean {
+  if (context.endpoints[0] !== endpoint || context.trust.kind !== 'pin' || trust.kind !== 'pin') return false
+  return context.trust.fingerprint !== trust.fingerprint
+}
 
 /** --create-token without --role asks for all permissions of the user. */
 function choosesRole(flags: LoginCommandFlags): boolean {

@@ -7,13 +7,18 @@ import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
 import type {Prompt} from '../terminal/prompt.js'
 
-interface TrustRequest {
+export interface KnownContexts {
+  /** The user's contexts at this address. */
+  readonly contexts: readonly ContextSettings[]
+  /** Those that this login may renew. Their secrets will be sent to the server once it is trusted. */
+  readonly renewable: readonly ContextSettings[]
+}
+
+interface TrustRequest extends KnownContexts {
   readonly url: string
   readonly fingerprint?: string | undefined
   /** Absolute path of a file with trusted CAs. */
   readonly caFile?: string | undefined
-  /** The user's contexts at this address, whose secrets will be sent to the server once it is trusted. */
-  readonly contexts: readonly ContextSettings[]
   readonly prompt: Prompt
   readonly signal: AbortSignal
   /** Shows the certificate to the user, who decides whether to trust it. */
@@ -63,8 +68,9 @@ export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Fa
       )
       if (certificate.trustedBySystem && stricter.length === 0) return okAsync({kind: 'system'})
       request.show(certificateLines(certificate))
-      const names = stricter.map(({name}) => name).join(', ')
-      if (names !== '') request.show([`If you trust it, this server can receive the saved logins of: ${names}`])
+      const names = stricter.filter((context) => request.renewable.includes(context)).map(({name}) => name)
+      if (names.length > 0)
+        request.show([`If you trust it, this server can receive the saved logins of: ${names.join(', ')}`])
       return request.prompt
         .confirm(
           'Trust this certificate?',

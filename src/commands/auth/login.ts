@@ -8,7 +8,7 @@ export default class AuthLogin extends LoginCommand {
   static override description = [
     'Shows the server certificate and asks whether to trust it. The login verifies your credentials and saves the cluster connection under a name, called a context.',
     'If you log in with a password, you can create an API token and store the token instead of the password. The new token has all the permissions of its user, unless you restrict the token with --role.',
-    'After a node gets a new certificate, log in again with only the URL. Once you confirm the new fingerprint, it is saved in all your contexts at that address, and their tokens are kept. --yes never confirms a fingerprint.',
+    'After a node gets a new certificate, log in again with only the URL. Once you confirm the new fingerprint, it is saved in the contexts that trusted the old one, and their tokens are kept. A login with a new --name renews nothing. --yes never confirms a fingerprint.',
     'Secrets are stored in a separate file that only you can read (mode 0600). Passwords and token secrets are never printed.',
   ].join('\n\n')
   static override examples = [

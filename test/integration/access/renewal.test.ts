@@ -45,6 +45,27 @@ describe('logging in again', () => {
     expect([await works('lab'), await works('second')]).to.deep.equal([true, true])
   })
 
+  it('a login with a new name renews no other context, also when it fails or is repeated', async () => {
+    const old = cluster.simulator.fingerprint
+    await renew()
+    expect((await login('--name friend --token-id root@pam!none --secret-stdin')).exitCode).to.equal(4)
+    await login(`--name friend ${WITH_PASSWORD}`)
+    const {stderr} = await login('--name friend')
+    expect(folder.read()).to.contain(old)
+    expect([await works('lab'), await works('friend')]).to.deep.equal([false, true])
+    expect(stderr).to.contain(`homelab auth login ${cluster.simulator.url} --name lab`)
+    await login('--name lab')
+    expect(await works('lab')).to.equal(true)
+  })
+
+  it('login renews no other context if the server rejects the saved token', async () => {
+    await login(`--name second ${WITH_PASSWORD}`)
+    folder.write('secrets/lab', 'wrong\n')
+    await renew()
+    await login('--name lab')
+    expect(await works('second')).to.equal(false)
+  })
+
   it('login sends and saves nothing until the new fingerprint is confirmed', async () => {
     const old = cluster.simulator.fingerprint
     const before = folder.read()
@@ -88,7 +109,7 @@ describe('logging in again', () => {
     await run('config trust --yes')
     await renew()
     cluster.requests.length = 0
-    expect((await login()).stderr).to.contain('context lab still has the old fingerprint')
+    expect((await login()).stderr).to.contain('context lab has another fingerprint')
     expect(cluster.requests).to.deep.equal([])
     expect(folder.read('homelab.yaml')).to.equal(project)
   })

@@ -1,8 +1,8 @@
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
-import {shellWord} from '../../domain/text/shell-words.js'
+import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {failure, type Failure} from '../../domain/failure.js'
-import {guestLabel, type Guest} from '../../domain/guest.js'
+import {findGuestsByName, guestLabel, type Guest} from '../../domain/guest.js'
 import {findSnapshotByName, type Snapshot, type SnapshotSet} from '../../domain/snapshot/snapshot.js'
 import {lockObstacle, unlockCommand} from '../../domain/snapshot/limits.js'
 import {decidePruning, type PruneDecision, type PruneRequest} from '../../domain/snapshot/pruning.js'
@@ -54,6 +54,26 @@ export class SnapshotDeleteService extends Service {
   readonly #tasks = this.pve.service(TaskService)
   readonly #serverClock = this.pve.serverClock
   readonly #nodes = this.pve.repository(NodeRepository)
+
+  /**
+   * Fails with `usage` if one of several snapshot names is a guest, and no snapshot of `owner`. `snapshot create` takes
+   * several guests, so a script may list them here too, and `--if-exists` would silently skip all but the first.
+   * @param owner name or VMID of the guest, which need not exist
+   */
+  checkNames(owner: string, names: readonly string[]): ResultAsync<void, Failure> {
+    return this.steps(async function* () {
+      if (names.length < 2) return ok()
+      const {guests} = yield* this.cluster.current({})
+      let otherGuests = names.filter((name) => findGuestsByName(guests, name).length > 0)
+      if (otherGuests.length === 0) return ok()
+      for (const guest of findGuestsByName(guests, owner)) {
+        const snapshots = yield* snapshotsOf(this.pve, guest)
+        otherGuests = otherGuests.filter((name) => !has(snapshots, name))
+      }
+
+      return otherGuests.length === 0 ? ok() : err(guestsAmongSnapshots(owner, otherGuests, names))
+    })
+  }
 
   /** @param force removes a snapshot from the configuration even if its storage fails to delete it */
   plan(
@@ -193,6 +213,15 @@ export class SnapshotDeleteService extends Service {
 
 function has({snapshots}: SnapshotSet, name: string): boolean {
   return snapshots.some((snapshot) => snapshot.name === name)
+}
+
+function guestsAmongSnapshots(owner: string, otherGuests: readonly string[], names: readonly string[]): Failure {
+  const selectors = [owner, ...otherGuests].flatMap((word) => ['-l', `${/^\d+$/.test(word) ? 'vmid' : 'name'}=${word}`])
+  const snapshots = names.filter((name) => !otherGuests.includes(name))
+  const words = shellLine([...selectors, ...(snapshots.length === 0 ? ['SNAPSHOT'] : snapshots)])
+  return failure('usage', `"${otherGuests[0]}" is a guest, not a snapshot of ${owner}; nothing was deleted`, {
+    hint: `To delete snapshots of several guests, select them with -l: homelab proxmox snapshot delete ${words}`,
+  })
 }
 
 function withDeletedNames(failed: Failure, deleted: readonly string[]): Failure {

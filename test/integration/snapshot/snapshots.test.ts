@@ -312,6 +312,27 @@ describe('snapshots', () => {
     expect((await refused(5, 'delete', '--all', 'second', '--yes')).code).to.equal('not-found')
   })
 
+  it('snapshot delete refuses a second guest among the snapshots, and its hint deletes from both', async () => {
+    await open()
+    await done('create', 'web', 'db', 'build')
+    for (const guestWords of [
+      ['gone', 'db'],
+      ['web', '101'],
+    ])
+      await refused(2, 'delete', ...guestWords, 'build', '--if-exists', '--yes')
+    const {hint} = await refused(2, 'delete', 'web', 'db', 'build', '--if-exists', '--yes')
+    await done(...hint.split('homelab proxmox snapshot ')[1].split(' '), '--yes')
+    expect([names(100), names(101)]).to.deep.equal([[], []])
+  })
+
+  it('snapshot delete accepts a snapshot that has the name of a guest, also the second time', async () => {
+    await open()
+    for (const name of ['db', 'build']) await done('create', 'web', '--name', name)
+    await done('delete', 'web', 'db', 'build', '--yes')
+    await done('delete', 'web', 'db', '--if-exists', '--yes')
+    expect(names(100)).to.deep.equal([])
+  })
+
   it("prunes its own snapshots by the rules in the node's time zone, and never manual ones", async () => {
     await open()
     const days = Array.from({length: 10}, (_, index) => `2026-11-${String(index + 1).padStart(2, '0')}`)

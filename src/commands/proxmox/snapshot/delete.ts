@@ -41,9 +41,12 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
     if (snapshots.length === 0)
       this.fail('usage', 'missing snapshot name', {hint: 'Write: snapshot delete GUEST SNAPSHOT...'})
 
+    const service = await this.use(SnapshotDeleteService)
+    const [guestName] = guestNames
+    if (guestName !== undefined) await this.unwrap(service.checkNames(guestName, snapshots))
+
     // The snapshots of a deleted guest are gone too, so `--if-exists` accepts a missing guest.
     const finder = await this.use(GuestService)
-    const [guestName] = guestNames
     const guests =
       flags['if-exists'] && guestName !== undefined
         ? [await this.unwrap(finder.findForDeletion(undefined, guestName))]
@@ -54,7 +57,6 @@ If the storage fails to delete a snapshot, the guest may stay locked. After a fa
       })
     }
 
-    const service = await this.use(SnapshotDeleteService)
     const whenMissing = selection || flags['if-exists'] ? 'ignore' : 'fail'
     return changeSnapshots<SnapshotDeletion, DeletedSnapshots>(this, flags, {
       verb: 'delete snapshots of',

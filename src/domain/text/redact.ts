@@ -33,9 +33,9 @@ const SECRET_PARAMETERS = new Set([
   'vncticket',
 ])
 
-/** Other values that carry a secret: URLs with a password, a query or the token of a chat service, and options such as `key=`. */
+/** Other values that carry a secret: URLs with a password, a query or the token of a chat service, and options such as `key=` and `apitoken=`. */
 const SECRET_VALUE =
-  /^\w+:\/\/([^/]*@|.*(\?|\/api\/webhooks\/|slack\.com\/services\/|telegram\.org\/bot))|(^|,)(key|pass\w*|secret)=/
+  /^\w+:\/\/([^/]*@|.*(\?|\/api\/webhooks\/|slack\.com\/services\/|telegram\.org\/bot))|(^|,)(key|pass\w*|secret|\w*token)=/
 
 /** True if a parameter may contain a secret, judging by its name or its value. */
 export function isSecretParameter(name: string, value = ''): boolean {

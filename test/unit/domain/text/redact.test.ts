@@ -41,6 +41,7 @@ describe('redact', () => {
   it('recognizes a secret inside a URL or a list of options', () => {
     const values = ['http://ann:pw@proxy.lan', 'https://a.lan/x?token=t', 'type=yubico,key=k', 'vers=3,password=p']
     for (const value of values) expect(isSecretParameter('other', value), value).to.equal(true)
+    expect(isSecretParameter('target-endpoint', 'host=pve9,apitoken=PVEAPIToken=root@pam!move=1234')).to.equal(true)
     expect(isSecretParameter('url', 'https://example.org/debian.iso')).to.equal(false)
   })
 })

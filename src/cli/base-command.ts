@@ -3,12 +3,13 @@ import {defined} from '../domain/defined.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import {exitCodeOf, failure, type Failure, type FailureKind} from '../domain/failure.js'
 import {CLOCK_TOLERANCE_MS} from '../domain/time/clock.js'
-import {withContextInHints} from './all-contexts/hints.js'
-import {connect, loadContext} from './connect.js'
+import {connect, hintsFor, loadContext} from './connect.js'
+import {typedContext} from './leading-context.js'
 import {withoutOpenChoices} from './open-choices.js'
 import {booleanWithValue, takeJsonFields} from './flag-values.js'
 import {globalFlags, type GlobalFlags} from './global-flags.js'
 import {wantsErrorDocument, type OutputFormat, type View} from './output/format.js'
+import {Hints} from './output/hints.js'
 import {render, type RenderOptions} from './output/render.js'
 import {reportFailure, reportLine} from './output/report.js'
 import {printableLines} from './output/text-width.js'
@@ -64,6 +65,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   readonly runtime: Runtime = runtimeOf(this.config)
   readonly interruption = new Interruption()
+  /** Errors, notes, warnings and JSON use this automatically. Text for stdout must use it for its own suggestions. */
+  hints = new Hints(typedContext(this.argv))
   /** The history record that this command reverts. */
   protected undoOf: number | undefined
   /** False if the command changes only temporary resources, which `history` and `undo` should not know. */
@@ -79,9 +82,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   #startedMs = 0
   #resultErrors: readonly Failure[] = []
   #isHandedOver = false
-  /** The name from `--context`, if a command without the flag would use another context. */
-  #otherContext: string | undefined
-  #settings: Promise<Result<ContextSettings, Failure>> | undefined
+  #settings: ResultAsync<ContextSettings, Failure> | undefined
   #connection: Promise<Connection> | undefined
   #pve: Promise<Pve> | undefined
   readonly #connectionNotes = new ConnectionNotes((text) => this.progress.note(text))
@@ -175,24 +176,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   async settings(): Promise<ContextSettings> {
     if (this.#part !== undefined) return this.#part.context
-    this.#settings ??= this.#loadSettings()
-    return this.unwrap(await this.#settings)
-  }
-
-  async #loadSettings(): Promise<Result<ContextSettings, Failure>> {
-    const {context} = this.globals
-    const settings = await loadContext(this.environment, context, (file) =>
+    this.#settings ??= loadContext(this.environment, this.globals.context, (file) =>
       this.note(`ignoring contexts and images in ${file}; to approve the file: homelab config trust`),
     )
-    if (settings.isErr() || context === undefined) return settings
-    const usual = await loadContext(this.environment, this.runtime.env['HOMELAB_CONTEXT'], () => {})
-    if (usual.isErr() || usual.value.name !== context) this.#otherContext = context
-    return settings
-  }
-
-  /** Keeps a pasted hint from acting on a guest with the same name or VMID on the current server. */
-  #withContext(text: string): string {
-    return this.#otherContext === undefined ? text : withContextInHints(text, this.#otherContext)
+    return this.unwrap(await this.#settings)
   }
 
   protected async connection(): Promise<Connection> {
@@ -260,7 +247,19 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** Runs another command, which prints its own result and sets the exit code. */
   protected async handOver(id: string, argv: string[]): Promise<void> {
     this.#isHandedOver = true
-    await this.config.runCommand(id, argv)
+    await this.runOther(id, argv)
+  }
+
+  /** Runs another command with the same context and config files as this one. */
+  protected async runOther(id: string, argv: readonly string[]): Promise<void> {
+    const {context, 'no-project': ignoresProject} = this.globals
+    const hasContext = argv.some((word) => /^(-[qvny]*c|--context\b)/.test(word))
+    const isTyped = context !== this.runtime.env['HOMELAB_CONTEXT']
+    const inherited = [
+      ...(context === undefined || !isTyped || hasContext ? [] : [`--context=${context}`]),
+      ...(ignoresProject && !argv.includes('--no-project') ? ['--no-project'] : []),
+    ]
+    await this.config.runCommand(id, [...inherited, ...argv])
   }
 
   /** Prints the result before the command ends, so that a question can follow it. */
@@ -290,9 +289,10 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       const {rm} = await import('node:fs/promises')
       await rm(names, {force: true, recursive: true}).catch(() => {})
     })
-    const {interruption, progress, runtime} = this
+    const {hints, interruption, progress, runtime} = this
     const onWarning = (text: string): void => void this.#warnings.push(text)
-    return waitOptionsFrom(flags, {runtime, interruption, progress, connection: this.#connectionNotes, onWarning})
+    const connection = this.#connectionNotes
+    return waitOptionsFrom(flags, {runtime, interruption, progress, connection, hints, onWarning})
   }
 
   checkWarnings(
@@ -322,13 +322,18 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
   /** Prints a note to stderr, unless `--quiet` is set. */
   note(text: string): void {
+    this.noteVerbatim(this.hints.inText(text))
+  }
+
+  /** Like `note`, for text that quotes a server or a guest, such as a plan. */
+  noteVerbatim(text: string): void {
     void this.#part?.warn(text)
-    if (!this.globals.quiet) this.progress.note(this.#withContext(text))
+    if (!this.globals.quiet) this.progress.note(text)
   }
 
   /** Prints a part of the result that is not data to stderr; only in the format `table`, because the others include it. */
   remark(text: string): void {
-    if (this.format === 'table') this.runtime.stderr.write(`${printableLines(this.#withContext(text))}\n`)
+    if (this.format === 'table') this.runtime.stderr.write(`${printableLines(text)}\n`)
   }
 
   /** Prints details to stderr, with `--verbose`. */
@@ -337,17 +342,18 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   /** Prints a warning to stderr, unless `--quiet` is set. */
-  async warning(text: string): Promise<void> {
+  warning(text: string): Promise<void> {
+    return this.#warnVerbatim(this.hints.inText(text))
+  }
+
+  async #warnVerbatim(text: string): Promise<void> {
     if (this.#part !== undefined) return this.#part.warn(text)
-    if (!this.globals.quiet) await reportLine('warning', this.#withContext(text), this.runtime)
+    if (!this.globals.quiet) await reportLine('warning', text, this.runtime)
   }
 
   /** Prints an error to stderr, even with `--quiet`. @param withDocument also print it to stdout as JSON */
   printError(failed: Failure, withDocument = false): Promise<void> {
-    // A missing privilege must be granted with an administrator's context, not with this one.
-    if (failed.hint === undefined || failed.kind === 'permission')
-      return reportFailure(failed, this.runtime, withDocument)
-    return reportFailure({...failed, hint: this.#withContext(failed.hint)}, this.runtime, withDocument)
+    return reportFailure(this.hints.inFields(failed), this.runtime, withDocument)
   }
 
   /** Warns if the server's clock differs from this machine's, for commands that compare ages. */
@@ -463,6 +469,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     }
 
     this.#flags = flags
+    if (!('all-contexts' in flags && flags['all-contexts']))
+      this.hints = await hintsFor(this.environment, flags.context)
     // Commands that only read can report a syntax error afterwards, and so start jq only once.
     if (flags.jq !== undefined && !/:(ip|list|show|status)$/.test(this.id ?? '')) {
       const {checkJq} = await import('./output/jq.js')
@@ -569,8 +577,15 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** Runs the command for one of all contexts, without prompts or output. Call `close` afterwards. */
   async runAsPart(part: ContextPart): Promise<Output> {
     this.#part = part
-    const value = await this.run()
-    return {value, view: this.#view, exitCode: this.#exitCode}
+    this.hints = new Hints(part.context.name)
+    return this.#outputOf(await this.run())
+  }
+
+  #outputOf(result: R): Output {
+    const value = this.hints.inFields(result)
+    const {rows} = this.#view
+    const shownRows = rows === (result as unknown) ? (value as unknown[]) : this.hints.inFields(rows)
+    return {value, view: {...this.#view, ...defined({rows: shownRows})}, exitCode: this.#exitCode}
   }
 
   /** Returns undefined without `--all-contexts`. */
@@ -616,7 +631,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   async #printWarnings(): Promise<void> {
-    for (const text of this.#warnings.splice(0)) await this.warning(text)
+    for (const text of this.#warnings.splice(0)) await this.#warnVerbatim(text)
   }
 
   #renderOptions(): RenderOptions {
@@ -641,11 +656,9 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     if (this.#resultErrors.length > 0 && (this.format !== 'table' || !isOutputMerged(this.runtime)))
       for (const failed of this.#resultErrors) await this.printError(failed)
     const {stdout} = this.runtime
-    const text = await render(result, this.#view, this.#renderOptions())
-    const output = this.unwrap(text)
-    // Other output can be data, such as a guest's notes, which must stay unchanged.
-    const hasFindings = this.format === 'table' && /(^doctor|:audit)$/.test(this.id ?? '')
-    if (output !== '') stdout.write(hasFindings ? this.#withContext(output) : output)
+    const {value, view} = this.#outputOf(result)
+    const output = await this.unwrap(render(value, view, this.#renderOptions()))
+    if (output !== '') stdout.write(output)
     const rows = (this.#view.rows ?? result) as unknown
     if (this.format === 'table' && this.#view.empty !== undefined && Array.isArray(rows) && rows.length === 0) {
       this.note(this.#view.empty)

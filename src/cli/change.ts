@@ -174,9 +174,10 @@ class Change<T, P extends object, D extends TaskResult> {
 
   private async plan(target: T): Promise<Result<Plan<P, D>, Failure>> {
     const {change, text} = this
-    const plan = await change.plan(target)
+    const {hints} = this.command
+    const plan = (await change.plan(target)).mapErr((failed) => hints.inFields(failed))
     const shown = plan.match(
-      ({preview}) => text.planned(preview, target),
+      ({preview}) => text.planned(hints.inFields(preview), target),
       (error) => text.refused?.(error, target) ?? failedText({target: change.nameOf(target), error}),
     )
     this.#planned.set(target, {target, plan, text: shown})
@@ -190,7 +191,7 @@ class Change<T, P extends object, D extends TaskResult> {
   private async ask(planned: readonly PlannedTarget<T, P, D>[]): Promise<void> {
     const {answer, question = ''} = this.text
     if (typeof question === 'function') return question(planned)
-    for (const {text} of planned) this.command.note(text)
+    for (const {text} of planned) this.command.noteVerbatim(text)
     await confirm(this.command, question, this.flags, answer)
   }
 
@@ -237,7 +238,7 @@ class Change<T, P extends object, D extends TaskResult> {
   }
 
   private doneText(done: D): string {
-    return this.text.done(done, this.#seconds.get(done) ?? 0)
+    return this.text.done(this.command.hints.inFields(done), this.#seconds.get(done) ?? 0)
   }
 
   private async makeOne(target: T): Promise<D> {
@@ -293,7 +294,7 @@ class Change<T, P extends object, D extends TaskResult> {
     const {change, command, flags, text} = this
     const done = await Promise.all(
       ended.map(async (outcome) =>
-        outcome.ok ? outcome : {...outcome, error: await command.withGrant(outcome.error)},
+        outcome.ok ? outcome : {...outcome, error: command.hints.inFields(await command.withGrant(outcome.error))},
       ),
     )
     command.progress.stop()

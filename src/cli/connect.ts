@@ -24,6 +24,7 @@ import {printableLines} from './output/text-width.js'
 import type {Prompt} from './terminal/prompt.js'
 import type {Runtime} from './process/runtime.js'
 import {timingOf} from './process/environment.js'
+import {Hints} from './output/hints.js'
 
 interface Caller {
   readonly runtime: Runtime
@@ -55,6 +56,21 @@ export function loadContext(
       return context
     }),
   )
+}
+
+/** Returns hints that name a context, unless a command without `--context` would use it anyway. */
+export async function hintsFor(environment: AppEnvironment, name: string | undefined): Promise<Hints> {
+  if (name === undefined) return new Hints()
+  const configuration = await loadConfiguration(environment)
+  if (configuration.isErr()) return new Hints(name)
+  const resolve = (env: AppEnvironment['env'], wanted?: string) =>
+    resolveContext(configuration.value, env, wanted).unwrapOr(undefined)
+  // HOMELAB_CONTEXT may have been set for this one command, or for the whole shell.
+  const usual = [resolve(environment.env), resolve({...environment.env, HOMELAB_CONTEXT: ''}) ?? []].flat()
+  if (usual.every((context) => context?.name === name)) return new Hints()
+  const endpoints = resolve(environment.env, name)?.endpoints ?? []
+  const isUsualServer = usual.every((context) => context?.endpoints.some((url) => endpoints.includes(url)))
+  return new Hints(name, {isUsualServer})
 }
 
 /**

@@ -10,3 +10,9 @@ export function splitLeadingContexts(argv: readonly string[]): {contexts: string
   const {contexts, rest} = splitLeadingContexts(argv.slice(isSeparate ? 2 : 1))
   return {contexts: [name, ...contexts], rest}
 }
+
+/** Finds the context on a command line that cannot be parsed. Words after `--` belong to another program. */
+export function typedContext(argv: readonly string[]): string | undefined {
+  const words = argv.includes('--') ? argv.slice(0, argv.indexOf('--')) : argv
+  return words.flatMap((_, index) => splitLeadingContexts(words.slice(index)).contexts)[0]
+}

@@ -75,7 +75,7 @@ export default class Top extends BaseCommand<TopReport> {
 
       const {argv, id} = watched.errand
       this.note(`$ ${this.config.bin} ${id.replaceAll(':', ' ')} ${argv.join(' ')}`)
-      await this.config.runCommand(id, [...argv])
+      await this.runOther(id, argv)
       // Waits so that the user can read the command's output before the screen is redrawn.
       await this.prompt.text('Enter: back to the overview', '--once').match(
         () => undefined,

@@ -222,7 +222,7 @@ export async function restoreBackup(context: RestoreCommand, chosen: Backup, whe
   const apply = (): ResultAsync<object, Failure> => withCopies(context, backup, restoreFrom)
   return runChange(command, makePlan({preview, warnings, destructive: confirmation !== undefined, apply}), flags, {
     planned: () => (inPlace ? withDate(text, backup) : text),
-    done: () => summary,
+    done: () => command.hints.inText(summary),
     progress: `restore ${part?.path ?? shortBackupId(backup.id)}`,
     ...('target' in preview && {nameKey: 'target'}),
     ...defined({question: confirmation?.question, answer: confirmation?.name}),

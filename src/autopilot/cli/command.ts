@@ -64,6 +64,8 @@ import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-cont
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
 import {loadForwarding, WIRING} from '../wiring.js'
 import {localZone} from '../../domain/time/zone.js'
+import {hintsFor} from '../../cli/connect.js'
+import {Hints} from '../../cli/output/hints.js'
 
 const autopilotFlags = {
   file: textFlag('Path to the autopilot config file. Default: homelab-autopilot.yaml in the config folder.', 'FILE'),
@@ -246,12 +248,12 @@ export abstract class AutopilotCommand extends BaseCommand {
     return super.printError(hint === undefined ? failed : {...failed, hint: this.withFile(hint)}, withDocument)
   }
 
-  /** Adds the user's `--file` and `--local` flags to the commands that a hint suggests. */
+  /** Adds the user's `--context`, `--file` and `--local` flags to the commands that a hint suggests. */
   protected withFile(text: string): string {
     if (!this.#isParsed) return text
     const {local = false} = this.globals as {readonly local?: boolean}
     const file = text.includes(ADD_STORAGE) ? (this.file ?? this.#fileForInit()) : this.file
-    return withConfigFile(local ? withLocalFlag(text) : text, file)
+    return this.hints.inText(withConfigFile(local ? withLocalFlag(text) : text, file))
   }
 
   /** Returns the config file in use if `init` needs `--file` for it, as it does for a project or system-wide file. */
@@ -276,6 +278,11 @@ export abstract class AutopilotCommand extends BaseCommand {
    */
   protected fileSettings(): Promise<AutopilotSettings> {
     this.#alone ??= this.unwrap(this.load()).then(async (settings) => {
+      const {context: typed = settings.context} = this.globals
+      this.hints =
+        typed === settings.context
+          ? await hintsFor(this.environment, typed)
+          : new Hints(typed, {overridesAutopilot: true})
       if (settings.approved?.isCurrent === false) await super.warning(outdatedText(settings.file))
       return settings
     })
@@ -631,7 +638,7 @@ export abstract class AutopilotCommand extends BaseCommand {
       const {text, value, ...report} = whole(run)
       this.endWith(report.exitCode ?? exitCode)
       this.repeatOnStderr(targetErrors(results))
-      return this.present({run, ...value}, {text})
+      return this.present({run, ...value}, {text: this.withFile(text)})
     }
 
     return this.showAll(results, requested, (result) => words.done(result), {exitCode, more: {run}, nothing, output})
@@ -656,7 +663,8 @@ export abstract class AutopilotCommand extends BaseCommand {
   ): object {
     const lines = done.map((result) => (result.ok ? textOf(result.value, result.target) : failedLines(result)))
     const printed = done.map((result) => (result.ok ? {...result, value: output(result.value)} : result))
-    return showResults(this, printed, requested, {text: this.withFile(lines.join('\n')) || nothing}, other)
+    const text = this.withFile(lines.join('\n'))
+    return showResults(this, printed, requested, {text: text || nothing}, other)
   }
 
   /**

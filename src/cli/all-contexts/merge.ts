@@ -3,9 +3,9 @@ import {err, ok, type Result} from 'neverthrow'
 import {EXIT_CODES, failureDocument, type Failure} from '../../domain/failure.js'
 import {paintFindings} from '../output/findings.js'
 import type {View} from '../output/format.js'
+import {Hints} from '../output/hints.js'
 import {render, type RenderOptions} from '../output/render.js'
 import {printable} from '../output/text-width.js'
-import {failureIn, withContextInFields, withContextInHints} from './hints.js'
 
 /** The result of a command, before it is printed. */
 export interface Output {
@@ -36,24 +36,27 @@ export async function mergeReports(
   for (const outcome of options.format === 'table' ? outcomes : []) {
     const body = await sectionOf(outcome, options)
     if (body.isErr()) return err(body.error)
-    sections.push(`== ${printable(outcome.name)} ==\n${withContextInHints(body.value, outcome.name)}`)
+    sections.push(`== ${printable(outcome.name)} ==\n${body.value}`)
   }
 
   const results = outcomes.map(({name, result}) =>
     result.match(
-      ({exitCode, value}) => ({target: name, ok: exitCode === 0, ...withContextInFields(value, name)}),
+      ({exitCode, value}) => ({target: name, ok: exitCode === 0, ...value}),
       (failed) => ({target: name, ok: false, ...failureDocument(failureIn(name, failed))}),
     ),
   )
   const passed = results.filter((result) => result.ok).length
-  const rows = outcomes.flatMap(({name, result}) =>
-    result.isOk() ? withContextInFields(rowsOf(name, result.value), name) : [],
-  )
+  const rows = outcomes.flatMap(({name, result}) => (result.isOk() ? rowsOf(name, result.value) : []))
   return ok({
     value: {results, summary: {ok: passed, failed: results.length - passed}},
     view: {...tableOf(outcomes, options), rows, text: sections.join('\n'), verbatim: true, paint: paintFindings},
     exitCode: exitCodeOfAll(outcomes),
   })
+}
+
+/** Names the context in the message and the hint of a failure. */
+export function failureIn(context: string, failed: Failure): Failure {
+  return new Hints(context).inFields({...failed, message: `${context}: ${failed.message}`})
 }
 
 async function sectionOf({result}: ContextOutcome, options: RenderOptions): Promise<Result<string, Failure>> {

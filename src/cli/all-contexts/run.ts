@@ -8,8 +8,7 @@ import {AccessRepository} from '../../repositories/access/access.js'
 import {CommandError} from '../command-error.js'
 import type {RenderOptions} from '../output/render.js'
 import type {Command} from './command.js'
-import {failureIn, withContextInHints} from './hints.js'
-import {mergeLists, mergeReports, type ContextOutcome, type Output} from './merge.js'
+import {failureIn, mergeLists, mergeReports, type ContextOutcome, type Output} from './merge.js'
 import {SILENCE_SECONDS, SilenceWatch} from './silence.js'
 
 interface Invocation {
@@ -85,7 +84,7 @@ async function runIn(
   const ping = async () => (await command.pve()).repository(AccessRepository).version()
   const watch = new SilenceWatch(parent.runtime, ping)
   const warn = async (text: string) => {
-    if (!command.signal.aborted) await parent.warning(`${context.name}: ${withContextInHints(text, context.name)}`)
+    if (!command.signal.aborted) await parent.warning(`${context.name}: ${text}`)
   }
   const work = async () => {
     const output = await command.runAsPart({context, warn, watch})

@@ -8,6 +8,7 @@ import {formatDuration} from '../../domain/time/duration.js'
 import {asTime} from '../output/human.js'
 import {withCreatedAt} from '../../domain/time/output.js'
 import type {TestPreview} from '../../services/backup-test/backup-test.js'
+import type {Hints} from '../output/hints.js'
 
 type Outcome = BackupTest | TestPreview
 
@@ -25,15 +26,15 @@ export function previewText(preview: TestPreview): string {
 }
 
 /** Describes each test, and counts the results in the last line. */
-export function testsText(tests: readonly BackupTest[]): string {
+export function testsText(tests: readonly BackupTest[], hints: Hints): string {
   const others = (['failed', 'unconfirmed', 'skipped'] as const)
     .filter((result) => count(tests, result) > 0)
     .map((result) => `${count(tests, result)} ${result}`)
   const summary = [`${count(tests, 'booted')} of ${counted(tests.length, 'guest')} booted`, ...others].join(', ')
-  return [...tests.map((test) => testText(test)), summary].join('\n')
+  return [...tests.map((test) => testText(test, hints)), summary].join('\n')
 }
 
-function testText(test: BackupTest): string {
+function testText(test: BackupTest, hints: Hints): string {
   const {backup, bootSeconds, keptAs, leftOut, removed, restore, restoreSeconds} = test
   const times = [
     backup && `backup of ${asTime(backup.time)}`,
@@ -48,8 +49,8 @@ function testText(test: BackupTest): string {
     removed.length > 0 && `tested without: ${removed.join(', ')}`,
     ...test.warnings,
     keptAs !== undefined &&
-      `kept as ${keptAs}. To delete it: homelab proxmox ${topicOf(test.type)} delete ${keptAs} --force`,
-    test.hint,
+      hints.inText(`kept as ${keptAs}. To delete it: homelab proxmox ${topicOf(test.type)} delete ${keptAs} --force`),
+    test.hint && hints.inText(test.hint),
   ])
 }
 

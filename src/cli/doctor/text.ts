@@ -2,11 +2,12 @@ import type {CheckedDiagnosis} from '../../domain/doctor/finding.js'
 import {SEVERITIES} from '../../domain/finding.js'
 import {counted, oneLine, shortList} from '../../domain/text/lines.js'
 import {findingLines} from '../output/findings.js'
+import type {Hints} from '../output/hints.js'
 
 const MAX_NAMES = 3
 
 /** Prints each problem with its evidence, followed by the command that fixes it. */
-export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck: number): string {
+export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck: number, hints: Hints): string {
   if (findings.length === 0) return 'no problems found'
   const counts = new Map<string, number>()
   const fixes = new Set<string>()
@@ -22,11 +23,11 @@ export function findingsText(findings: readonly CheckedDiagnosis[], maxPerCheck:
       code,
       message: oneLine(`${shortened(subject)}: ${message}`),
       advice: oneLine(evidence ?? ''),
-      fix: isNew ? fix : undefined,
+      fix: isNew ? hints.inText(fix) : undefined,
     }).join('\n')
   })
   const hidden = [...counts].flatMap(([check, count]) =>
-    count > maxPerCheck ? [`${count - maxPerCheck} more: homelab doctor --check ${check}`] : [],
+    count > maxPerCheck ? [hints.inText(`${count - maxPerCheck} more: homelab doctor --check ${check}`)] : [],
   )
   const summary = SEVERITIES.flatMap((severity) => {
     const count = findings.filter((finding) => finding.severity === severity).length

@@ -52,7 +52,7 @@ If someone else changes the configuration while you edit, nothing is applied and
     if (changed.isErr()) return this.fail(kept(changed.error, edited))
     await edited.discard()
     for (const text of changed.value.warnings ?? []) await this.warning(text)
-    return this.present(changed.value, {text: changedSentence(changed.value, 'changed')})
+    return this.present(changed.value, {text: changedSentence(changed.value, 'changed', this.hints)})
   }
 
   async #confirm({preview: {changes}, reading}: ConfigPlan, edited: EditedText): Promise<void> {

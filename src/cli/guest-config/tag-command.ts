@@ -74,7 +74,7 @@ export abstract class GuestTagCommand extends GuestActionCommand<TagFlags, Confi
   }
 
   protected override sentence(changed: ConfigChange): string {
-    return changedSentence(changed, this.past)
+    return changedSentence(changed, this.past, this.hints)
   }
 
   #fromTo(words: readonly string[]): {readonly from: string; readonly to: string} {

@@ -61,7 +61,7 @@ export abstract class GuestWaitCommand extends BaseCommand {
       failFast: false,
       signal: this.signal,
     })
-    const lines = done.map((result) => (result.ok ? sentence(result.value) : failedText(result)))
+    const lines = done.map((result) => (result.ok ? sentence(result.value) : failedText(this.hints.inFields(result))))
     return showResults(this, done, guests.length, {text: lines.join('\n')})
   }
 }

@@ -3,8 +3,9 @@ import {Errors, type Command, type Hook} from '@oclif/core'
 import {exitCodeOf, failure, type Failure} from '../../domain/failure.js'
 import {shellLine, shellWord} from '../../domain/text/shell-words.js'
 import {closest} from '../../domain/text/suggest.js'
-import {splitLeadingContexts} from '../leading-context.js'
+import {splitLeadingContexts, typedContext} from '../leading-context.js'
 import {wantsErrorDocument} from '../output/format.js'
+import {Hints} from '../output/hints.js'
 import {reportFailure} from '../output/report.js'
 import {runtimeOf} from '../process/runtime.js'
 import {COMMAND_WORDS, READ_ONLY_COMMANDS, TOPIC_COMMANDS, TOPIC_WORDS} from './other-words.js'
@@ -29,7 +30,11 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
   }
 
   const failed = unknownCommand(words, tree, config.bin)
-  await reportFailure(failed, runtime, wantsErrorDocument(rest, runtime.env))
+  await reportFailure(
+    new Hints(typedContext(runtime.argv)).inFields(failed),
+    runtime,
+    wantsErrorDocument(rest, runtime.env),
+  )
   throw new Errors.ExitError(exitCodeOf(failed))
 }
 

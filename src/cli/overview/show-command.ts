@@ -31,6 +31,6 @@ export abstract class GuestShowCommand extends BaseCommand {
     const guest = await this.unwrap((await this.use(ShowGuestService)).show(this.guestType, args.name, images))
     const config = Object.keys(guest.config).map((key) => ({key: `config.${key}`, header: key}))
     const columns = [...addressColumns.map((column) => ({...column, default: true})), ...config]
-    return this.present(guest, {columns, text: guestText(guest), verbatim: true})
+    return this.present(guest, {columns, text: guestText(guest, this.hints), verbatim: true})
   }
 }

@@ -4,6 +4,7 @@ import {guestLabel, topicOf} from '../../domain/guest.js'
 import type {ShownGuest} from '../../services/overview/show.js'
 import {asBytes, asPercent, asShareOf, asTime, asUptime} from '../output/human.js'
 import {printable} from '../output/text-width.js'
+import type {Hints} from '../output/hints.js'
 
 /** Falsy values are not printed. */
 type Fact = 0 | false | string | undefined
@@ -12,10 +13,10 @@ const LABEL_WIDTH = 15
 const MAX_LISTED = 5
 
 /** Describes a guest: state, addresses and login, resources, disks, networks, snapshots and the last backup. */
-export function guestText(guest: ShownGuest): string {
+export function guestText(guest: ShownGuest, hints: Hints): string {
   const {address, config, cpus, cpuUsage, lastBackup, memoryBytes, uptimeSeconds, user} = guest
   const isRunning = guest.status === 'running'
-  const login = `homelab proxmox ${topicOf(guest.type)} ssh ${guest.vmid}`
+  const login = hints.inText(`homelab proxmox ${topicOf(guest.type)} ssh ${guest.vmid}`)
   const devices = Object.entries(config).filter(([key]) => /^(?:usb|hostpci|dev)\d+$/.test(key))
   const blocks = [
     [`${guestLabel(guest)} on ${guest.node}`],

@@ -85,11 +85,11 @@ export abstract class ResourceCommand extends UndoableCommand {
     verb: string,
   ): Promise<object> {
     this.#isAgreed = flags.yes === true
-    const text = planText(plan.preview.resources, flags.restart)
+    const text = planText(this.hints.inFields(plan.preview.resources), flags.restart)
     if (flags['dry-run'] === true)
       return this.present({dryRun: true, ...plan.preview}, planView(text, plan.preview.resources))
     // Print the plan even without a prompt, so that a pipeline's log shows what was changed.
-    if (plan.changes ? flags.yes === true : text.includes('cannot be undone')) this.note(text)
+    if (plan.changes ? flags.yes === true : text.includes('cannot be undone')) this.noteVerbatim(text)
     const explained: typeof plan = {...plan, apply: (options) => plan.apply(options).mapErr(withProgress)}
     const applied = (await runChange(this, explained, flags, {
       planned: () => text,
@@ -97,12 +97,13 @@ export abstract class ResourceCommand extends UndoableCommand {
       progress: 'apply the changes',
       done: appliedText,
     })) as Applied
+    const summary = appliedText(this.hints.inFields(applied))
     if (!applied.ok) {
       this.endWith(EXIT_CODES.partial)
-      this.repeatOnStderr([failure('partial', `some differences remain\n${appliedText(applied)}`)])
+      this.repeatOnStderr([failure('partial', `some differences remain\n${summary}`)])
     }
 
-    return this.present(applied, planView(appliedText(applied), applied.applied))
+    return this.present(applied, planView(summary, applied.applied))
   }
 }
 

@@ -5,6 +5,7 @@ import type {Runtime} from '../process/runtime.js'
 import type {Interruption} from './interruption.js'
 import type {Progress} from './progress.js'
 import type {alwaysWaitFlags} from '../flags.js'
+import type {Hints} from '../output/hints.js'
 
 /** Default for `--timeout`. */
 export const DEFAULT_TIMEOUT_MS = 30 * 60 * 1000
@@ -18,12 +19,14 @@ export function waitOptionsFrom(
     interruption,
     progress,
     connection,
+    hints,
     onWarning,
   }: {
     readonly runtime: Runtime
     readonly interruption: Interruption
     readonly progress: Progress
     readonly connection: ConnectionNotes
+    readonly hints: Hints
     readonly onWarning: (text: string) => void
   },
 ): WaitOptions {
@@ -32,11 +35,11 @@ export function waitOptionsFrom(
     deadline: runtime.now() + (flags.timeout ?? DEFAULT_TIMEOUT_MS),
     ...(flags['poll-interval'] !== undefined && {pollIntervalMs: flags['poll-interval']}),
     signal: interruption.signal,
-    onCritical: (left) => interruption.enterCritical(left),
+    onCritical: (left) => interruption.enterCritical(hints.inText(left)),
     onStep: ({text, fraction, detail}) => progress.update(text, fraction, detail),
     stepsOnly: !runtime.stderr.isTTY,
-    onWarning,
-    onNote: (text) => progress.note(text),
+    onWarning: (text, source) => onWarning(source === 'task-log' ? text : hints.inText(text)),
+    onNote: (text) => progress.note(hints.inText(text)),
     onAnswer: (wait, lost) => connection.notify(wait, lost),
     onTask(upid) {
       if (upid !== undefined) interruption.started(upid)

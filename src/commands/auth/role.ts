@@ -63,7 +63,9 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
       })
     const privileges = await this.unwrap((await this.use(CommandAccess)).needed(lines, seedStorage))
     const grantee = await this.grantee(flags)
-    const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee)
+    const isOwnLogin = (flags.user ?? flags.token ?? flags.group) === undefined
+    const hints = isOwnLogin ? this.hints.forGrants : this.hints
+    const commands = grantCommands(privileges, flags.name ?? 'homelab', grantee).map((line) => hints.inText(line))
     if (grantee.kind === 'token')
       this.note('a token without privilege separation has the permissions of its user: grant the role with --user')
     if (privileges.some((need) => need.path === '/' && need.privileges.includes('Sys.Modify')))

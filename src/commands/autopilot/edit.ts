@@ -38,7 +38,7 @@ export default class AutopilotEdit extends AutopilotCommand {
     await this.edited?.discard()
     if (saved.value !== undefined) this.note(`the previous version is in ${saved.value}`)
     const isDeployed = this.deploymentRecord() !== undefined
-    const next = `homelab autopilot ${isDeployed ? 'deploy' : 'validate --online'}${this.fileWords}`
+    const next = this.hints.inText(`homelab autopilot ${isDeployed ? 'deploy' : 'validate --online'}${this.fileWords}`)
     const purpose = isDeployed ? 'To apply it in the container' : 'To test it against your servers'
     return this.present({file, changed: true, next}, {text: `saved ${file}\n${purpose}: ${next}`, nameKey: 'file'})
   }

@@ -84,8 +84,10 @@ export default class Undo extends ResourceCommand {
     if (isImpossible) this.endWith(EXIT_CODES.refused)
     else if (applied.ok) await this.markUndone(record)
     const text = isImpossible
-      ? 'nothing could be undone. To undo an earlier change, pass its ID from: homelab proxmox history'
-      : appliedText(applied) + (notUndone.length === 0 ? '' : '; some parts could not be undone')
+      ? this.hints.inText(
+          'nothing could be undone. To undo an earlier change, pass its ID from: homelab proxmox history',
+        )
+      : appliedText(this.hints.inFields(applied)) + (notUndone.length === 0 ? '' : '; some parts could not be undone')
     return this.present(
       {undoOf: record.id, ...applied, ok: applied.ok && !isImpossible, notUndone},
       planView(text, applied.applied),

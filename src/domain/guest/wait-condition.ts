@@ -19,6 +19,8 @@ export type WaitCondition = {readonly text: string} & (
 export interface Verdict {
   readonly state: 'impossible' | 'met' | 'pending'
   readonly seen: string
+  /** What to do instead, if the condition cannot be met. */
+  readonly hint?: string
   /** True if the condition is pending, and the guest agent does not answer. */
   readonly isAgentSilent?: boolean
 }

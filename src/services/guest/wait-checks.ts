@@ -182,7 +182,8 @@ function cloudInitUnseen(guest: GuestRef, why: Failure): Failure | Verdict {
   return why.details?.['reason'] === 'no-such-program'
     ? {
         state: 'impossible',
-        seen: `cloud-init is not installed in the guest, or SELinux hides it from the agent. ${hint}`,
+        seen: 'cloud-init is not installed in the guest, or SELinux hides it from the agent',
+        hint,
       }
     : unseen(why)
 }

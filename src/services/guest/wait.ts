@@ -233,6 +233,7 @@ export class WaitService extends Service {
 
   private failed(wait: Wait, why: string, reason = 'impossible'): Failure {
     return failure('check-failed', `cannot wait for ${guestLabel(wait.guest)}: ${why}`, {
+      ...defined({hint: wait.verdicts.find(({hint}) => hint !== undefined)?.hint}),
       details: this.details(wait, reason),
     })
   }

@@ -32,8 +32,8 @@ export interface WaitOptions {
   readonly onLog?: (lines: readonly string[]) => void
   /** Called with the UPID of each task, and with undefined when it has ended. */
   readonly onTask?: (upid: string | undefined) => void
-  /** Called with the warnings of successful tasks. */
-  readonly onWarning?: (text: string) => void
+  /** Called with the warnings of successful steps. `source` is set if the text quotes the server. */
+  readonly onWarning?: (text: string, source?: 'task-log') => void
   /** Called with advice that the user needs while the wait continues. */
   readonly onNote?: ((text: string) => void) | undefined
   /** Called after each poll; with the failure if the server could not be reached. `wait` identifies the operation. */

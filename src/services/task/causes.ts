@@ -76,7 +76,7 @@ export function withWarnings(
   {onWarning}: Pick<WaitOptions, 'onWarning'>,
 ): TaskReport {
   const warnings = report.outcome === 'warnings' ? warningsIn(log) : []
-  for (const text of warnings) onWarning?.(`${what}: ${text}`)
+  for (const text of warnings) onWarning?.(`${what}: ${text}`, 'task-log')
   return warnings.length === 0 ? report : {...report, warnings}
 }
 

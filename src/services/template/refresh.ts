@@ -277,7 +277,7 @@ function builtHere(guest: Guest, config: Config): Result<BuiltHere, Failure> {
     return ok({guest: {...guest, name}, config, provenance})
   const why =
     provenance === undefined
-      ? 'it was not built by homelab proxmox template build'
+      ? 'it was not built by "template build"'
       : provenance.replacedAt === undefined
         ? `it is a copy of VM ${provenance.vmid}, and may contain more than the image`
         : 'a newer template has replaced it'

@@ -147,10 +147,28 @@ describe('--all-contexts', () => {
     expect((await run('-c home vm show nope', {env})).stderr).to.include('homelab proxmox vm list')
   })
 
-  it('does not tell a login to grant itself a missing privilege', async () => {
-    configure({token: {id: 'automation@pve!separated', secret: 'aaaaaaaa-0000-4000-8000-000000000003'}})
-    const {stderr} = await run('-c parents api get /cluster/status', {env: {HOMELAB_CONTEXT: 'home'}})
-    expect(stderr).to.include('homelab proxmox acl add')
+  it('names a context that HOMELAB_CONTEXT may have selected for only this command', async () => {
+    await run('context use home')
+    const {stderr} = await run('vm show nope', {env: {HOMELAB_CONTEXT: 'attic'}})
+    expect(stderr).to.include('homelab -c attic proxmox vm list')
+  })
+
+  it("leaves a command in a guest's notes unchanged, beside a hint that names the context", async () => {
+    const notes = 'homelab proxmox vm reboot db'
+    const line = ['-c', 'attic', 'vm', 'set', 'db', '--cores', '3', '--description', notes]
+    const {stdout} = await runCommand(line, {configDir})
+    expect(stdout).to.include(notes).and.include('restart: homelab -c attic proxmox vm reboot db')
+    expect((await run('-c attic vm show db --json')).json().config.description).to.include(notes)
+  })
+
+  it('suggests a grant with the usual login only if that belongs to the same server', async () => {
+    const token = {id: 'automation@pve!separated', secret: 'aaaaaaaa-0000-4000-8000-000000000003'}
+    const refusal = async () =>
+      (await run('-c parents api get /cluster/status', {env: {HOMELAB_CONTEXT: 'home'}})).stderr
+    configure({token})
+    expect(await refusal()).to.include('homelab -c parents proxmox acl add')
+    configure({...contextOf(home), token})
+    expect(await refusal()).to.include('homelab proxmox acl add')
   })
 
   it('refuses --context and -o name', async () => {

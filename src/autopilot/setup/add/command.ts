@@ -156,7 +156,7 @@ export abstract class AddCommand extends AutopilotCommand {
     const schedule = isFirst ? [`To back up every night: homelab autopilot install --start${this.fileWords}`] : []
     const kit = `To prepare for the loss of this machine: homelab autopilot recovery-kit${this.fileWords}`
     const steps = [...schedule, `To ${purpose}: ${next}`, ...(isFirst || noun === 'destination' ? [kit] : [])]
-    const text = [...tested, `added ${noun} ${name} to ${file}`, ...steps].join('\n')
+    const text = [...tested, `added ${noun} ${name} to ${file}`, this.hints.inText(steps.join('\n'))].join('\n')
     return this.present({...result, next}, {text})
   }
 

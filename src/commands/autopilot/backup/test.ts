@@ -76,7 +76,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
     }
     return this.report(autopilot, services.length, RESTORE_TESTS, work, () => {
       const {exitCode, text, value} = testsReport(results)
-      return {value, text: this.withFile(text), ...defined({exitCode: this.signal.aborted ? undefined : exitCode})}
+      return {value, text, ...defined({exitCode: this.signal.aborted ? undefined : exitCode})}
     })
   }
 

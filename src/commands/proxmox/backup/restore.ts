@@ -113,7 +113,7 @@ Every disk in the backup is restored. A VM's disks are restored either to their 
       {...flags, timeout: flags.timeout ?? BACKUP_TIMEOUT_MS},
       {
         planned: () => restoreSteps(plan.prepared),
-        done: restoredText,
+        done: (restored) => this.hints.inText(restoredText(restored)),
         progress: `restore ${plan.preview.source.volume}`,
         ...(target !== undefined && {
           question: `Overwrite ${guestLabel(target)}?`,

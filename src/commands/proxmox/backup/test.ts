@@ -65,7 +65,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     )
     this.progress.stop()
     for (const warning of plan.warnings) await this.warning(warning)
-    const text = plan.preview.map((preview) => previewText(preview)).join('\n')
+    const text = plan.preview.map((preview) => previewText(this.hints.inFields(preview))).join('\n')
     if (flags['dry-run']) {
       const document = testsDocument(plan.preview, {dryRun: true})
       this.endWith(exitCodeOfTests(plan.preview))
@@ -131,6 +131,6 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed. C
     this.endWith(stopped === 'interrupted' || stopped === 'terminated' ? EXIT_CODES[stopped] : exitCodeOfTests(tests))
     this.repeatOnStderr(testErrors(tests))
     const document = testsDocument(tests)
-    return this.present<object, object>(document, {text: testsText(tests), rows: document.results})
+    return this.present<object, object>(document, {text: testsText(tests, this.hints), rows: document.results})
   }
 }

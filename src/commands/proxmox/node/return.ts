@@ -27,11 +27,13 @@ export default class NodeReturn extends NodeMoveCommand {
     const plan = await this.unwrap(returns.plan(node, flags.parallel, this.waitOptions(flags)))
     const result = await runChange(this, plan, flags, {
       planned: planText,
-      done: (done) => (plan.preview.known ? doneText(done) : planText(plan.preview)),
+      done: (done) => (plan.preview.known ? this.hints.inText(doneText(done)) : planText(plan.preview)),
     })
     if ('complete' in result && !result.complete) {
       this.endWith(EXIT_CODES.partial)
-      this.repeatOnStderr([failure('partial', `the return to ${node} is incomplete\n${doneText(result)}`)])
+      this.repeatOnStderr([
+        failure('partial', `the return to ${node} is incomplete\n${this.hints.inText(doneText(result))}`),
+      ])
     }
 
     return result

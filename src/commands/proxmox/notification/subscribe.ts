@@ -34,7 +34,10 @@ export default class NotificationSubscribe extends BaseCommand {
     const text = `${flags.event === 'all' ? 'all notifications' : flags.event.replace('-', ' ')} to ${target}`
     return runChange(this, plan, flags, {
       planned: () => `would send ${text}`,
-      done: () => `Proxmox VE now sends ${text}; to try it: homelab proxmox notification target test ${target}`,
+      done: () =>
+        this.hints.inText(
+          `Proxmox VE now sends ${text}; to try it: homelab proxmox notification target test ${target}`,
+        ),
       nameKey: 'target',
     })
   }

@@ -71,7 +71,9 @@ ${NOTIFY_HELP}`
       return this.present(only.value, {text: sentence(only.value)})
     }
 
-    const text = finished.map((result) => (result.ok ? sentence(result.value) : failedText(result))).join('\n')
+    const text = finished
+      .map((result) => (result.ok ? sentence(result.value) : failedText(this.hints.inFields(result))))
+      .join('\n')
     const results = showResults(
       this,
       finished,

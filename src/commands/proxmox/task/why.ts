@@ -25,7 +25,7 @@ export default class TaskWhy extends BaseCommand<TaskExplanation> {
     const {args} = await this.parse(TaskWhy)
     const service = await this.use(TaskWhyService)
     const explained = await this.unwrap(service.explain(args.upid))
-    return this.present(explained, {text: textOf(explained)})
+    return this.present(explained, {text: textOf(this.hints.inFields(explained))})
   }
 }
 

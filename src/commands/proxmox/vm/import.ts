@@ -138,7 +138,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
           await confirm(this, QUESTION, flags)
         },
         progress: `import ${plan.preview.name}`,
-        done: importedText,
+        done: (vm) => this.hints.inText(importedText(vm)),
       },
     )
   }

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import {findingsText} from '../../../../src/cli/doctor/text.js'
 import {disconnected, type CheckedDiagnosis} from '../../../../src/domain/doctor/finding.js'
 import {failure} from '../../../../src/domain/failure.js'
+import {Hints} from '../../../../src/cli/output/hints.js'
 
 const finding = (subject: string, more: Partial<CheckedDiagnosis> = {}): CheckedDiagnosis => ({
   check: 'backups',
@@ -14,7 +15,7 @@ const finding = (subject: string, more: Partial<CheckedDiagnosis> = {}): Checked
 
 describe('findings', () => {
   const text = (findings: readonly CheckedDiagnosis[], most = 9): string[] =>
-    findingsText(findings, most)
+    findingsText(findings, most, new Hints())
       .split('\n')
       .filter((line) => line !== '')
 

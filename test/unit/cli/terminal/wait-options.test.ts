@@ -3,6 +3,7 @@ import {expect} from 'chai'
 import {ConnectionNotes, waitOptionsFrom} from '../../../../src/cli/terminal/wait-options.js'
 import {Interruption} from '../../../../src/cli/terminal/interruption.js'
 import {failure} from '../../../../src/domain/failure.js'
+import {Hints} from '../../../../src/cli/output/hints.js'
 
 describe('ConnectionNotes', () => {
   const lost = failure('unreachable', 'no answer in time')
@@ -41,6 +42,7 @@ describe('waiting for a task', () => {
     const say = (...text: unknown[]) => void said.push(text.join(' '))
     const interruption = new Interruption()
     const wait = waitOptionsFrom(flags, {
+      hints: new Hints(),
       runtime: {now: () => 1000, stderr: {isTTY}} as never,
       interruption,
       progress: {update: say} as never,

@@ -44,6 +44,6 @@ After changing the cloud-init settings of a running VM, run "vm cloudinit regene
   }
 
   protected override sentence(changed: ConfigChange): string {
-    return changedSentence(changed, this.past)
+    return changedSentence(changed, this.past, this.hints)
   }
 }

@@ -2,6 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import type {StorageNeed} from '../placement/new-guest.js'
 import {storageOrDefault, type StorageChoice} from '../storage/choose.js'
+import {enableContentHint} from '../storage/enable-content.js'
 import type {NodeStorage} from '../storage/storage.js'
 import type {PlannedDevices} from './devices.js'
 import type {SourceVm} from './metadata.js'
@@ -64,7 +65,7 @@ export function importStorages(
 
 /** The requested storage, or else the suitable one with the most free space. */
 function workingStorage(
-  {source, workingStorage: named}: PlannedImport,
+  {workingStorage: named}: PlannedImport,
   node: string,
   storages: readonly NodeStorage[],
 ): Result<string, Failure> {
@@ -83,7 +84,10 @@ function workingStorage(
       hint:
         suitable.length > 0
           ? `Use --working-storage with one of: ${suitable.join(', ')}`
-          : `Add the content type "images" to storage ${source.storage} with "homelab proxmox storage set"`,
+          : enableContentHint(
+              storages.filter((storage) => storage.node === node),
+              'images',
+            ),
     },
   )
 }

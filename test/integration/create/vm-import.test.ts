@@ -171,7 +171,7 @@ describe('vm import', () => {
     fs.writeFileSync(path.join(folder, 'a.ova'), await ovaFile())
     expect(await refusal(`--checksum md5:${'0'.repeat(32)}`)).to.contain('checksum')
     expect(count('/upload')).to.equal(0)
-    expect(await refusal('--node pve3')).to.contain('needs a file-based storage')
+    expect(await refusal('--node pve3')).to.match(/needs a file-based storage.*set local --content \S*iso\S*,images/)
     const disks = [3, 4].map((controller) => ({controller: controller as 3 | 4, unit: 0}))
     fs.writeFileSync(path.join(folder, 'a.ova'), await ovaFile(ovfDescriptor(disks)))
     expect(await refusal('--node pve1')).to.contain('two disks on scsi0')

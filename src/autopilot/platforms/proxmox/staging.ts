@@ -2,6 +2,7 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {warnOnFailure} from '../../../domain/minor-failure.js'
+import {enableContentHint} from '../../../domain/storage/enable-content.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
@@ -142,7 +143,7 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Resu
     const storages = (yield* pve.repository(StorageRepository).list())
       .filter(({content, enabled, type}) => enabled && content.includes('backup') && FILE_STORAGES.has(type))
       .sort((a, b) => rank(a) - rank(b))
-    const {nodes} = yield* pve.repository(Inventory).resources('node')
+    const {nodes, storages: onNodes} = yield* pve.repository(Inventory).resources()
     const online = nodes
       .filter(({node, status}) => status === 'online' && node === (only ?? node))
       .map(({node}) => node)
@@ -165,8 +166,9 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Resu
       }
     }
 
+    const others = onNodes.filter(({content}) => !content.includes('backup'))
     return fail('not-found', ['the cluster has no storage for backup archives', ...problems].join('; '), {
-      hint: 'Add a storage with the content type backup, e.g.: homelab proxmox storage set local --content backup',
+      hint: enableContentHint(others, 'backup'),
     })
   })
 }

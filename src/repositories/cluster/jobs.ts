@@ -149,7 +149,8 @@ export class JobRepository extends Repository {
   }
 }
 
-function jobFrom(row: Fields): BackupJob {
+/** Parses a job's options, as the API returns or accepts them. */
+export function jobFrom(row: Fields): BackupJob {
   const {'next-run': nextRun, type: _type, ...options} = row
   const next = asNumber(nextRun)
   const vmid = idsIn(row.vmid)

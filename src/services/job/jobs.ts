@@ -11,17 +11,19 @@ import {
   type JobDifference,
   type JobParameters,
 } from '../../domain/job/job.js'
+import {withRules} from '../../domain/backup/retention-change.js'
 import {parseCalendarEvent} from '../../domain/time/calendar-event.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import {guestOnNode, type Guest, type GuestType} from '../../domain/guest.js'
 import {didYouMean} from '../../domain/text/suggest.js'
-import {JobRepository, type IncludedGuest} from '../../repositories/cluster/jobs.js'
+import {jobFrom, JobRepository, type IncludedGuest} from '../../repositories/cluster/jobs.js'
 import {duplicateWarnings, jobWarnings} from './warnings.js'
 import {jobAfterChange, badSchedule, checkComplete, optionsFrom, SCHEDULE_HINT, type JobRequest} from './request.js'
 import {jobRunPlan, type JobRunPlan} from './run.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
+import {RetentionService} from '../storage/retention.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
@@ -81,6 +83,7 @@ type JobPlan = Plan<JobPreview, ChangedJob>
 export class BackupJobService extends Service {
   private readonly jobs = this.pve.repository(JobRepository)
   private readonly releases = this.pve.service(ReleaseGate)
+  private readonly retention = this.pve.service(RetentionService)
 
   list(): ResultAsync<JobView[], Failure> {
     return ResultAsync.combine([this.jobs.list(), this.cluster.resources('vm')]).map(([jobs, {guests}]) =>
@@ -118,10 +121,17 @@ export class BackupJobService extends Service {
     )
   }
 
+  /** The plan is destructive if the next run would delete backups because of the change. A warning describes them. */
   planSet(id: string, request: JobRequest): ResultAsync<JobPlan, Failure> {
-    return ResultAsync.combine([this.find(id), this.cluster.current(namedIn(request))]).andThen(([job, resources]) =>
-      this.plan(id, job, request, resources),
-    )
+    return this.steps(async function* () {
+      const [job, resources] = yield* ResultAsync.combine([this.find(id), this.cluster.current(namedIn(request))])
+      const plan = yield* this.plan(id, job, request, resources)
+      const {keepRules} = request
+      if (keepRules === undefined) return this.#guarded(job, plan)
+      // An inherited policy depends on the other changes, such as a new storage.
+      const keep = withRules(yield* this.retention.policyOf(changedJob(job, plan.preview)), keepRules)
+      return this.#guarded(job, yield* this.plan(id, job, {...request, keep}, resources))
+    })
   }
 
   planDelete(id: string): ResultAsync<Plan<{readonly id: string}, DeletedJob>, Failure> {
@@ -136,6 +146,14 @@ export class BackupJobService extends Service {
             .andThen((jobs) => (jobs.some((job) => job.id === id) ? err(failed) : ok({id, changed: true as const}))),
       }),
     )
+  }
+
+  #guarded(before: BackupJob, plan: JobPlan): ResultAsync<JobPlan, Failure> {
+    return this.retention.jobLosses(before, changedJob(before, plan.preview)).map((losses) => {
+      const warnings = [...plan.warnings, ...losses]
+      const preview = {...plan.preview, warnings}
+      return {...plan, preview, warnings, destructive: losses.length > 0, apply: () => this.apply(preview, false)}
+    })
   }
 
   /** Sends the change, and checks the result. Jobs have no digest that would detect concurrent changes. */
@@ -219,6 +237,11 @@ export class BackupJobService extends Service {
         : ok(runs.map((seconds) => new Date(seconds * 1000).toISOString().replace('.000Z', 'Z'))),
     )
   }
+}
+
+function changedJob({options}: BackupJob, {parameters, unset}: JobPreview): BackupJob {
+  const kept = Object.entries(options).filter(([key]) => !unset.includes(key))
+  return jobFrom({...Object.fromEntries(kept), ...parameters})
 }
 
 export function viewOf({options: _options, vmids, exclude, ...job}: BackupJob, guests: readonly Guest[]): JobView {

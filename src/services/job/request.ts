@@ -1,4 +1,5 @@
 import {err, ok, Result} from 'neverthrow'
+import type {Retention} from '../../domain/backup/retention.js'
 import type {BackupJob, JobOptions, Unsettable} from '../../domain/job/job.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
@@ -13,6 +14,8 @@ export interface JobRequest extends Omit<JobOptions, 'exclude' | 'vmids'> {
   readonly remove?: readonly string[]
   readonly exclude?: readonly string[]
   readonly unset?: readonly Unsettable[]
+  /** Changes single rules of the policy that the job has or inherits, whereas `keep` replaces the policy. */
+  readonly keepRules?: Retention
 }
 
 export const SCHEDULE_HINT =
@@ -24,7 +27,7 @@ export const SCHEDULE_HINT =
  * job without a guest list, or if none would remain.
  */
 export function optionsFrom(
-  {guests, add, remove, exclude, unset: _unset, ...rest}: JobRequest,
+  {guests, add, remove, exclude, unset: _unset, keepRules: _keepRules, ...rest}: JobRequest,
   before: BackupJob | undefined,
   resources: ClusterResources,
 ): Result<JobOptions, Failure> {

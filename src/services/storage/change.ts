@@ -22,6 +22,7 @@ import {ReleaseGate} from '../access/release.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {retryIfLost} from '../operation/repeat.js'
 import {Service} from '../service.js'
+import {RetentionService} from './retention.js'
 import {StorageService, type StorageReport} from './storages.js'
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
@@ -120,24 +121,32 @@ export class StorageChangeService extends Service {
       )
   }
 
-  /** Plans a change of options, and refuses those that cannot be changed. `before` is the current configuration. */
+  /**
+   * Plans a change of options, and refuses those that cannot be changed. `before` is the current configuration.
+   * The plan is destructive if a new retention policy would delete backups. A warning describes them.
+   */
   planChange(
     name: string,
     settings: StorageSettings,
     secrets: StorageSecrets,
     parallel: number,
   ): ResultAsync<Plan<ChangePreview, StorageOutcome> & {readonly before: StorageDefinition}, Failure> {
-    return this.compare(name, settings).map(async (change) => {
+    return this.steps(async function* () {
+      const change = yield* this.compare(name, settings)
       const {definition, remove, values} = change
+      const kept = Object.entries(definition.options).filter(([option]) => !remove.includes(option))
+      const after = {...Object.fromEntries(kept), ...values}
+      const losses = yield* this.pve.service(RetentionService).storageLosses(name, definition.options, after)
       const parameters = {...values, ...secrets.native, ...(remove.length > 0 && {delete: remove.join(',')})}
       const preview = {action: 'set' as const, storage: name, parameters: values, remove}
       const command = pvesmCommand('set', [name], parameters)
-      return {
+      return ok({
         ...this.planSetting(change, preview, secrets, parallel),
         commands: [{node: definition.nodes?.[0] ?? 'any node', command}],
         before: definition,
-        warnings: await this.objections(name, values).unwrapOr([]),
-      }
+        warnings: [...(await this.#objections(name, values).unwrapOr([])), ...losses],
+        destructive: losses.length > 0,
+      })
     })
   }
 
@@ -155,7 +164,7 @@ export class StorageChangeService extends Service {
   }
 
   /** Warnings about the values that the bundled schema rejects. The server decides about them. */
-  private objections(storage: string, values: StorageValues): ResultAsync<string[], Failure> {
+  #objections(storage: string, values: StorageValues): ResultAsync<string[], Failure> {
     const sent = Object.entries(values).map(
       ([option, value]) => [option, String(typeof value === 'boolean' ? Number(value) : value)] as const,
     )

@@ -94,7 +94,7 @@ async function prepare(cluster: TestCluster, {jobs, storages}: Scenario): Promis
 
   for (const [storage, {maxProtected, retention, role}] of Object.entries(storages)) {
     await proxmox(`backup run scratch proxy --storage ${storage}`)
-    await proxmox(`storage set ${storage} prune-backups=${retention} max-protected-backups=${maxProtected}`)
+    await proxmox(`storage set ${storage} prune-backups=${retention} max-protected-backups=${maxProtected} --yes`)
     await proxmox(`acl add /storage/${storage} --user automation@pve --role ${role}`)
   }
 }

@@ -1,5 +1,5 @@
 import {Args, Flags} from '@oclif/core'
-import {dryRunFlag, textFlag} from '../../../cli/flags.js'
+import {confirmFlags, dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
 import {jobFlags, jobGuestFlags, jobRequest, scheduleFlag, unsetFlag} from '../../../cli/job/flags.js'
@@ -12,6 +12,8 @@ export default class JobSet extends BaseCommand {
   static override description = `Use --add and --remove to edit the backup job's guest list. To replace the whole guest list of a backup job, name the guests after the job ID.
 
 A backup job selects its guests in one of three ways: a guest list, --all or --pool. Setting a guest list, --all or --pool replaces the backup job's previous selection of guests.
+
+A flag such as --keep-daily changes only its own rule, in the retention policy that the job has or inherits. It replaces keep-all. 0 removes a rule, and a job without rules keeps all backups. --keep replaces the whole policy. If a new policy or storage makes the next run delete backups that would otherwise be kept, the command asks for confirmation.
 
 The exit code is 6 if someone else changes the job at the same time.`
 
@@ -39,11 +41,12 @@ The exit code is 6 if someone else changes the job at the same time.`
     disable: Flags.boolean({description: 'Disable the backup job.'}),
     unset: unsetFlag,
     ...dryRunFlag,
+    ...confirmFlags,
   }
 
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(JobSet)
-    const request = this.unwrap(jobRequest(flags))
+    const {keep, ...request} = this.unwrap(jobRequest(flags))
     const [id = '', ...guests] = argv as string[]
     const {add, remove} = flags
     if (guests.length > 0 && (add ?? remove) !== undefined) {
@@ -57,10 +60,14 @@ The exit code is 6 if someone else changes the job at the same time.`
     const plan = await this.unwrap(
       jobs.planSet(id, {
         ...request,
+        ...defined(flags.keep === undefined ? {keepRules: keep} : {keep}),
         ...defined({add, remove, unset: flags.unset, enabled}),
         ...(guests.length > 0 && {guests}),
       }),
     )
-    return runChange(this, plan, flags, jobText('change'))
+    return runChange(this, plan, flags, {
+      ...jobText('change'),
+      ...(plan.destructive && {question: 'Change the job anyway?'}),
+    })
   }
 }

@@ -1,7 +1,7 @@
 import {Args} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
-import {dryRunFlag, parallelFlags} from '../../../cli/flags.js'
+import {confirmFlags, dryRunFlag, parallelFlags} from '../../../cli/flags.js'
 import {namesAndPairs, readPairs} from '../../../cli/guest-config/pairs.js'
 import {nativeFlag} from '../../../cli/storage/flags.js'
 import {storageSecrets} from '../../../cli/storage/secrets.js'
@@ -12,6 +12,8 @@ import {StorageChangeService} from '../../../services/storage/change.js'
 export default class StorageSet extends BaseCommand {
   static override summary = "Update a storage's configuration."
   static override description = `Common storage settings have their own flags. Pass any other Proxmox VE storage option as key=value; "storage show" lists the current options. You cannot change where an existing storage keeps its data, such as the path, server or volume group.
+
+--content, --nodes and key=value replace the whole value, so list everything that should stay. If a new retention policy (prune-backups) would delete backups that the old one keeps, the command asks for confirmation.
 
 If someone else changes the storage at the same time, nothing is applied and the exit code is 6.`
   static override examples = [
@@ -25,7 +27,7 @@ If someone else changes the storage at the same time, nothing is applied and the
   static override args = {
     storage: Args.string({description: 'Name of the storage, followed by any key=value settings.', required: true}),
   }
-  static override flags = {...setFlags, ...dryRunFlag, ...nativeFlag, parallel: parallelFlags.parallel}
+  static override flags = {...setFlags, ...dryRunFlag, ...confirmFlags, ...nativeFlag, parallel: parallelFlags.parallel}
 
   override async run(): Promise<object> {
     const {argv, flags} = await this.parse(StorageSet)
@@ -43,6 +45,7 @@ If someone else changes the storage at the same time, nothing is applied and the
       done: (outcome) =>
         `storage "${name}"${outcome.changed ? ' was changed' : ': no changes'}\n\n${storageText(outcome)}`,
       problems: problemsOf,
+      ...(plan.destructive && {question: 'Change the storage anyway?'}),
     })
   }
 }

@@ -27,6 +27,11 @@ export function combined(parts: readonly (Assessment | false)[]): Assessment {
   }
 }
 
+/** @param losses warnings about the backups that a change deletes later */
+export function deletesBackups(losses: readonly string[]): Assessment {
+  return {warnings: losses, destructive: losses.length > 0}
+}
+
 export function refuseDeletion({action}: Change): Assessment {
   return action === 'delete' ? refuse('is built in and cannot be deleted', 'Remove "absent" from the file') : {}
 }

@@ -1,16 +1,18 @@
-import {ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
+import {ok, okAsync, ResultAsync, safeTry} from 'neverthrow'
 
 import {REPLICATION} from '../../../domain/entry/cluster.js'
-import type {EntryKind} from '../../../domain/entry/kind.js'
+import type {EntryKind, Values} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'
 import {entryFields, isOn, itemsOf, type Field} from '../../../domain/resource/fields.js'
 import type {Mistake} from '../../../domain/resource/format.js'
 import type {Change, Desired, Document, Resource} from '../../../domain/resource/resource.js'
 import {applyPatch, splitList, type Patch, type Settings} from '../../../domain/resource/settings.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
+import {jobFrom} from '../../../repositories/cluster/jobs.js'
 import type {ClusterReader} from '../../../repositories/resource/reader.js'
+import {RetentionService} from '../../storage/retention.js'
 import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
-import {combined, GUEST_DELETION, guestRow, loginOf, named, refuse} from './checks.js'
+import {combined, deletesBackups, GUEST_DELETION, guestRow, loginOf, named, refuse} from './checks.js'
 import {ConfigResource} from './config-resource.js'
 
 const BACKUP_JOB: EntryKind = {
@@ -62,29 +64,43 @@ function selection(name: string, replaced: (present: Settings) => Patch): Field 
 /** Only root@pam may set these, and no token of it (`assert_param_permission_common` in PVE::API2::Backup). */
 const ROOT_ONLY = ['dumpdir', 'script', 'tmpdir']
 
-function assessBackupJob({action, id, keys, present, settings}: Change, {reader}: PlanContext) {
+/** @param row the job as the API returns it */
+function assessRetention({present, settings}: Change, {changes, reader}: PlanContext, row: Values) {
+  if (present === undefined) return okAsync<Assessment, Failure>({})
+  const storages = changes.filter(({kind}) => kind === 'storage')
+  const planned = new Map(storages.map((storage) => [storage.id, storage.settings]))
+  const before = jobFrom({...present.settings, 'next-run': row['next-run']})
+  return reader.pve.service(RetentionService).jobLosses(before, jobFrom(settings), planned).map(deletesBackups)
+}
+
+function assessBackupJob(change: Change, context: PlanContext, row: Values) {
+  const {action, id, keys, present, settings} = change
   if (action === 'delete') return {}
   const selects = isOn(settings['all']) || 'vmid' in settings || 'pool' in settings
   const command = (key: string) =>
     `pvesh set /cluster/backup/${shellWord(id)} ${key in settings ? `--${key} ${shellWord(String(settings[key]))}` : `--delete ${key}`}`
-  return loginOf(reader).map((login) =>
-    combined([
-      !selects && refuse('selects no guests', 'Set vmids, pool or "all: true"'),
-      action === 'update' &&
-        'pool' in settings &&
-        'exclude' in settings &&
-        refuse('is removed by every change of a job for a pool', 'Set "exclude: null"', 'exclude'),
-      login !== 'root@pam' &&
-        present?.settings['dumpdir'] !== undefined &&
-        refuse('only root@pam with a password may change a job with dumpdir', 'Change it with pvesh on a node'),
-      ...['dow', 'starttime'].map((key) => keys.includes(key) && refuse('is not stored', 'Use schedule instead', key)),
-      ...ROOT_ONLY.map(
-        (key) =>
-          login !== 'root@pam' &&
-          keys.includes(key) &&
-          refuse('only root@pam with a password may change this', `Run on a node: ${command(key)}`, key),
-      ),
-    ]),
+  return ResultAsync.combine([loginOf(context.reader), assessRetention(change, context, row)]).map(
+    ([login, retention]) =>
+      combined([
+        retention,
+        !selects && refuse('selects no guests', 'Set vmids, pool or "all: true"'),
+        action === 'update' &&
+          'pool' in settings &&
+          'exclude' in settings &&
+          refuse('is removed by every change of a job for a pool', 'Set "exclude: null"', 'exclude'),
+        login !== 'root@pam' &&
+          present?.settings['dumpdir'] !== undefined &&
+          refuse('only root@pam with a password may change a job with dumpdir', 'Change it with pvesh on a node'),
+        ...['dow', 'starttime'].map(
+          (key) => keys.includes(key) && refuse('is not stored', 'Use schedule instead', key),
+        ),
+        ...ROOT_ONLY.map(
+          (key) =>
+            login !== 'root@pam' &&
+            keys.includes(key) &&
+            refuse('only root@pam with a password may change this', `Run on a node: ${command(key)}`, key),
+        ),
+      ]),
   )
 }
 

@@ -9,8 +9,9 @@ import {checkStorageValues} from '../../../domain/storage/new-storage.js'
 import {SHARED_TYPES, STORAGE_TYPES, storageTypeOf} from '../../../domain/storage/types.js'
 import {guestLabel} from '../../../domain/guest.js'
 import {StorageRemovalService} from '../../storage/remove.js'
+import {RetentionService} from '../../storage/retention.js'
 import type {Assessment, PlanContext, ResourceKind} from '../kind.js'
-import {combined, plannedFor, plannedGuest, refuse, refuseDeletion, refuseIfUsed} from './checks.js'
+import {combined, deletesBackups, plannedFor, plannedGuest, refuse, refuseDeletion, refuseIfUsed} from './checks.js'
 import {ConfigResource, without} from './config-resource.js'
 
 const text = (api: string, flag: string): EntryField => ({api, flag})
@@ -173,7 +174,12 @@ export const STORAGE_KIND: ResourceKind = new ConfigResource(STORAGE, {
   rank: ({settings}) => Number('base' in settings),
   toSend: (change) => (SHARED_TYPES.has(String(change.settings['type'])) ? without(change, 'shared') : change),
   assess(change, context) {
-    if (change.action !== 'delete') return assessSettings(change, context)
-    return change.id === 'local' ? refuseDeletion(change) : assessDeletion(change, context)
+    const {action, id, present, settings} = change
+    if (action === 'delete') return id === 'local' ? refuseDeletion(change) : assessDeletion(change, context)
+    if (present === undefined) return assessSettings(change, context)
+    return context.reader.pve
+      .service(RetentionService)
+      .storageLosses(id, present.settings, settings)
+      .map((losses) => combined([assessSettings(change, context), deletesBackups(losses)]))
   },
 })

@@ -10,6 +10,7 @@ import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
+import {checkSdnReloads} from './sdn-reloads.js'
 
 export interface PendingPreview {
   readonly node?: string
@@ -48,7 +49,7 @@ export class PendingService extends Service {
     return this.plan('network', node, () => this.pending.revert(node).map(() => ({})))
   }
 
-  /** Applies the changes, and waits until the node answers again. */
+  /** Applies the changes, and waits until the node answers again. Fails with `task-failed` if a node's reload fails. */
   apply(pending: Pending, node: string, waitOptions: WaitOptions): ResultAsync<{task: TaskReport}, Failure> {
     const what = pending === 'sdn' ? 'applying the SDN' : `applying the network of ${node}`
     let heard = this.clock.now()
@@ -66,7 +67,9 @@ export class PendingService extends Service {
             : okAsync(task),
         )
         .andThen((task) =>
-          pending === 'sdn' ? okAsync({task}) : this.answers(node, upid, waitOptions).map(() => ({task})),
+          (pending === 'sdn' ? checkSdnReloads(this.pve, upid, waitOptions) : this.answers(node, upid, waitOptions))
+            .mapErr((cause) => (cause.kind === 'task-failed' ? withReloadHint(cause, node) : cause))
+            .map(() => ({task})),
         ),
     )
   }

@@ -238,6 +238,37 @@ describe('nodes, interfaces and the SDN in resource files', () => {
     expect(await apply(bridge('vmbr5'))).to.deep.equal([])
   })
 
+  it('apply reloads the SDN again until every node has reloaded', async () => {
+    await server.simulator.faults.add({kind: 'task-fail', type: 'srvreload', text: 'ifreload failed', times: 1})
+    expect((await write(SDN).apply()).exitCode).to.equal(7)
+    expect(await apply(...SDN)).to.deep.equal(['PUT /cluster/sdn'])
+    expect(await apply(...SDN)).to.deep.equal([])
+  })
+
+  for (const seesTasks of [true, false]) {
+    it(`sdn apply names each failed reload, ${seesTasks ? 'with' : 'without'} access to the nodes' tasks`, async () => {
+      const answer = {status: 200, reason: 'OK', body: '{"data":[]}'}
+      server.intercept = ({path}) => (!seesTasks && /\/tasks(?:\?|$)/.test(path) ? {answer} : undefined)
+      await server.simulator.faults.add({kind: 'task-fail', type: 'srvreload', text: 'no such device', times: 2})
+      await run('sdn zone create lab --type simple')
+      const {exitCode, json} = await server.run(['sdn', 'apply', '--yes', '--json'])
+      expect(exitCode).to.equal(7)
+      expect(json().error.message).to.equal(
+        'the network reload failed on pve1: no such device; on pve2: no such device',
+      )
+      await run('sdn zone create office --type simple --apply --yes')
+    })
+  }
+
+  it('sdn apply warns about a node that is offline', async () => {
+    await server.simulator.powerOff('pve3')
+    await server.simulator.advance(60)
+    await run('sdn zone create lab --type simple')
+    const {exitCode, stderr} = await server.run(['sdn', 'apply', '--yes'])
+    expect(exitCode, stderr).to.equal(0)
+    expect(stderr).to.contain('pve3 is offline and has not reloaded its network')
+  })
+
   it('takes back what it has staged when a write fails', async () => {
     const before = await raw('/nodes/pve1/network', '/nodes/pve2/network')
     const {stderr} = await write([

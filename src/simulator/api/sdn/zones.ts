@@ -59,7 +59,14 @@ export const sdnRoutes: Routes = {
         }
 
         task.log(`${node}: reloading network config`)
-        call.world.tasks.start({node, type: 'srvreload', id: 'networking', user: call.user}, (child) => child.sleep(1))
+        // The worker runs pvesh as root, which waits for the reload and prints its error, but exits with 0.
+        const {tasks} = call.world
+        const upid = tasks.start({node, type: 'srvreload', id: 'networking', user: 'root@pam'}, (child) =>
+          child.sleep(1),
+        )
+        await tasks.ended(upid)
+        const error = /^TASK ERROR: (.*)/.exec(tasks.log(upid)?.at(-1) ?? '')?.[1]
+        if (error !== undefined) task.log(error)
       }
     })
   },

@@ -18,4 +18,10 @@ export class RealmService extends Service {
       .act(what, '/access/domains/{id}/sync', realm, parameters)
       .andThen((upid) => this.pve.service(TaskService).waitOk(String(upid), what, waitOptions))
   }
+
+  /** The lines in which a dry run has logged its plan, e.g. `adding user 'ann@home'`. The server returns it nowhere else. */
+  planOf({upid}: TaskReport): ResultAsync<string[], Failure> {
+    const log = this.pve.service(TaskService).log(upid)
+    return log.map((lines) => lines.filter((line) => line !== '' && !line.startsWith('TASK ')))
+  }
 }

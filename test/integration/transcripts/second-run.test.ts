@@ -23,7 +23,7 @@ const EXCEPTIONS: readonly (readonly [line: RegExp, reason: string])[] = [
   [/^sdn apply|^sdn .* set .*--apply/, 'reloads the network again, which Proxmox VE counts'],
   [/^user password|^vm cloudinit set .*--password/, 'stores the same password with a new salt'],
   [/^undo -/, 'without an ID, reverts the next earlier change'],
-  [/^realm sync/, 'reads the directory again; the simulator has no LDAP server'],
+  [/^realm sync/, 'reads the directory again'],
 ]
 
 /** The commands that do not change the cluster. Any other command needs a line in the transcripts. */

@@ -22,9 +22,10 @@ export default class RealmSync extends BaseCommand {
     const realms = await this.use(RealmService)
     this.progress.start(`synchronize ${args.realm}`)
     const task = await this.unwrap(realms.sync(args.realm, flags.scope, flags['dry-run'], this.waitOptions(flags)))
+    const plan = flags['dry-run'] ? await this.unwrap(realms.planOf(task)) : undefined
     return this.present(
-      {realm: args.realm, dryRun: flags['dry-run'], task},
-      {text: `${args.realm}: ${task.exitStatus}`},
+      {realm: args.realm, dryRun: flags['dry-run'], task, ...(plan && {plan})},
+      {text: plan?.join('\n') ?? `${args.realm}: ${task.exitStatus}`},
     )
   }
 }

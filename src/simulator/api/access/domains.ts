@@ -8,6 +8,8 @@ import type {World} from '../../kernel/world.js'
 
 /** Options that are stored in a separate file and never returned. */
 const SECRET = ['password', 'check-connection']
+/** The only simulated directory server. It has no groups. */
+const DIRECTORY = {server: 'ldap.example', users: ['ann', 'ben']}
 
 export const accessDomainsRoutes: Routes = {
   'GET /access/domains'({world}) {
@@ -64,7 +66,7 @@ export const accessDomainsRoutes: Routes = {
     return null
   },
 
-  /** No directory server is simulated, so the task fails to connect. */
+  /** The task fails to connect to any server but `DIRECTORY`. */
   'POST /access/domains/{realm}/sync'(call) {
     const realm = call.required('realm')
     const domain = call.world.store.of('domains').get(realm)
@@ -79,7 +81,19 @@ export const accessDomainsRoutes: Routes = {
     return call.startTask(dryRun ? 'auth-realm-sync-test' : 'auth-realm-sync', realm, async (task) => {
       task.log(`${dryRun ? '(dry test run) ' : ''}starting sync for realm ${realm}`)
       await task.sleep(1)
-      die('IO::Socket::INET6: connect: Connection refused')
+      if (domain.config?.['server1'] !== DIRECTORY.server) die('IO::Socket::INET6: connect: Connection refused')
+      const what = scope === 'both' ? 'users and groups' : scope
+      task.log(`got data from server, updating ${what}`)
+      const users = call.world.store.of('users')
+      for (const name of scope === 'groups' ? [] : DIRECTORY.users) {
+        const userid = `${name}@${realm}`
+        const isKnown = users.get(userid) !== undefined
+        task.log(`${isKnown ? 'updating' : 'adding'} user '${userid}'`)
+        if (!dryRun && !isKnown) users.put(userid, {userid, enable: call.flag('enable-new') ?? true, expire: 0})
+      }
+
+      if (dryRun) task.log('\nNOTE: Dry test run, changes were NOT written to the configuration.')
+      else task.log(`successfully updated ${what} configuration`)
     })
   },
 

@@ -66,6 +66,8 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport | WebPage
 
   /** Hint for users who see an empty screen. */
   protected readonly advice: string | undefined = undefined
+  /** True if the console starts a new shell, whose prompt piped input must wait for. */
+  protected readonly startsShell: boolean = false
 
   /**
    * Connects the terminal to a console until the session ends.
@@ -84,6 +86,7 @@ export abstract class ConsoleCommand extends BaseCommand<ConsoleReport | WebPage
       service.attach(waiting, this.consoleStreams(streams, waiting, escape, flags.stdin), {
         escape,
         lingerMs: flags.stdin ? (flags.linger ?? DEFAULT_LINGER_MS) : 0,
+        awaitsShell: flags.stdin && this.startsShell,
         signal: this.signal,
       }),
     )

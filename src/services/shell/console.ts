@@ -11,6 +11,7 @@ import {until} from '../../domain/time/until.js'
 
 import {ConsoleRepository, type WaitingConsole} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
+import {PromptWatch} from './prompt-watch.js'
 
 /** The user's terminal, as a console session uses it. */
 export interface ConsoleStreams {
@@ -34,6 +35,8 @@ interface ConsoleRequest {
   readonly escape: number | undefined
   /** How long to wait for more output after the end of the input. */
   readonly lingerMs: number
+  /** True to send input only to a shell that shows its prompt. A node's `login` discards earlier input. */
+  readonly awaitsShell?: boolean
   readonly signal: AbortSignal
 }
 
@@ -98,9 +101,11 @@ export class ConsoleService extends Service {
       begun = resolve
     })
     let shownAt = this.clock.now()
+    const prompt = new PromptWatch()
     const onOutput = async (bytes: Uint8Array): Promise<void> => {
       await beginning
       shownAt = this.clock.now()
+      if (request.awaitsShell) prompt.read(bytes)
       await streams.write(bytes)
     }
 
@@ -111,6 +116,8 @@ export class ConsoleService extends Service {
     const end = streams.begin()
     begun()
     try {
+      const shell = request.awaitsShell ? await prompt.shell(waiting.what, terminal, request.signal) : ok()
+      if (shell.isErr()) return err(shell.error)
       const how = await this.forwardInput(terminal, streams, request, () => shownAt)
       if (how === 'interrupted') return fail('interrupted', `left ${waiting.what}`)
       if (how === 'detached' || how === 'input-ended') return ok(how)
@@ -133,7 +140,9 @@ export class ConsoleService extends Service {
       if (size) terminal.resize(size)
     }
 
-    const undo: (() => void)[] = []
+    // A pending wait for silence would keep the process alive after the console has ended.
+    const ended = new AbortController()
+    const undo: (() => void)[] = [() => ended.abort()]
     const left = new Promise<'detached' | 'input-ended' | 'interrupted'>((resolve) => {
       const interrupt = (): void => resolve('interrupted')
       if (signal.aborted) interrupt()
@@ -143,7 +152,7 @@ export class ConsoleService extends Service {
         streams.onResize(tellSize),
         streams.onInput(async (bytes) => {
           if (bytes === undefined) {
-            await this.quiet(shownAt, lingerMs, signal)
+            await this.quiet(shownAt, lingerMs, ended.signal)
             resolve('input-ended')
             return
           }

@@ -5,6 +5,8 @@ interface Machine {
   readonly hostname: string
   /** First line of the login prompt: `Debian GNU/Linux 12 dns tty1`. */
   readonly issue: string
+  /** The output of `pveversion`; absent in a guest. */
+  readonly pveversion?: string
 }
 
 /** The login prompt on the console of a container or VM. It accepts every name without a password, and returns after each logout. */
@@ -36,13 +38,15 @@ export async function shell(tty: Tty, machine: Machine, user: string): Promise<v
       return
     }
 
-    const words = line.text.trim().split(/\s+/)
-    if (words[0] === 'exit' || words[0] === 'logout') {
-      tty.write('logout\n')
-      return
-    }
+    for (const command of line.text.split(';')) {
+      const words = command.trim().split(/\s+/)
+      if (words[0] === 'exit' || words[0] === 'logout') {
+        tty.write('logout\n')
+        return
+      }
 
-    await execute(tty, {machine, user, words, line: line.text.trim()})
+      await execute(tty, {machine, user, words, line: command.trim()})
+    }
   }
 }
 
@@ -80,6 +84,11 @@ async function execute(tty: Tty, {line, machine, user, words}: Command): Promise
 
     case 'hostname': {
       tty.write(`${machine.hostname}\n`)
+      return
+    }
+
+    case 'pveversion': {
+      tty.write(`${machine.pveversion ?? '-bash: pveversion: command not found'}\n`)
       return
     }
 

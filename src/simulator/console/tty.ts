@@ -94,6 +94,12 @@ export class Tty {
     if (echo.length > 0) this.show(Buffer.concat(echo))
   }
 
+  /** Drops the input that no program has read yet. */
+  discardInput(): void {
+    this.lines.length = 0
+    this.line = []
+  }
+
   /** Closes the terminal. A program that reads from it gets a `Hangup`. */
   hangUp(): void {
     this.gone = true

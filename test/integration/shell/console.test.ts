@@ -106,6 +106,21 @@ describe('console', () => {
     expect(stderr).not.to.contain('Disconnect with')
   })
 
+  it("piped input waits for the prompt of a node's shell", async () => {
+    const pipe = new Typist(['', 'pveversion; exit\n'])
+    const {exitCode, stderr} = await sit(pipe, ['node', 'console', 'pve1', '--stdin'], {env: ROOT})
+    expect(exitCode, stderr).to.equal(0)
+    expect(pipe.shown).to.contain('pve-manager/9.3')
+  })
+
+  it("piped input is not sent to a node's login prompt", async () => {
+    const pipe = new Typist(['', 'pveversion; exit\n'], ['', undefined])
+    const {exitCode, stderr} = await sit(pipe, ['node', 'console', 'pve1', '--stdin'])
+    expect(exitCode, stderr).to.equal(4)
+    expect(stderr).to.contain('--user root@pam')
+    expect(pipe.shown).to.equal('pve1 login: ')
+  })
+
   it('a console ends when the guest or its task stops', async () => {
     const {world} = cluster.simulator
     const typist = new Typist()
@@ -176,7 +191,9 @@ describe('console', () => {
       expect(await fails(['node', 'console', 'pve3'], 8, 'node-offline', {env: ROOT})).to.contain('is offline')
     })
 
-    it('a node shell is refused for an API token', async () => {
+    it('a node shell is refused for an API token before Proxmox VE 9', async () => {
+      await cluster.stop()
+      cluster = await startCluster({pveVersion: '8.4', speed: 1})
       const text = await fails(['node', 'console', 'pve1'], 4, 'permission')
       expect(text).to.contain('homelab auth login URL --user NAME@REALM')
       expect(text).to.match(/https:\/\/\S+:\d+\/\?console=shell&xtermjs=1&vmid=0&node=pve1$/m)

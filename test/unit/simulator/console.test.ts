@@ -224,7 +224,7 @@ describe('consoles', () => {
       expect(await status(opened)).to.equal('OK')
     })
 
-    it('a node console prompts other users, runs on the named node, and refuses tokens', async () => {
+    it('a node console prompts other users, runs on the named node, and refuses tokens before Proxmox VE 9', async () => {
       api.close()
       api = openApiWorld('demo', {user: 'automation@pve', via: 'pve1'})
       const viewer = await connect('/nodes/pve3', await open('/nodes/pve3'))

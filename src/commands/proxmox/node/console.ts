@@ -4,18 +4,21 @@ import {nodeArgument, nodeOf} from '../../../cli/node/argument.js'
 export default class NodeConsole extends ConsoleCommand {
   static override summary = 'Open a shell on a node.'
   static override description = [
-    'On the node console, root@pam gets a root shell, and other users get a login prompt. The node console does not work with API tokens.',
+    'With its password, root@pam gets a root shell. Other users and API tokens get a login prompt. API tokens need Proxmox VE 9.',
+    '--stdin waits for the prompt of the root shell, and exits with code 4 at a login prompt.',
     'Press Ctrl-] to close the shell. The console sends every key except Ctrl-] to the node, including Ctrl-C.',
     'Exits with code 0 when the shell is closed, or code 3 if the connection is lost.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %> pve1',
     {
-      command: 'echo "pveversion; exit" | <%= config.bin %> <%= command.id %> pve1 --stdin',
-      description: 'Run a single command on the node',
+      command: 'echo "pveversion; exit" | <%= config.bin %> <%= command.id %> pve1 --stdin --linger 1m',
+      description: 'Run a single command on the node, with the password login of root@pam',
     },
   ]
   static override args = nodeArgument
+
+  protected override readonly startsShell = true
 
   override async run(): Promise<ConsoleReport> {
     const {args, flags} = await this.parse(NodeConsole)

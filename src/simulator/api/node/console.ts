@@ -1,3 +1,4 @@
+import {isAtLeast} from '../../../schema/release.js'
 import {login, shell, untilHangup} from '../../console/login-shell.js'
 import {
   joinConsole,
@@ -15,6 +16,8 @@ import type {Call, Routes} from '../../kernel/call.js'
 
 const PATH = '/nodes/{node}'
 const FIRST_SIZE = {columns: 80, rows: 20}
+/** How long `login` takes to start, in real time. */
+const LOGIN_SECONDS = 0.2
 
 /** Shells of a node. */
 export const nodeConsoleRoutes: Routes = {
@@ -41,8 +44,8 @@ const pathOf = (node: string): string => `/nodes/${node}`
 
 /** The requested node, if the caller may open a shell on it. */
 function nodeFor(call: Call): string {
-  // a token cannot log in, and only root may run other commands than the login
-  if (call.tokenid !== undefined) die(`value '${call.user}' does not look like a valid user name`)
+  if (call.tokenid !== undefined && !isAtLeast(call.world.release, '9.2'))
+    die(`value '${call.user}' does not look like a valid user name`)
   const command = call.text('cmd') ?? 'login'
   if (command !== 'login' && !call.isRootPam) die('only root@pam can run this command')
   const node = placeOf(call)
@@ -51,10 +54,11 @@ function nodeFor(call: Call): string {
   return node
 }
 
-/** Root is logged in at once, other users see a login prompt. */
+/** Root is logged in at once, other users and all tokens see a login prompt. Earlier input is echoed and lost. */
 function openShell(call: Call, node: string): ConsoleAnswer {
   const {world} = call
-  const machine = {hostname: node, issue: ''}
+  const {repoid, version} = world.meta.version
+  const machine = {hostname: node, issue: '', pveversion: `pve-manager/${version}/${repoid}`}
   return openTerminal(call, {
     taskType: 'vncshell',
     taskId: '',
@@ -69,7 +73,10 @@ function openShell(call: Call, node: string): ConsoleAnswer {
         return {tty, ended: Promise.resolve(), leave() {}}
       }
 
-      const ended = untilHangup(call.isRootPam ? shell(tty, machine, 'root') : login(tty, machine))
+      const ended = world.clock.sleep(LOGIN_SECONDS, {wait: 'client', lasting: true}).then(() => {
+        tty.discardInput()
+        return untilHangup(call.isRootPam ? shell(tty, machine, 'root') : login(tty, machine))
+      })
       return {tty, ended, leave: () => tty.hangUp()}
     },
   })

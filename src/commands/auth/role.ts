@@ -76,6 +76,12 @@ export default class AuthRole extends PrivilegeCommand<SmallestRole> {
       )
     }
 
+    if (lines.some(({command}) => command === 'proxmox vm ssh')) {
+      this.note(
+        'since Proxmox VE 9, "vm ssh" verifies host keys and waits for cloud-init only with VM.GuestAgent.FileRead, which can read every file in a VM',
+      )
+    }
+
     if (lines.some(usesSeed)) {
       await this.warning(
         `deleting a seed image needs Datastore.Allocate, which can also delete all backups and other volumes on the storage ${seedStorage}. Use a storage that holds only ISO images for --seed-storage`,

@@ -62,6 +62,8 @@ export function creationGrants(type: GuestType, settings: NewGuestSettings, rele
     ...(isNew ? [] : ['VM.Clone']),
     ...RULES[type].flatMap(([names, privileges]) => (has(names) ? privileges : [])),
   ]
+  // A clone gets DHCP and the default SSH key, unless its template has its own.
+  if (type === 'qemu' && !isNew) onGuests.push('VM.Config.Cloudinit')
   // Most options need this privilege. So does removing the `unfinished` mark after a multi-step creation.
   if (settings.some(([flag]) => !PART_OF_CLONE.test(flag))) onGuests.push('VM.Config.Options')
   // A full clone on local storage reaches another node by a migration, which is such a step.

@@ -148,6 +148,9 @@ export class CommandAccess extends Service {
 
 /** Returns undefined for a command that has no rules, and relies on its recorded uses. */
 function grantsByRule(line: CommandLine, release: string): readonly string[] | undefined {
+  // `ssh` needs only the guest's address. It reads the host keys and the state of cloud-init if it may.
+  if (/^proxmox (?:vm|lxc) ssh$/.test(line.command))
+    return grantsFor([], recordedUses({command: line.command.replace(/ssh$/, 'ip')}, release))
   if (line.newGuests === undefined) return backupGrants(line, release)
   const type = line.command === 'proxmox vm create' ? 'qemu' : 'lxc'
   return line.newGuests.flatMap((settings) => creationGrants(type, settings, release))

@@ -9,7 +9,7 @@ import {startCluster, type TestCluster} from '../proxmox/cluster.js'
 import {keepState} from '../proxmox/needed-privileges.js'
 import type {RunOptions, RunOutcome} from '../cli/run-command.js'
 
-const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
+export const KEY = 'ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIGJ4Yq1Zb0m0o1y4m1r1cQ9t8o7sXv1i6b8Qk2s6v9aN me@laptop'
 
 /** Files that describe guests. `IMAGE` stands for the URL of a disk image. */
 const FILES = {

@@ -6,7 +6,7 @@ import path from 'node:path'
 import {parseRecordedUses} from '../../../src/domain/access/command-privileges.js'
 import {creationGrants} from '../../../src/domain/access/creation-privileges.js'
 import {RECORDED_PRIVILEGES} from '../../../src/domain/access/recorded-privileges.js'
-import {CREATIONS, startCreationLab, type CreationLab} from '../../helpers/guests/creation-cases.js'
+import {CREATIONS, KEY, startCreationLab, type CreationLab} from '../../helpers/guests/creation-cases.js'
 
 const TOKEN = 'automation@pve!ci'
 
@@ -24,9 +24,9 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
     after(() => lab.stop())
 
     /** Creates a token with the role that `auth role` prints, and returns its environment. */
-    async function tokenFor(command: string): Promise<Record<string, string>> {
+    async function tokenFor(...commands: string[]): Promise<Record<string, string>> {
       const token = await lab.run('proxmox api post /access/users/automation@pve/token/ci')
-      const role = await lab.run(`auth role "${command}" --token '${TOKEN}'`)
+      const role = await lab.run(`auth role "${commands.join('" "')}" --token '${TOKEN}'`)
       expect(role.exitCode, role.stdout).to.equal(0)
       for (const line of role.json<{commands: string[]}>().commands)
         expect((await lab.run(line.replace(/^homelab /, ''))).exitCode, line).to.equal(0)
@@ -48,6 +48,22 @@ for (const pveVersion of ['8.4', '9.2'] as const) {
         }
       })
     }
+
+    it("is enough for the README's two commands, with the default SSH key", async () => {
+      const home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-home-'))
+      fs.mkdirSync(path.join(home, '.ssh'))
+      fs.writeFileSync(path.join(home, '.ssh/id_ed25519.pub'), KEY)
+      const create = 'vm create web ubuntu-22.04 --start'
+      const env = {...(await tokenFor(create, 'vm ssh web')), HOME: home}
+      const created = await lab.run(create, {env})
+      fs.rmSync(home, {recursive: true})
+      expect(created.exitCode, created.stdout).to.equal(0)
+      expect(created.stderr).to.contain('using the SSH key')
+      const {config} = lab.cluster.simulator.world.store.of('guests').get(created.json().vmid)!
+      expect(config).to.have.property('sshkeys')
+      const ssh = await lab.run('vm ssh web --dry-run', {env})
+      expect(ssh.exitCode, ssh.stdout).to.equal(0)
+    })
 
     it('makes auth check and a refused creation name the privileges that the file needs', async () => {
       const env = await tokenFor('vm create')

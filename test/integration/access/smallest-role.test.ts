@@ -1,6 +1,8 @@
 import {expect} from 'chai'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
+import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {KEY} from '../../helpers/guests/creation-cases.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {keepState} from '../../helpers/proxmox/needed-privileges.js'
 
@@ -21,18 +23,24 @@ const TOKEN = 'automation@pve!ci'
 for (const pveVersion of ['8.4', '9.3'] as const) {
   describe(`the smallest role on ${pveVersion}`, () => {
     let cluster: TestCluster
+    let home: ConfigFolder
     let env: Readonly<Record<string, string>>
 
     before(async () => {
       cluster = await startCluster({pveVersion})
       const token = await cluster.run(['proxmox', 'api', 'post', '/access/users/automation@pve/token/ci'])
-      env = {HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.json<{value: string}>().value}
+      home = new ConfigFolder()
+      home.write('.ssh/id_ed25519.pub', KEY)
+      env = {HOME: home.path, HOMELAB_TOKEN_ID: TOKEN, HOMELAB_TOKEN_SECRET: token.json<{value: string}>().value}
     })
     afterEach(() => {
       const acl = cluster.simulator.world.store.of('acl')
       for (const [key, {ugid}] of [...acl.entries()]) if (ugid === TOKEN) acl.delete(key)
     })
-    after(() => cluster.stop())
+    after(() => {
+      home.remove()
+      return cluster.stop()
+    })
 
     it('the roles for cloning and for a build without the agent cannot delete files', async () => {
       const {stderr, stdout} = await cluster.run(['auth', 'role', 'vm create', 'template build --no-agent'])
@@ -78,12 +86,12 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
         const roles = cluster.simulator.world.store.of('roles')
         const {privs} = roles.get(name)!
         const restore = keepState(cluster)
-        /** How the command ends with the role without this privilege, and on which node. */
+        /** How the command ends with the role without this privilege, on which node, and with how many warnings. */
         const endWithout = async (missing?: string): Promise<string> => {
           roles.update(name, {privs: privs.filter((privilege) => privilege !== missing)})
-          const {exitCode, json} = await cluster.run(['proxmox', ...splitCommand(`${command} --json`)!], {env})
+          const {exitCode, json, stderr} = await cluster.run(['proxmox', ...splitCommand(`${command} --json`)!], {env})
           restore()
-          return `exit ${exitCode} ${json<{node?: string}>().node ?? ''}`
+          return `exit ${exitCode} ${json<{node?: string}>().node ?? ''} ${stderr.split('warning:').length - 1}`
         }
 
         const end = await endWithout()

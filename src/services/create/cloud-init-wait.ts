@@ -40,13 +40,13 @@ type AgentAnswer = string[] | 'restricted' | 'running' | 'silent'
 
 /**
  * Waits for the status of the seed image, which follows cloud-init's last step, a reboot and a template's clean-up.
- * Fails with `timeout`, `interrupted`, or with `check-failed` if the VM stops or cannot install the agent. A failure has
+ * Fails with `timeout`, `interrupted`, or with `check-failed` if the VM stops or gets no agent. A failure has
  * the console's last lines as its `taskLog`.
  */
 export async function waitForCloudInit(
   pve: Pve,
   vm: GuestOnNode,
-  {agentTimeoutMs = AGENT_TIMEOUT_MS, installsAgent, userData}: FirstBoot,
+  {agentTimeoutMs = AGENT_TIMEOUT_MS, installsAgent, isTemplate, userData}: FirstBoot,
   options: WaitOptions,
 ): Promise<Result<CloudInitEnd, Failure>> {
   const {clock} = pve
@@ -90,6 +90,14 @@ export async function waitForCloudInit(
     if (status.unwrapOr('') === 'stopped') return fail('check-failed', 'the VM stopped before cloud-init had finished')
     const tail = openConsole()
     if (answer.value === 'restricted') return endOnConsole(tail)
+
+    const errors = errorsOnConsole(tail.text) ?? []
+    // A failed build is deleted with its log, so it gets the console's lines and the likely cause.
+    if (errors.length > 0 && awaitsAgent && isTemplate)
+      return fail('check-failed', `the first boot failed without a guest agent: ${errors.join('; ')}`, {
+        hint: NETWORK_HINT,
+      })
+    if (errors.length > 0) return ok(errors)
 
     agentSilentAt = clock.now()
     if (clock.now() < agentDeadline) return undefined

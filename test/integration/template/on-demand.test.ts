@@ -160,6 +160,22 @@ describe('building a template with the guest agent', () => {
     expect([...names(), ...server.files()]).to.deep.equal([])
   })
 
+  it('ends when the console shows only that the first boot failed', async () => {
+    const {faults, world} = server.cluster.simulator
+    await faults.add({kind: 'install-fail'})
+    server.cluster.intercept = (request) => {
+      const [guest] = server.guests()
+      if (!request.path.endsWith('/termproxy') || !guest?.run?.cloudInit) return undefined
+      const cloudInit = {...guest.run.cloudInit, output: []}
+      world.store.of('guests').update(guest.vmid, {run: {...guest.run, cloudInit}})
+      return undefined
+    }
+    const {exitCode, stderr} = await server.cluster.run(['proxmox', 'template', 'build', 'debian-13'])
+    expect(exitCode).to.equal(11)
+    expect(stderr).to.contain('the first boot failed').and.contain('--vlan')
+    expect([...names(), ...server.files()]).to.deep.equal([])
+  })
+
   it('ends with one template if two commands start to build at once', async () => {
     const waiting: (() => void)[] = []
     const holdRequest = () =>

@@ -92,6 +92,8 @@ function isPassing(
       return repeatable && (problem.reason === 'reset' || attempt === 1)
 
     case 'status':
+      // A busy node drops a request after about ten seconds. A timeout differs: its worker may still be blocked.
+      if (repeatable && problem.status === 596 && problem.text === 'Broken pipe' && attempt === 1) return true
       // 595 means that the other node accepted no connection, so it did not get the request.
       return (
         (repeatable || (resendable && problem.status === 595)) &&

@@ -67,6 +67,14 @@ describe('retryPause', () => {
     expect(again(proxy(596), 'get', 1, 30_000)).to.equal(false)
   })
 
+  it('repeats a GET once if a busy node drops it, but not after a timeout', () => {
+    const late = (text: string): RequestProblem => ({kind: 'status', status: 596, reason: text, text})
+    expect(again(late('Broken pipe'), 'get', 1, 10_000)).to.equal(true)
+    expect(again(late('Broken pipe'), 'get', 2, 10_000)).to.equal(false)
+    expect(again(late('Broken pipe'), 'post', 1, 10_000)).to.equal(false)
+    expect(again(late('Connection timed out'), 'get', 1, 30_000)).to.equal(false)
+  })
+
   it('retry pauses grow, with jitter', () => {
     const pause = (attempt: number, random: number) =>
       retryPause(lost, {repeatable: true, resendable: true, restartable: true, seen: false, attempt, tookMs: 1, random})

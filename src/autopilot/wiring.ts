@@ -16,6 +16,7 @@ export const WIRING: Wiring = {
   updaters: Updaters,
   checkKind: kindOf,
   readActivity,
+  isDeployed,
   async missingGrants(autopilot) {
     if (!(await isDeployed(autopilot))) return undefined
     const {missingGrants} = await import('./setup/deploy/try-access.js')

@@ -26,6 +26,8 @@ export type FolderUse = 'create' | 'read'
 
 /** The dependencies that the import order forbids importing directly. `wiring.ts` has the implementations. */
 export interface Wiring {
+  /** True if the autopilot runs in its own container, with the login that `autopilot deploy` gave it. */
+  readonly isDeployed: (autopilot: Autopilot) => Promise<boolean>
   /** The class that creates backup sources and destinations. Each `Autopilot` has its own instance. */
   readonly drivers: new (autopilot: Autopilot) => Drivers
   readonly outbox: new (autopilot: Autopilot) => AlertQueue

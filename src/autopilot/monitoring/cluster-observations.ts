@@ -1,9 +1,11 @@
 import type {Result} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
+import {NEW_LOGIN} from '../../domain/doctor/finding.js'
 import {fullStorages} from '../../domain/doctor/storage-rules.js'
 import type {Failure} from '../../domain/failure.js'
 import type {ClusterNode} from '../../domain/node/node.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import {nextStep} from '../core/alert.js'
 import {CANNOT_CHECK} from '../core/settings/health-check.js'
 import type {Observation} from './up-or-down.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../core/settings/monitored.js'
@@ -16,6 +18,11 @@ const QUORUM = monitored('quorum')
 const MIN_DAYS_LEFT = 7
 /** A storage with this fraction in use explains why backups to it fail. */
 const FULL = 0.99
+const DEPLOY_STEP = nextStep(
+  'To renew the login, run this on the machine that deployed the autopilot',
+  'autopilot',
+  'deploy',
+)
 
 /** True for a node or storage that was removed from the cluster. */
 export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: ClusterFacts): boolean {
@@ -36,6 +43,7 @@ export function clusterObservations(
   cluster: Result<ClusterFacts, Failure>,
   previous: ReadonlyMap<string, Health>,
   now: number,
+  isDeployed = false,
 ): ClusterObservation[] {
   const api = {...API, event: 'service_down', dependsOn: []} as const
   return cluster.match(
@@ -87,7 +95,9 @@ export function clusterObservations(
         }),
       ]
     },
-    ({message}) => [{...api, problem: clusterUnreachableText(message)}],
+    ({kind, message}) => [
+      {...api, problem: clusterUnreachableText(message), ...(isDeployed && NEW_LOGIN.has(kind) && {fix: DEPLOY_STEP})},
+    ],
   )
 }
 

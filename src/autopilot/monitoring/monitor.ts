@@ -261,7 +261,7 @@ export class Monitor {
       // Report the internet and cluster checks only if their results are new. Reporting a cached failure again would
       // count it twice.
       ...(uplinkFound?.isNew === true || isSuspicious ? [uplink] : []),
-      ...(clusterFound?.isNew === true ? this.clusterResults(clusterFound.value, clusterFound.at) : []),
+      ...(clusterFound?.isNew === true ? await this.clusterResults(clusterFound.value, clusterFound.at) : []),
       ...(await observeThisMachine(this.autopilot)),
       ...this.own('file', settings.file, 'file_not_used', this.autopilot.fileProblem),
       // Send an alert if the heartbeat URL cannot be reached. If the URL is mistyped, the external monitor never
@@ -304,10 +304,11 @@ export class Monitor {
    * Converts the cluster's state to health check results. Deletes the records of nodes and storages that were removed
    * from the cluster.
    */
-  private clusterResults(cluster: Result<ClusterFacts, Failure>, at: number): Observation[] {
-    const {health} = this.autopilot
+  private async clusterResults(cluster: Result<ClusterFacts, Failure>, at: number): Promise<Observation[]> {
+    const {health, installation} = this.autopilot
+    const isDeployed = cluster.isErr() && (await installation.isDeployed(this.autopilot))
     if (cluster.isOk()) health.forget([...health.last().values()].filter((result) => isGone(result, cluster.value)))
-    return clusterObservations(cluster, health.last(), at).map((result) => ({...result, at}))
+    return clusterObservations(cluster, health.last(), at, isDeployed).map((result) => ({...result, at}))
   }
 
   /**
@@ -421,9 +422,9 @@ export class Monitor {
   }
 }
 
-function alertFor({event, isFull, name, since, text: body}: HealthChange, subject: Monitored): Alert {
+function alertFor({event, fix, isFull, name, since, text: body}: HealthChange, subject: Monitored): Alert {
   if (event === 'service_recovered') return {event, name, body, since}
-  const alert = {event, name, body, since, nextStep: healthStep(subject)}
+  const alert = {event, name, body, since, nextStep: fix ?? healthStep(subject)}
   if (subject.kind === 'folder' && body === NO_RESPONSE) return {...alert, title: 'not responding'}
   if (isFull) return {...alert, severity: 'critical', title: 'full'}
   if (subject.kind === 'heartbeat') return {...alert, severity: 'warning'}

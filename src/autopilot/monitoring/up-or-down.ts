@@ -5,7 +5,7 @@ import {formatDuration} from '../../domain/time/duration.js'
 import {nextScheduled} from '../../domain/time/schedule.js'
 import {CANNOT_CHECK} from '../core/settings/health-check.js'
 import {monitored, SPACE, type Monitored} from '../core/settings/monitored.js'
-import type {ProblemEvent} from '../core/settings/notification.js'
+import type {NextStep, ProblemEvent} from '../core/settings/notification.js'
 import type {Health, MaintenanceWindow} from '../core/settings/health.js'
 
 /** The result of one health check. */
@@ -27,6 +27,8 @@ export interface Observation extends Monitored {
   readonly responseMs?: number
   /** Set if a storage is so full that backups to it fail. */
   readonly isFull?: true
+  /** The command that fixes the problem. By default, the alert suggests one that diagnoses it. */
+  readonly fix?: NextStep
 }
 
 type RootCause = Monitored & Pick<Observation, 'isExpected'>
@@ -44,6 +46,7 @@ export interface HealthChange {
   readonly text: string
   readonly since: number
   readonly isFull?: true
+  readonly fix?: NextStep
 }
 
 /**
@@ -115,7 +118,7 @@ const MAX_NAMED = 10
 const TOGETHER_MS = 60_000
 
 function changeOf(
-  {event, isFull}: Observation,
+  {event, fix, isFull}: Observation,
   current: Health | undefined,
   before: ReadonlyMap<string, Health>,
   all: ReadonlyMap<string, Health>,
@@ -145,7 +148,9 @@ function changeOf(
     .filter(({cause, checkedAt}) => cause?.name === current.name && checkedAt >= current.since - TOGETHER_MS)
     .map(({name}) => name)
   const names = affected.length === 0 ? '' : `\nAffected: ${shortList(affected, MAX_NAMED)}`
-  return [{event, name: current.name, since: current.since, text: `${current.problem}${names}`, ...defined({isFull})}]
+  return [
+    {event, name: current.name, since: current.since, text: `${current.problem}${names}`, ...defined({fix, isFull})},
+  ]
 }
 
 function next(

@@ -14,6 +14,7 @@ import {
   type NewLogin,
   type StoredContext,
 } from '../../config/contexts.js'
+import {deploymentsUsing} from '../../config/deployments.js'
 import type {Failure, FailureKind} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
 import {AccessService} from '../../services/access/tokens.js'
@@ -111,6 +112,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
     const names = contexts.filter((context) => isOutdated(context, server)).map(({name}) => name)
     if (names.length > 0) await this.unwrap(setTrust(this.environment, names, trust))
     for (const name of names) this.note(`renewed the fingerprint of context ${name}`)
+    await this.#adviseDeployments(names)
     for (const context of contexts.filter(({endpoints}) => endpoints[0] !== endpoint))
       pinFallback(context, {endpoint, fingerprint: trust.fingerprint}, this.environment)
   }
@@ -123,6 +125,16 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
         : `run: homelab auth login ${server.endpoint} --name ${shellWord(name)}`
       await this.warning(
         `context ${name} has another fingerprint for this address. If it is the same server, ${remedy}`,
+      )
+    }
+  }
+
+  /** A deployed autopilot has its own copy of the fingerprint, and cannot reach the cluster with the old one. */
+  async #adviseDeployments(renewed: readonly string[]): Promise<void> {
+    for (const {context, file, name} of deploymentsUsing(this.environment, renewed).unwrapOr([])) {
+      const flags = `--file ${shellWord(file)}${context === undefined ? '' : ` -c ${shellWord(context)}`}`
+      await this.warning(
+        `the autopilot in the container ${name} still has the old fingerprint. To renew it: homelab autopilot deploy ${flags}`,
       )
     }
   }

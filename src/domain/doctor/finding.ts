@@ -56,7 +56,12 @@ export function notChecked(check: string, {kind, message}: Failure, where?: stri
   }
 }
 
-const NEW_LOGIN: ReadonlySet<FailureKind> = new Set(['authentication', 'certificate-changed', 'certificate-untrusted'])
+/** The failures that only a new login repairs. */
+export const NEW_LOGIN: ReadonlySet<FailureKind> = new Set([
+  'authentication',
+  'certificate-changed',
+  'certificate-untrusted',
+])
 
 /** The finding for a server that cannot be reached; no other check is possible then. */
 export function disconnected(url: string, {hint, kind, message}: Failure): Diagnosis {

@@ -29,6 +29,7 @@ export class StubAutopilot extends Autopilot {
       outbox: WIRING.outbox,
       updaters: WIRING.updaters,
       checkKind: WIRING.checkKind,
+      isDeployed: WIRING.isDeployed,
       readActivity: async () => undefined,
       settings,
       timing,

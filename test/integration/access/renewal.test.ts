@@ -66,6 +66,22 @@ describe('logging in again', () => {
     expect(await works('second')).to.equal(false)
   })
 
+  it('login names the deployed autopilots that still have the old fingerprint', async () => {
+    const records = ['lab', 'attic'].map((context) => ({file: `/etc/${context}.yaml`, name: 'pilot', context}))
+    const state = path.join(folder.path, 'state')
+    fs.mkdirSync(path.join(state, 'deployed'), {recursive: true})
+    fs.writeFileSync(path.join(state, 'deployed/autopilots.json'), JSON.stringify(records))
+    const advice = async () => {
+      const {fingerprint, url} = cluster.simulator
+      const options = {configDir: folder.path, env: {HOMELAB_STATE_DIR: state}}
+      const {stderr} = await runCommand(['auth', 'login', url, '--fingerprint', fingerprint], options)
+      return stderr.match(/homelab autopilot deploy.*/g)
+    }
+    expect(await advice()).to.equal(null)
+    await renew()
+    expect(await advice()).to.deep.equal(['homelab autopilot deploy --file /etc/lab.yaml -c lab'])
+  })
+
   it('login sends and saves nothing until the new fingerprint is confirmed', async () => {
     const old = cluster.simulator.fingerprint
     const before = folder.read()

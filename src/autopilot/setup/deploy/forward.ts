@@ -16,7 +16,7 @@ import {NodeSshService} from '../../../services/node/ssh.js'
 import {ENVIRONMENT, PROGRAM} from './container.js'
 import {deployedContainer} from './identity.js'
 import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from '../../cli/remote/command-line.js'
-import type {DeploymentRecord} from '../../cli/remote/records.js'
+import type {DeploymentRecord} from '../../../config/deployments.js'
 
 /** The CLI commands that start the daemon. They are refused if the autopilot already runs in its own container. */
 const DAEMONS = new Set(['autopilot:install', 'autopilot:serve'])

@@ -43,6 +43,8 @@ class Lab {
   readonly timing = new FakeClock()
   readonly broken = new Set<string>()
   readonly reported: string[] = []
+  readonly steps: (string | undefined)[] = []
+  login = 'root@pam'
   probed = 0
   /** How often the cluster was. */
   asked = 0
@@ -108,6 +110,7 @@ class Lab {
         health,
         state,
         timing,
+        login: async () => this.login,
         catalog: {replicas: () => [], scan: () => this.scan},
         settings: {...DEFAULTS, ...this.destinations, services: this.backedUp, monitoring: this.settings},
       })
@@ -115,7 +118,10 @@ class Lab {
         .with(ClusterWatch, {read})
         .with(Outbox, {
           dismiss: ({id}: {id: string}) => void this.reported.push(`${id} dismissed`),
-          queue: ({body: text, event, name}: Alert) => void this.reported.push(`${name} ${event}: ${text}`),
+          queue: ({body: text, event, name, nextStep}: Alert) => {
+            this.reported.push(`${name} ${event}: ${text}`)
+            this.steps.push(nextStep)
+          },
         }),
     )
   }
@@ -261,6 +267,21 @@ describe('monitoring', () => {
     lab.set(() => ({stoppedForBackup: []}))
     expect(await lab.check(db)).to.include({db: 'down'})
   })
+
+  for (const [login, kind, command] of [
+    ['homelab-autopilot@pve!autopilot', 'certificate-changed', 'autopilot deploy'],
+    ['homelab-autopilot@pve!autopilot', 'authentication', 'autopilot deploy'],
+    ['homelab-autopilot@pve!autopilot', 'unreachable', 'doctor'],
+    ['root@pam', 'certificate-changed', 'doctor'],
+  ] as const) {
+    it(`the alert for ${kind} with the login ${login} suggests ${command}`, async () => {
+      lab.settings = {...lab.settings, cluster: true}
+      lab.login = login
+      lab.cluster = err(failure(kind, 'refused'))
+      await lab.check()
+      expect(lab.steps.map((step) => step?.split(': ')[1])).to.deep.equal([`homelab ${command}`])
+    })
+  }
 
   it('reports stopped guests without trying them, and asks them if the cluster does not answer', async () => {
     const guests = ['db', 'web'].map((name) => service(name, {guest: {type: 'vm'}}))

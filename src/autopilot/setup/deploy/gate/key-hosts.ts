@@ -5,7 +5,7 @@ import {ok, type Result} from 'neverthrow'
 import {stateFolder, type AppEnvironment} from '../../../../config/locations.js'
 import {replaceFile} from '../../../../config/replace-file.js'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {DeploymentRecord} from '../../../cli/remote/records.js'
+import type {DeploymentRecord} from '../../../../config/deployments.js'
 import type {ReachedHost} from '../ssh.js'
 
 type KeyOwner = Pick<DeploymentRecord, 'context' | 'file' | 'name'>

@@ -2,11 +2,10 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 
-import {stateFolder, type AppEnvironment} from '../../../config/locations.js'
-import {replaceFile} from '../../../config/replace-file.js'
-import {ENVIRONMENT_CONTEXT} from '../../../config/resolve-context.js'
-import {fail, type Failure} from '../../../domain/failure.js'
-import type {AutopilotSettings} from '../../core/settings/settings.js'
+import {stateFolder, type AppEnvironment} from './locations.js'
+import {replaceFile} from './replace-file.js'
+import {ENVIRONMENT_CONTEXT} from './resolve-context.js'
+import {fail, type Failure} from '../domain/failure.js'
 
 /** A record of the container to which the autopilot was deployed with one of this machine's config files. */
 export interface DeploymentRecord {
@@ -30,7 +29,7 @@ export interface DeploymentRecord {
  * context.
  */
 export function identityOf(
-  {file, login}: Pick<AutopilotSettings, 'file' | 'login'>,
+  {file, login}: {readonly file: string; readonly login?: unknown},
   context: string,
   name: string,
 ): Omit<DeploymentRecord, 'digest'> {
@@ -44,6 +43,18 @@ export function identityOf(
  */
 export function deploymentOf(environment: AppEnvironment, file: string): Result<DeploymentRecord | undefined, Failure> {
   return readRecords(environment).map((records) => records.find((record) => isSameFile(record.file, file)))
+}
+
+/**
+ * Returns the deployments that may hold a copy of the settings of these contexts. Fails with `config-invalid` if the
+ * records cannot be read.
+ */
+export function deploymentsUsing(
+  environment: AppEnvironment,
+  contexts: readonly string[],
+): Result<DeploymentRecord[], Failure> {
+  const isAffected = ({context}: DeploymentRecord): boolean => contexts.some((name) => (context ?? name) === name)
+  return readRecords(environment).map((records) => records.filter(isAffected))
 }
 
 /**

@@ -83,7 +83,9 @@ export class DoctorMonitor {
     const doctor = new DoctorService(pve.value, {timeoutMs: TIMEOUT_MS, login, ...defined({ssh})})
     const withSmart = checks.includes('smart') && Math.abs(timing.now() - this.smartAt) >= SMART_MS
     const selected = CHECKS.filter((name) => (name === 'smart' ? withSmart : checks.includes(name)))
-    const found = await doctor.examine(selected)
+    // A deployed token is limited on purpose, and `missingGrants` reports the privileges that it really lacks.
+    const isDeployed = await installation.isDeployed(this.autopilot)
+    const found = (await doctor.examine(selected)).filter(({code}) => !isDeployed || code !== 'permissions-missing')
     // If the cluster is unreachable, do nothing: the health checks report that outage.
     if (found.some(({code}) => code === 'server-unreachable')) return
     const failed = found.filter(({code}) => code === 'not-checked')

@@ -79,11 +79,15 @@ export async function startCluster(options: SimulatorOptions = {}): Promise<Test
 }
 
 /** Opens a new connection to the cluster, as a separate process would. */
-export function pveFor({simulator}: TestCluster, timing: Timing = {...systemClock, random: Math.random}): Pve {
+export function pveFor(
+  {simulator}: TestCluster,
+  timing: Timing = {...systemClock, random: Math.random},
+  token = {id: simulator.tokenId, secret: simulator.tokenSecret},
+): Pve {
   const connection = openConnection({
     endpoints: [simulator.url],
     trust: {kind: 'pin', fingerprint: simulator.fingerprint},
-    credentials: {kind: 'token', id: simulator.tokenId, secret: new Secret(simulator.tokenSecret)},
+    credentials: {kind: 'token', id: token.id, secret: new Secret(token.secret)},
   })
   return new Pve(connection, timing, outside)
 }

@@ -1,6 +1,13 @@
 import {expect} from 'chai'
 import https from 'node:https'
+import {ok} from 'neverthrow'
+import type {Alert} from '../../../src/autopilot/core/alert.js'
+import {DoctorMonitor} from '../../../src/autopilot/monitoring/doctor-monitor.js'
+import {Outbox} from '../../../src/autopilot/notifications/outbox.js'
 import {DeployedLab} from '../../helpers/autopilot/deployed-lab.js'
+import {memoryDatabase} from '../../helpers/autopilot/memory-database.js'
+import {StubAutopilot} from '../../helpers/autopilot/stub-autopilot.js'
+import {pveFor} from '../../helpers/proxmox/cluster.js'
 import type {RunOutcome} from '../../helpers/cli/run-command.js'
 import {clientOf, request} from '../../helpers/proxmox/simulator-client.js'
 
@@ -150,6 +157,20 @@ describe('the API privileges of a deployed autopilot', () => {
       for (const command of commands) await ends(lab.inContainer(...command.split(' ')))
     })
   }
+
+  it('a fresh deployment sends no alert about its own token', async () => {
+    await start(BACKUPS)
+    await ends(lab.deploy())
+    const token = {id: `${USER}!autopilot`, secret: lab.container.read('secrets/cluster').trim()}
+    const alerts: string[] = []
+    const autopilot = new StubAutopilot({
+      database: await memoryDatabase(),
+      connect: async () => ok(pveFor(lab.cluster, undefined, token)),
+      login: async () => token.id,
+    }).with(Outbox, {isKnownByConsequence: () => false, queue: ({name}: Alert) => alerts.push(name)})
+    await new DoctorMonitor(autopilot).run()
+    expect(alerts.filter((name) => name.includes(USER))).to.deep.equal([])
+  })
 
   it('the deployed privileges suffice to roll back a failed in-place restore', async () => {
     await start(CONFIGURATIONS['everything']!.settings)

@@ -16,6 +16,13 @@ describe('a simulated Proxmox VE 9.2', () => {
     return Object.keys(Array.isArray(data) ? Object.assign({}, ...data) : data)
   }
 
+  it("deletes only a token's comment, and ends its expiry with 0", async () => {
+    const path = '/access/users/root@pam/token/ci'
+    await api.call('POST', path, {expire: 4_102_444_800})
+    expect(await api.failure('PUT', path, {delete: 'expire'})).to.include("unknown option 'expire'")
+    expect(await api.call('PUT', path, {expire: '0'})).to.include({expire: '0'})
+  })
+
   it('shows networks where it showed zones', async () => {
     const all = (await api.call('GET', '/cluster/resources')) as readonly Answer[]
     expect(all.find(({type}) => type === 'network')).to.include({

@@ -22,6 +22,13 @@ describe('the simulated firewall', () => {
     ])
   })
 
+  it('deletes an IP set that a rule uses, and reports the error in the enabled rule', async () => {
+    await api.call('POST', '/cluster/firewall/ipset', {name: 'trusted'})
+    await api.call('POST', RULES, {type: 'in', action: 'ACCEPT', source: '+trusted', enable: 1})
+    await api.call('DELETE', '/cluster/firewall/ipset/trusted')
+    expect((await list())[0]).to.deep.include({enable: 1, errors: {source: "no such ipset 'trusted'"}})
+  })
+
   it('moves a rule in front of the one that is there now', () => {
     expect(movedRules(['a', 'b', 'c'], 0, 1)).to.deep.equal(['a', 'b', 'c'])
     expect(movedRules(['a', 'b', 'c'], 0, 2)).to.deep.equal(['b', 'a', 'c'])

@@ -66,6 +66,7 @@ function update(call: Call, id: string): Json {
   const expire = call.number('expire')
   const comment = savedText(call.text('comment'))
   const removed = call.list('delete')
+  for (const key of removed) if (key !== 'comment') paramError({delete: `unknown option '${key}'`})
   // 9.1 and later: a new secret for the same token
   const value = call.flag('regenerate') ? randomUUID() : undefined
   const changes = {
@@ -74,8 +75,6 @@ function update(call: Call, id: string): Json {
     // An empty comment is ignored. One of spaces is saved, and is gone when user.cfg is read again.
     ...((call.text('comment') ?? '') !== '' && {comment}),
     ...(removed.includes('comment') && {comment: undefined}),
-    ...(removed.includes('expire') && {expire: 0}),
-    ...(removed.includes('privsep') && {privsep: true}),
     ...(value !== undefined && {secretHash: sha256(value)}),
   }
   const before = existingToken(call)

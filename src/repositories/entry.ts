@@ -138,7 +138,8 @@ export class EntryRepository {
   async unsetParameters({method, path}: EntryRequest, names: readonly string[], release: string): Promise<Parameters> {
     if (names.length === 0) return {}
     const type = await parameterType({release, method, path}, 'delete')
-    if (type === false) return Object.fromEntries(names.map((name) => [name, '']))
+    // For a pool, `delete` is a boolean that removes members.
+    if (type === false || type === 'boolean') return Object.fromEntries(names.map((name) => [name, '']))
     return {delete: type === 'array' ? names : names.join(',')}
   }
 

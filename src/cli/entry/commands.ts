@@ -11,6 +11,7 @@ import {
   type Parameters,
   type Place,
 } from '../../domain/entry/kind.js'
+import {itemKey} from '../../domain/resource/firewall/items.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {EntryService, type EntryChange, type EntryPreview, type EntrySettings} from '../../services/entry/entries.js'
 import {PlaceService, type PlaceChoice} from '../../services/entry/place.js'
@@ -59,6 +60,7 @@ function columnsOf({fields, isNumbered, isSingle}: EntryKind): readonly Column<E
           key,
           ...(/^is[A-Z]/.test(key) && {header: headerOf({key: key.slice(2)}).trim()}),
           ...(isText && {isText}),
+          ...(key === 'errors' && {isFootnote: true}),
           ...(format !== undefined && {format}),
           ...(isMinor === true && {default: false}),
         },
@@ -269,9 +271,9 @@ export function createOf(kind: EntryKind) {
 
 export function setOf(kind: EntryKind) {
   const isSettable = ({isFixed}: EntryField): boolean => isFixed !== true
-  const clearable = Object.entries(kind.fields).filter(
-    ([, field]) => field.flag !== undefined && isSettable(field) && !/^(flag|inverse)$/.test(field.type ?? ''),
-  )
+  const isClearable = ({flag, isRequired, type}: EntryField): boolean =>
+    flag !== undefined && isRequired !== true && type !== 'flag' && type !== 'inverse'
+  const clearable = Object.entries(kind.fields).filter(([, field]) => isSettable(field) && isClearable(field))
   return class extends EntryChangeCommand {
     static override summary = `Update ${kind.isSingle === true ? kind.noun : article(kind.noun)}.`
     static override examples = [
@@ -298,6 +300,8 @@ export function setOf(kind: EntryKind) {
       const target = await this.target()
       const {flags, id, place} = target
       const emptied = (flags['unset'] as string[] | undefined) ?? []
+      const both = emptied.find((name) => (flags[name] ?? flags[`${name}-file`]) !== undefined)
+      if (both !== undefined) this.fail('usage', `cannot set and unset ${both} at once`)
       const unset = clearable.flatMap(([name, {api}]) => (emptied.includes(flagOf(name)) ? [api] : []))
       const settings = {...(await this.wanted(target)), unset}
       const plan = await this.unwrap((await this.use(EntryService)).planSet(kind, place, id, settings))
@@ -315,6 +319,9 @@ export function deleteOf(kind: EntryKind) {
     static override flags = {
       ...confirmFlags,
       ...(kind.isNumbered !== true && ifExistsFlag),
+      ...(kind.itemType !== undefined && {
+        force: Flags.boolean({description: `Delete the ${kind.noun} even if firewall rules use it.`}),
+      }),
       ...flagsOf(kind),
       ...applyFlags(kind),
       ...dryRunFlag,
@@ -326,7 +333,15 @@ export function deleteOf(kind: EntryKind) {
       const {id, place} = target
       const plan = await this.unwrap((await this.use(EntryService)).planDelete(kind, place, id))
       const question = `${verb} ${kind.noun} ${id}?${kind.loss === undefined ? '' : ` ${kind.loss}`}`
-      return this.change(plan, target, question)
+      return this.change({...plan, warnings: await this.checkUnused(target)}, target, question)
+    }
+
+    /** Ends the command if firewall rules use the entry. Returns warnings. */
+    protected async checkUnused({flags, id, place}: EntryTarget): Promise<string[]> {
+      if (kind.itemType === undefined) return []
+      const {FirewallDeletionService} = await import('../../services/resource/firewall/deletion.js')
+      const deletion = await this.use(FirewallDeletionService)
+      return this.unwrap(deletion.check(place, itemKey(kind.itemType, id), flags['force'] === true))
     }
   }
 }

@@ -2,7 +2,7 @@ import type {EntryKind, Values} from './kind.js'
 
 const comment = {api: 'comment', flag: 'Free-text comment.'} as const
 const enabled = {api: 'enable', type: 'flag'} as const
-const expiresAt = {api: 'expire', type: 'time'} as const
+const expiresAt = {api: 'expire', type: 'time', reset: '0'} as const
 
 /** Users, groups, tokens, roles, realms and pools. */
 
@@ -93,10 +93,12 @@ export const TOKEN: EntryKind = {
     privilegeSeparation: {
       api: 'privsep',
       type: 'flag',
+      reset: '1',
       flag: 'Limit the token to the permissions granted to the token itself. Enabled by default. Without privilege separation, an API token has all the permissions of its user.',
     },
     expiresAt: {...expiresAt, flag: 'Expiration date, e.g. 2027-01-31. Access ends at the end of the expiration date.'},
-    comment,
+    // Release 8 ignores an empty comment, but trims a space.
+    comment: {...comment, reset: ' '},
   },
   reveals: 'value',
   loss: 'Programs that use the token can no longer log in.',

@@ -14,6 +14,8 @@ export interface EntryField {
   readonly flag?: string
   /** True if every change of the entry must include the field. */
   readonly isRepeated?: true
+  /** The value that unsets the field, if the server ignores or refuses both `delete` and an empty value. */
+  readonly reset?: string
   /** True if the field can only be set when the entry is created. */
   readonly isFixed?: boolean
   /** True if an entry cannot be created without the field. */
@@ -60,6 +62,8 @@ export interface EntryKind {
   readonly id: string
   /** Another field that users may name an entry by, e.g. the address of a subnet. */
   readonly alias?: string
+  /** Converts an identifier to the spelling that Proxmox VE stores. */
+  storedId?(id: string): string
   /** Splits an identifier that consists of several parameters: `ann@pve!ci`. */
   idParts?(id: string): Parameters
   /** True if the identifier of a new entry is part of the path, not a parameter. */
@@ -72,6 +76,8 @@ export interface EntryKind {
   readonly isPart?: true
   /** True if there is exactly one entry, which always exists. */
   readonly isSingle?: true
+  /** The type of firewall item, for entries that firewall rules refer to by name. */
+  readonly itemType?: 'alias' | 'group' | 'ipset'
   readonly owner?: Owner
   /** The object that an entry belongs to, whose name is the first argument: the VNet of a subnet. */
   readonly parent?: {readonly name: string; readonly noun: string; readonly example: string}
@@ -94,6 +100,8 @@ export interface EntryKind {
   readonly constant?: Parameters
   /** Field of the reply to `create` that is shown only once, e.g. the secret of a token. */
   readonly reveals?: string
+  /** Describes the side effects of changing an entry, given all its values after the change by their API names. */
+  sideEffects?(row: Values): string[]
   /** What is lost if an entry is deleted, for the confirmation prompt. */
   readonly loss?: string
 }
@@ -132,9 +140,18 @@ export function parametersOf({fields}: EntryKind, given: Values): Parameters {
   )
 }
 
-/** The existing values that a change must include. */
-export const repeatedFrom = (kind: EntryKind, entry: Entry): Parameters =>
-  valuesOf(kind, entry, ({isRepeated}) => isRepeated === true)
+/**
+ * The existing values that a change must include.
+ * @param unset API names of the fields that the change removes; a repeated value would win over their removal
+ */
+export const repeatedFrom = (kind: EntryKind, entry: Entry, unset: readonly string[]): Parameters =>
+  valuesOf(kind, entry, ({api, isRepeated}) => isRepeated === true && !unset.includes(api))
+
+/** The parameters that unset those of the named fields that have a `reset` value. Takes API names. */
+export function resetsOf({fields}: EntryKind, names: readonly string[]): Parameters {
+  const named = Object.values(fields).filter(({api}) => names.includes(api))
+  return Object.fromEntries(named.flatMap(({api, reset}) => (reset === undefined ? [] : [[api, reset]])))
+}
 
 /** The existing values that can be set, to create the same entry again. */
 export const settingsOf = (kind: EntryKind, entry: Entry): Parameters =>
@@ -171,6 +188,9 @@ function readField(value: unknown, type: FieldType): unknown {
         return value.map((item) =>
           typeof item === 'object' && item !== null ? formatPropertyString(Object.entries(item)) : String(item),
         )
+      // The errors of a firewall rule are an object with a message for each parameter.
+      if (typeof value === 'object' && value !== null)
+        return Object.entries(value).map(([key, text]) => `${key}: ${String(text).trim()}`)
       return typeof value === 'string' && value !== '' ? value.split(/[,; ]+/) : value === undefined ? undefined : []
     case 'number':
       return value === undefined || value === '' ? undefined : Number(value)

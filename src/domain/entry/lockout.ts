@@ -2,8 +2,6 @@ import type {EntryKind, Parameters, Place} from './kind.js'
 
 /** Options of a rule that have no effect on traffic. */
 const HARMLESS: ReadonlySet<string> = new Set(['comment', 'log'])
-/** Paths of the objects that firewall rules refer to. Creating one is harmless, because no rule uses it yet. */
-const REFERRED: ReadonlySet<string> = new Set(['/aliases', '/ipset', '/cluster/firewall/groups'])
 
 /**
  * True for firewall changes that can block access to the nodes, including that of the user. The rules of a guest only affect the
@@ -12,7 +10,7 @@ const REFERRED: ReadonlySet<string> = new Set(['/aliases', '/ipset', '/cluster/f
  * @param isOn whether the cluster's firewall is on; otherwise no rule has an effect
  */
 export function canLockOut(
-  {isNumbered, isSingle, path}: EntryKind,
+  {isNumbered, isSingle, itemType}: EntryKind,
   {base}: Place,
   action: 'change' | 'create' | 'delete',
   parameters: Parameters,
@@ -20,7 +18,8 @@ export function canLockOut(
 ): boolean {
   if (base.includes('{vmid}')) return false
   if (isSingle === true) return optionsLockOut(base.startsWith('/nodes/'), parameters, isOn)
-  if (!isOn || (action === 'create' && REFERRED.has(path))) return false
+  // A new alias, IP set or security group is harmless, because no rule uses it yet.
+  if (!isOn || (action === 'create' && itemType !== undefined)) return false
   if (isNumbered !== true) return true
   if (action === 'change') return Object.keys(parameters).some((key) => !HARMLESS.has(key))
   // A new rule may block packets, and a deleted rule may have allowed them. A security group can do either.

@@ -1,3 +1,5 @@
+import {storedAddress, withoutHostBits} from './cidr.js'
+import {droppedKeys, lossWarning} from './interface-losses.js'
 import type {EntryKind} from './kind.js'
 
 const comment = {api: 'comment', flag: 'Free-text comment.'} as const
@@ -52,6 +54,7 @@ export const INTERFACE: EntryKind = {
     mtu: {api: 'mtu', type: 'number', flag: 'Maximum transmission unit (MTU) in bytes.', isMinor: true},
     comment: {api: 'comments', flag: 'Free-text comment.'},
   },
+  sideEffects: (row) => droppedKeys(row).map((key) => lossWarning(key, row[key])),
   loss: 'Guests that use it lose their connection.',
 }
 
@@ -166,6 +169,7 @@ export const RULE: EntryKind = {
     log: logLevel('log', 'packets that match the rule'),
     enabled: {api: 'enable', type: 'flag', flag: 'Enable the firewall rule.'},
     comment,
+    errors: {api: 'errors', type: 'texts'},
   },
 }
 
@@ -175,6 +179,7 @@ export const ALIAS: EntryKind = {
   plural: 'firewall aliases',
   topic: 'firewall alias',
   path: '/aliases',
+  itemType: 'alias',
   owner: 'firewall',
   id: 'name',
   example: 'office',
@@ -186,7 +191,7 @@ export const ALIAS: EntryKind = {
       isRepeated: true,
       isRequired: true,
     },
-    comment,
+    comment: {...comment, isRepeated: true},
   },
 }
 
@@ -195,6 +200,7 @@ export const IP_SET: EntryKind = {
   about: 'An IP set is a named list of IP addresses and networks. Firewall rules refer to an IP set as +NAME.',
   topic: 'firewall ipset',
   path: '/ipset',
+  itemType: 'ipset',
   owner: 'firewall',
   id: 'name',
   isLowerCase: true,
@@ -213,6 +219,7 @@ export const IP_SET_MEMBER: EntryKind = {
   parent: {name: 'name', noun: 'IP set', example: 'trusted'},
   isPart: true,
   id: 'cidr',
+  storedId: (id) => storedAddress(withoutHostBits(id)),
   example: '192.0.2.0/24',
   sample: '--comment "Office network"',
   fields: {
@@ -220,8 +227,9 @@ export const IP_SET_MEMBER: EntryKind = {
       api: 'nomatch',
       type: 'flag',
       flag: 'Add the address as an exception that the firewall IP set does not match.',
+      isFixed: true,
     },
-    comment,
+    comment: {...comment, isFixed: true},
   },
 }
 
@@ -230,6 +238,7 @@ export const SECURITY_GROUP: EntryKind = {
   about: 'A security group is a set of firewall rules that several guests can share.',
   topic: 'firewall group',
   path: '/cluster/firewall/groups',
+  itemType: 'group',
   id: 'group',
   isLowerCase: true,
   example: 'webserver',

@@ -1,5 +1,6 @@
 import {err, ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 
+import {storedAddress} from '../../domain/entry/cidr.js'
 import {FIREWALL_OPTIONS, RULE} from '../../domain/entry/network.js'
 import type {Entry} from '../../domain/entry/kind.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -155,7 +156,7 @@ const isSame = (rule: Entry, {dport, macro, proto, source}: Readonly<Record<stri
   rule['port'] === dport &&
   rule['macro'] === macro &&
   rule['protocol'] === proto &&
-  rule['source'] === source &&
+  storedAddress(String(rule['source'] ?? '')) === storedAddress(source ?? '') &&
   rule['destination'] === undefined
 
 /** `443/tcp` -> `{proto: 'tcp', dport: '443'}` */

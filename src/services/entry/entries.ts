@@ -1,12 +1,15 @@
 import {err, ok, okAsync, type Result, type ResultAsync} from 'neverthrow'
 
+import {storedAddress} from '../../domain/entry/cidr.js'
 import {
   repeatedFrom,
+  resetsOf,
   settingsOf,
   type Entry,
   type EntryKind,
   type Parameters,
   type Place,
+  type Values,
 } from '../../domain/entry/kind.js'
 import {canLockOut} from '../../domain/entry/lockout.js'
 import {FIREWALL_OPTIONS} from '../../domain/entry/network.js'
@@ -55,9 +58,17 @@ const ACTIONS = {post: 'create', put: 'change', delete: 'delete'} as const
 /** Compares the raw fields, because a rule may have some without a flag, such as `icmp-type`. */
 function isSameRule(row: FoundEntry['row'], requested: Parameters): boolean {
   const defaults: Parameters = {comment: '', enable: '0', log: 'nolog'}
+  const textOf = (rule: Values, key: string) => {
+    const text = String(rule[key] ?? defaults[key])
+    return key === 'source' || key === 'dest' ? storedAddress(text) : text
+  }
   return Object.keys({...row, ...requested})
-    .filter((key) => !['digest', 'ipversion', 'pos'].includes(key))
-    .every((key) => String(row[key] ?? defaults[key]) === (requested[key] ?? defaults[key]))
+    .filter((key) => !['digest', 'errors', 'ipversion', 'pos'].includes(key))
+    .every((key) => textOf(row, key) === textOf(requested, key))
+}
+
+function isNamed({alias, storedId = (text) => text}: EntryKind, entry: Entry, id: string): boolean {
+  return storedId(entry.id ?? '') === storedId(id) || (alias !== undefined && entry[alias] === id)
 }
 
 /** Lists, creates, changes and deletes entries of all kinds. */
@@ -98,10 +109,11 @@ export class EntryService extends Service {
     if (kind.isNumbered !== true) {
       const all = await this.list(kind, place)
       if (all.isErr()) return err(all.error)
-      if (all.value.some((entry) => entry.id === id || (kind.alias !== undefined && entry[kind.alias] === id)))
+      const hasSetCommand = Object.values(kind.fields).some(({flag, isFixed}) => flag !== undefined && isFixed !== true)
+      if (all.value.some((entry) => isNamed(kind, entry, id)))
         return fail('already-exists', `${kind.noun} "${id}" already exists`, {
           isDefinite: true,
-          hint: `To change it: homelab proxmox ${kind.topic} set ${shellWord(id)}`,
+          ...(hasSetCommand && {hint: `To change it: homelab proxmox ${kind.topic} set ${shellWord(id)}`}),
           details: {id},
         })
       return ok(plan)
@@ -129,10 +141,13 @@ export class EntryService extends Service {
     if (found.isErr()) return err(found.error)
     const {entry, row} = found.value
     const requestOf = (all: Parameters) => this.entries.requestFor(kind, place, 'put', entry.id ?? '', all, row)
-    const changes = {...parameters, ...(await this.entries.unsetParameters(requestOf({}), unset, release.value))}
+    const resets = resetsOf(kind, unset)
+    const deleted = unset.filter((name) => resets[name] === undefined)
+    const deletion = await this.entries.unsetParameters(requestOf({}), deleted, release.value)
+    const changes = {...parameters, ...resets, ...deletion}
     if (Object.keys({...changes, ...secrets}).length === 0)
       return fail('usage', 'nothing to change', {hint: `See: homelab proxmox ${kind.topic} set --help`})
-    const all = {...repeatedFrom(kind, entry), ...changes}
+    const all = {...repeatedFrom(kind, entry, unset), ...changes}
     const request = await this.entries.withDigest(requestOf({...all, ...secrets}), row, release.value)
     const before = Object.fromEntries(
       [...Object.keys(all), ...unset].flatMap((name) =>
@@ -141,7 +156,9 @@ export class EntryService extends Service {
     )
     return (await this.entries.check(kind, id, request, release.value)).map(() => {
       const plan = this.planFor(kind, 'put', id, request, all)
-      return {...plan, preview: {...plan.preview, before}}
+      const kept = Object.entries(row).filter(([name]) => !unset.includes(name))
+      const warnings = kind.sideEffects?.({...Object.fromEntries(kept), ...parameters}) ?? []
+      return {...plan, warnings, preview: {...plan.preview, before}}
     })
   }
 
@@ -191,10 +208,9 @@ export class EntryService extends Service {
 
   /** Reads an entry with all its fields. Fails with `not-found`, and suggests a similar name. */
   private find(kind: EntryKind, place: Place, id: string): ResultAsync<FoundEntry, Failure> {
-    const {alias} = kind
     if (kind.isSingle === true) return this.entries.read(kind, place, {})
     return this.entries.list(kind, place).andThen((all) => {
-      const found = all.find(({entry, row}) => entry.id === id || (alias !== undefined && row[alias] === id))
+      const found = all.find(({entry}) => isNamed(kind, entry, id))
       if (found !== undefined) return this.entries.read(kind, place, found.row)
       const near = closest(
         id,

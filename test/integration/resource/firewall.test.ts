@@ -195,7 +195,7 @@ describe('firewalls in resource files', () => {
   it('refuses to delete an item that a guest outside the files uses, or the firewall itself', async () => {
     await apply(EVERYTHING)
     const used = await folder.write('all.yaml', cluster('groups: {web: null}')).apply()
-    expect(used.stderr).to.contain('security group web is still used by firewall guest/100')
+    expect(used.stderr).to.contain('security group web is still used by a rule of firewall guest/100')
     expect((await folder.write('all.yaml', cluster('absent: true')).apply()).stderr).to.contain('cannot be deleted')
     expect((await folder.write('all.yaml', cluster('ipsets: {Admins: []}')).apply()).stderr).to.contain('lower case')
   })

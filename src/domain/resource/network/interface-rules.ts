@@ -1,4 +1,5 @@
 import {dictionary} from '../../dictionary.js'
+import {droppedKeys} from '../../entry/interface-losses.js'
 import {failure, type Failure} from '../../failure.js'
 import type {Change} from '../resource.js'
 import {splitList, type Settings} from '../settings.js'
@@ -113,20 +114,10 @@ function keyFailure(
   return undefined
 }
 
-/**
- * Reports settings that an update would silently drop. Proxmox VE resets the methods on each update, and drops the
- * stanza of an address family without an address.
- */
+/** Reports settings that an update would silently drop. */
 function losses({id, keys, settings}: Change): Objection[] {
-  const hasOnlyIpv6 = settings['cidr'] === undefined && settings['cidr6'] !== undefined
-  const dropped = [
-    'method',
-    'method6',
-    ...(hasOnlyIpv6 ? ['gateway', 'options'] : []),
-    ...(settings['cidr6'] === undefined ? ['gateway6', 'options6'] : []),
-  ]
-  return dropped
-    .filter((key) => settings[key] !== undefined && (key.startsWith('gateway') || !keys.includes(key)))
+  return droppedKeys(settings)
+    .filter((key) => key.startsWith('gateway') || !keys.includes(key))
     .map((key) => {
       const message = `Proxmox VE would drop "${key}: ${[settings[key]].flat().join(', ')}" with this change`
       const path = key.startsWith('gateway') ? key : `options.${key}`

@@ -128,7 +128,8 @@ function readOptions(reader: ClusterReader, base: string): ResultAsync<Settings,
   return reader.object(`${base}/options`).map((answer) => settingsFrom(answer, isOption))
 }
 
-function readRules(reader: ClusterReader, base: string): ResultAsync<Settings, Failure> {
+/** Reads the rules below a firewall's API path. Passes on the failure of the request. */
+export function readRules(reader: ClusterReader, base: string): ResultAsync<Settings, Failure> {
   return reader
     .rows(`${base}/rules`)
     .map((rules): Settings => (rules.length === 0 ? {} : {[RULES]: encodeItem({rows: rules.map(rowFrom)})}))

@@ -82,7 +82,6 @@ export const USER_KIND: ResourceKind = new ConfigResource(USER, {
   // `keys` holds either a marker for second factors that are stored elsewhere, or the secret keys of an older release.
   secrets: {tfaKeys: 'keys'},
   defaults: {expire: '0'},
-  resets: {expire: '0'},
   touchedAlso: ['DELETE /access/groups/{groupid}', REALM_SYNC],
   // Never overwrite a password: API tokens may not change it, and the user may have chosen a new one.
   keepsSecret: (key) => key === 'password',
@@ -98,8 +97,6 @@ export const TOKEN_KIND: ResourceKind = new ConfigResource(TOKEN, {
   kind: 'token',
   audit,
   defaults: {expire: '0'},
-  // Release 8 ignores an empty comment, but trims a space.
-  resets: {comment: ' ', expire: '0', privsep: '1'},
   touchedAlso: ['DELETE /access/users/{userid}', REALM_SYNC],
   references: (id) => [{kind: 'user', id: id.split('!')[0] ?? ''}],
   assess(change, context) {

@@ -1,7 +1,7 @@
 import {okAsync, ResultAsync} from 'neverthrow'
 
 import {dictionary, type Dictionary} from '../../../domain/dictionary.js'
-import type {EntryKind, Parameters, Values} from '../../../domain/entry/kind.js'
+import {resetsOf, type EntryKind, type Parameters, type Values} from '../../../domain/entry/kind.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Field} from '../../../domain/resource/fields.js'
 import type {Mistake} from '../../../domain/resource/format.js'
@@ -20,8 +20,6 @@ interface ConfigOptions extends EntryResourceOptions {
   /** The settings that can contain a secret, by their API names. */
   readonly masks?: Dictionary<Mask>
   readonly multiLineSecrets?: readonly string[]
-  /** Settings that `delete` does not accept, with the values that reset them. */
-  readonly resets?: Settings
   /** True if unset keys are inherited from elsewhere, so that only `defaults` count. */
   readonly inherits?: boolean
   /** Requests of other kinds that change this one, e.g. `DELETE /storage/{storage}`. */
@@ -132,8 +130,7 @@ export class ConfigResource extends EntryResource {
   ): ResultAsync<EntryRequest, Failure> {
     const change = this.options.toSend?.(planned) ?? planned
     return this.stored(reader, change.id).andThen((row) => {
-      const resets = Object.entries(this.options.resets ?? {}).filter(([key]) => change.keys.includes(key))
-      const settings = {...Object.fromEntries(resets), ...change.settings}
+      const settings = {...resetsOf(this.entry, change.keys), ...change.settings}
       const filled = this.filled(change, row, secrets).map(([key, value]) => [key, value ?? MASK])
       const plain = Object.entries(secrets).filter(([key]) => this.maskOf(key) === undefined)
       return super.requestFor({...change, settings}, reader, Object.fromEntries([...plain, ...filled]) as Parameters)

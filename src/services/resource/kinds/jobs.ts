@@ -24,7 +24,7 @@ const BACKUP_JOB: EntryKind = {
   example: 'nightly',
   fields: {
     schedule: {api: 'schedule', flag: 'When the job runs, e.g. sat 02:00.', isRequired: true},
-    enabled: {api: 'enabled', type: 'flag', flag: 'Enable the backup job.'},
+    enabled: {api: 'enabled', type: 'flag', reset: '1', flag: 'Enable the backup job.'},
     storage: {api: 'storage', flag: 'Storage to write the backups to.'},
     vmids: {api: 'vmid', type: 'list', flag: 'Back up the guests with these VMIDs.'},
     all: {api: 'all', type: 'flag', flag: 'Back up all guests, including guests created later.'},
@@ -119,7 +119,6 @@ export const BACKUP_JOB_KIND: ResourceKind = new BackupJobResource(BACKUP_JOB, {
   // Unset keys come from /etc/vzdump.conf on each node, or from the storage.
   inherits: true,
   defaults: {all: '0', enabled: '1', 'repeat-missed': '0'},
-  resets: {enabled: '1'},
   fields: {
     vmids: selection('vmids', () => ({all: null, pool: null, exclude: null})),
     all: selection('all', () => ({vmid: null, pool: null})),

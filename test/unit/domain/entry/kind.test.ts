@@ -70,7 +70,7 @@ describe('config entries', () => {
   })
 
   it('an entry update repeats the fields that the API requires', () =>
-    expect(repeatedFrom(KIND, {id: '7', addresses: ['x'], maxRestart: 2, comment: 'c'})).to.deep.equal({
+    expect(repeatedFrom(KIND, {id: '7', addresses: ['x'], maxRestart: 2, comment: 'c'}, [])).to.deep.equal({
       mailto: ['x'],
       max_restart: '2',
     }))

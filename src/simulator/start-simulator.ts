@@ -19,6 +19,7 @@ import {quorumGate, ringDelay} from './quorum/gate.js'
 import type {ClockMode} from './kernel/clock.js'
 import type {NodeRecord} from './kernel/state.js'
 import type {Fixture} from './fixtures/fixture.js'
+import {workerGate} from './storage/hung-share.js'
 
 export interface SimulatorOptions {
   /** Name that is shown to users. */
@@ -96,7 +97,11 @@ function clockMode(speed: SimulatorOptions['speed'] = 1): ClockMode {
 class RunningSimulator implements Simulator {
   readonly name: string
   readonly world: World
-  readonly router = new Router(routes, frontDoorChecks, {before: quorumGate, delay: ringDelay})
+  readonly router = new Router(routes, frontDoorChecks, {
+    before: quorumGate,
+    beforeProtected: workerGate,
+    delay: ringDelay,
+  })
   readonly resumed: boolean
   readonly faults: Faults
   tokenId = ''

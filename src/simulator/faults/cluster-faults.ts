@@ -3,7 +3,7 @@ import {randomBytes} from 'node:crypto'
 import {AGENT_COMMANDS} from '../qemu/agent/commands.js'
 import {Figures, isEnabledOn, isShared} from '../views/node-figures.js'
 import {type ClusterFault, FaultError} from './fault.js'
-import {bringOnline, mount, takeOffline, unmount} from './storage-faults.js'
+import {bringOnline, hang, mount, takeOffline, unmount} from './storage-faults.js'
 
 import type {GuestRecord, NodeRecord, StorageRecord} from '../kernel/state.js'
 import type {World} from '../kernel/world.js'
@@ -62,6 +62,11 @@ export async function applyFault(ground: FaultGround, fault: ClusterFault): Prom
 
     case 'storage-offline': {
       takeOffline(world, fault.storage)
+      break
+    }
+
+    case 'storage-hang': {
+      hang(world, fault.storage)
       break
     }
 
@@ -146,6 +151,18 @@ export async function undoFault(ground: FaultGround, fault: ClusterFault): Promi
 
     case 'storage-offline': {
       bringOnline(world, fault.storage)
+      break
+    }
+
+    case 'storage-hang': {
+      const storages = world.store.of('storages')
+      if (storages.has(fault.storage)) storages.update(fault.storage, {isHung: undefined})
+      if ([...storages.values()].some(({isHung}) => isHung)) break
+      for (const {node} of world.members()) {
+        nodes.update(node, {blockedWorkers: undefined})
+        resumePvestatd(world, node)
+      }
+
       break
     }
 

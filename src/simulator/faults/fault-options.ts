@@ -78,6 +78,7 @@ const KINDS: Readonly<Record<FaultKind, {readonly needs?: readonly Option[]; rea
   'unit-crash-loop': {needs: ['vmid']},
   'storage-full': {needs: ['storage'], takes: ['node', 'freeBytes']},
   'storage-offline': {needs: ['storage']},
+  'storage-hang': {needs: ['storage']},
   'storage-unmounted': {needs: ['storage']},
   'backup-damage': {needs: ['vmid'], takes: ['storage', 'damage']},
   'backup-verify': {needs: ['storage']},

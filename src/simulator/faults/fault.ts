@@ -66,6 +66,8 @@ export type ClusterFault =
   | {readonly kind: 'storage-full'; readonly storage: string; readonly node?: string; readonly freeBytes?: number}
   /** The server of an NFS, SMB or Proxmox Backup Server storage does not answer. */
   | {readonly kind: 'storage-offline'; readonly storage: string}
+  /** A mounted share hangs. So does the pvestatd of its nodes, and each API worker that touches the share. */
+  | {readonly kind: 'storage-hang'; readonly storage: string}
   /** The disk of a directory storage is not mounted. Without `is_mountpoint`, new files go to the root file system. */
   | {readonly kind: 'storage-unmounted'; readonly storage: string}
   | {readonly kind: 'node-offline'; readonly node: string}

@@ -1,4 +1,5 @@
 import {type StorageRecord, volumeKey} from '../kernel/state.js'
+import {isEnabledOn} from '../views/node-figures.js'
 import {FaultError, type FaultEvent} from './fault.js'
 
 import type {World} from '../kernel/world.js'
@@ -16,6 +17,14 @@ export function takeOffline(world: World, id: string): void {
 /** Undoes `takeOffline`, if the storage still exists. */
 export function bringOnline({store}: World, id: string): void {
   if (store.of('storages').has(id)) store.of('storages').update(id, {isOffline: undefined, lostAt: undefined})
+}
+
+/** Lets a mounted share hang, and with it the pvestatd of its nodes. @throws FaultError for other storages */
+export function hang(world: World, id: string): void {
+  const storage = storageOfType(world, id, ['cifs', 'dir', 'nfs'])
+  if (storage.isHung) throw new FaultError('refused', `storage ${id} hangs already`)
+  world.store.of('storages').update(id, {isHung: true})
+  for (const {node} of world.members()) if (isEnabledOn(storage, node)) world.broadcasts.silence(node)
 }
 
 /** Unmounts the disk of a directory storage on all nodes. @throws FaultError for other storages */

@@ -19,6 +19,8 @@ export interface FrontDoor {
 interface Gate {
   /** Throws, or rejects after some time, to refuse the call. Undefined lets it continue at once. */
   before(call: Call): Promise<void> | undefined
+  /** Like `before`, for the methods that the node's privileged daemon handles. */
+  beforeProtected?(call: Call): Promise<never> | undefined
   /** Number of seconds to delay the reply. */
   delay(call: Call, result: unknown): number
 }
@@ -108,6 +110,8 @@ export class Router {
       ...(request.worker !== undefined && {worker: request.worker}),
       ...(request.upload && {upload: request.upload}),
     })
+    const blocked = method.protected ? this.gate?.beforeProtected?.(call) : undefined
+    if (blocked !== undefined) return blocked
     return this.gate === undefined ? run(handler, call) : passGate(this.gate, handler, call)
   }
 

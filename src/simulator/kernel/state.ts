@@ -94,6 +94,8 @@ export interface NodeRecord {
   readonly power: 'off' | 'on' | 'refusing'
   /** True if the node's API proxy is running, but not the daemon that carries out privileged requests. */
   readonly daemonDown?: boolean
+  /** The number of that daemon's workers that wait for a hung share. */
+  readonly blockedWorkers?: number
   /** False if the node is running, but disconnected from the others. */
   readonly connected: boolean
   /** When `connected` last changed, in epoch ms; absent if that was long ago. */
@@ -282,6 +284,8 @@ export interface StorageRecord {
   readonly missingOn?: readonly string[]
   /** Set if the server of a network storage does not answer. */
   readonly isOffline?: boolean
+  /** Set if the storage is mounted, but every access to it blocks. */
+  readonly isHung?: boolean
   /** Set if the disk of a `dir` storage is not mounted. Its directory is then on the root file system. */
   readonly isUnmounted?: boolean
   /** When the storage last went offline or lost its disk, in epoch ms. */

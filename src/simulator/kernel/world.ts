@@ -252,6 +252,7 @@ export class World {
       power: 'on',
       downSince: undefined,
       daemonDown: undefined,
+      blockedWorkers: undefined,
       bootedAt: this.clock.nowMs(),
     })
     this.broadcasts.forget(name)

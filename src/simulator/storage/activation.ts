@@ -15,6 +15,8 @@ export function isActiveOn(storage: StorageRecord, node: string): boolean {
 export function checkActivation(storage: StorageRecord, node: string): void {
   const error = isEnabledOn(storage, node) ? activationError(storage, node) : undefined
   if (error !== undefined) die(error)
+  // A real task would wait for the share. API requests do not get here, because `workerGate` holds them.
+  if (storage.isHung) die(`unable to activate storage '${storage.storage}' - got timeout`)
 }
 
 function activationError(storage: StorageRecord, node: string): string | undefined {

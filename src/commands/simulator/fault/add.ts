@@ -18,7 +18,7 @@ export default class SimulatorFaultAdd extends SimulatorCommand<FaultRow> {
   static override description = [
     'Simulated request faults (fail, drop, delay, truncate, answer) affect the next API request that matches --method, --path and --node. To postpone or repeat a simulated fault, use --nth, --times or --always.',
     'Simulated task faults (task-fail, task-hang, task-kill, task-warn) affect the first running task that matches --type, --vmid and --node. The simulated fault worker-fail prevents a matching Proxmox VE task from starting.',
-    'Simulated cluster faults last until you clear them: lock, agent-refusal, bad-update, install-fail, cloud-init-hang, storage-full, storage-offline, storage-unmounted, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
+    'Simulated cluster faults last until you clear them: lock, agent-refusal, bad-update, install-fail, cloud-init-hang, storage-full, storage-offline, storage-hang, storage-unmounted, node-offline, api-down, daemon-down, pvestatd-hang, no-quorum and certificate.',
     'The simulated faults boot-hang, init-missing, kernel-panic, emergency-mode, unit-fail, unit-crash-loop, backup-damage, backup-verify, tickets-expired, node-online and pvestatd-resume are one-time events.',
     'Stopping or resetting the simulator clears all faults.',
   ].join('\n\n')

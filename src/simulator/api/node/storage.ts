@@ -52,7 +52,7 @@ export const nodeStorageRoutes: Routes = {
       .filter(({storage}) => only === undefined || storage === only)
       .filter(({storage}) => call.hasAny(`/storage/${storage}`, 'Datastore.Audit', 'Datastore.AllocateSpace'))
       .filter((storage) => content.length === 0 || content.some((kind) => hasContent(storage, kind)))
-      .filter((storage) => !call.flag('enabled') || isEnabledOn(storage, node))
+      .filter((storage) => (content.length === 0 && !call.flag('enabled')) || isEnabledOn(storage, node))
       .filter(
         (storage) =>
           target === undefined ||

@@ -49,6 +49,7 @@ import type {Answers, Question} from './terminal/questions.js'
 import type {WaitOptions} from '../services/operation/wait-options.js'
 import {allowsRealHosts} from '../domain/shell/simulator-identity.js'
 import type {ifExistsFlag, keepExistingFlag, listFlags, warningsFlag} from './flags.js'
+import {StorageWatch} from '../proxmox/storage-watch.js'
 
 type Values = Record<string, unknown>
 
@@ -85,6 +86,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   #settings: ResultAsync<ContextSettings, Failure> | undefined
   #connection: Promise<Connection> | undefined
   #pve: Promise<Pve> | undefined
+  readonly #storageWatch = new StorageWatch()
   readonly #connectionNotes = new ConnectionNotes((text) => this.progress.note(text))
   readonly #closers: (() => Promise<void> | void)[] = []
   /** Warnings from tasks that succeeded. */
@@ -224,7 +226,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     const onAnswer = () => this.#part?.watch.answered()
     const isOneOfSeveral = this.#part !== undefined
     const caller = {aroundWrite, debug, isOneOfSeveral, onAnswer, onSlowAnswer, prompt, runtime, signal, environment}
-    return connect(context, caller).map((connection) => {
+    return connect(context, {...caller, storageWatch: this.#storageWatch}).map((connection) => {
       this.onClose(() => connection.close())
       this.#part?.watch.start()
       return connection

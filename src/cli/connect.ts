@@ -20,6 +20,7 @@ import type {AroundWrite} from '../proxmox/engine.js'
 import type {AskSecondFactor} from '../proxmox/second-factor.js'
 import type {Credentials, Trust} from '../proxmox/settings.js'
 import type {OnSlowResponse} from '../proxmox/slow-answer.js'
+import type {StorageWatch} from '../proxmox/storage-watch.js'
 import {printableLines} from './output/text-width.js'
 import type {Prompt} from './terminal/prompt.js'
 import type {Runtime} from './process/runtime.js'
@@ -38,6 +39,7 @@ interface Caller {
   readonly onAnswer?: () => void
   readonly onSlowAnswer?: OnSlowResponse
   readonly aroundWrite?: AroundWrite | undefined
+  readonly storageWatch?: StorageWatch
 }
 
 /**
@@ -98,6 +100,7 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
           otp: askSecondFactor(caller.prompt),
           random: () => runtime.random(),
           signal,
+          storageWatch: caller.storageWatch,
           ...(debug && {onDebug: (line: string) => runtime.stderr.write(`${printableLines(line)}\n`)}),
         },
       )

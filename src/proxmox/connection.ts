@@ -12,6 +12,7 @@ import {Engine, type DownloadOptions, type EngineDeps, type RequestOptions, type
 import type {Reply} from './reply.js'
 import {RequestError, type Method} from './request-error.js'
 import type {ConnectionSettings, Credentials, Session} from './settings.js'
+import {StorageWatch} from './storage-watch.js'
 import type {TerminalAddress, TerminalOptions} from './console/terminal.js'
 import type {UploadForm} from './upload.js'
 import type {CaptureOptions} from './console/vnc.js'
@@ -44,6 +45,7 @@ export interface Connection {
   captureScreen(address: TerminalAddress, options: CaptureOptions): ResultAsync<Result<Bitmap, Failure>, RequestError>
   /** The endpoint that answered last, and all known endpoints; for messages. */
   readonly endpoints: {readonly current: EndpointInfo | undefined; list(): readonly EndpointInfo[]}
+  readonly storageWatch: StorageWatch
   /** The server's clock, in ms since 1970. Ages and dates of server data are calculated with this time. */
   serverTime(): number
   /**
@@ -61,7 +63,7 @@ export interface Connection {
   close(): void
 }
 
-export type ConnectionDeps = Partial<EngineDeps>
+export type ConnectionDeps = Partial<EngineDeps> & {readonly storageWatch?: StorageWatch | undefined}
 
 /** Creates a connection to a cluster. Nothing is sent before the first request. */
 export function openConnection(settings: ConnectionSettings, deps: ConnectionDeps = {}): Connection {
@@ -101,6 +103,7 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
     captureScreen: (address, options) =>
       ResultAsync.fromPromise(capture(address, options), (error) => asRequestError(error, 'get')),
     endpoints: engine.endpoints,
+    storageWatch: deps.storageWatch ?? new StorageWatch(),
     serverTime: () => engine.serverTime(),
     isSimulator: () => engine.isSimulator(),
     learnEndpoints: () =>

@@ -7,7 +7,7 @@ import {EndpointList} from './endpoints.js'
 import {ExchangeError, HttpEndpoint, type ExchangeProblem, type HttpReply, type HttpRequest} from './http.js'
 import {readReply, type Reply} from './reply.js'
 import {RequestError, type Attempt, type Method, type NotConnectedReason, type RequestProblem} from './request-error.js'
-import {locksFirst, retryPause} from './retry.js'
+import {locksFirst, mayHaveBlocked, retryPause} from './retry.js'
 import type {AskSecondFactor} from './second-factor.js'
 import type {ConnectionSettings, Session} from './settings.js'
 import {reportIfSlow, type OnSlowResponse} from './slow-answer.js'
@@ -285,7 +285,7 @@ export class Engine {
       try {
         return await send()
       } catch (error) {
-        if (!(error instanceof RequestError)) throw error
+        if (!(error instanceof RequestError) || mayHaveBlocked(call.path, error.problem)) throw error
         const pause = retryPause(error.problem, {
           repeatable: (call.method === 'get' && call.onData === undefined) || call.harmless === true,
           resendable: call.unrepeatable !== true,

@@ -71,6 +71,14 @@ export function locksFirst(method: Method, path: string): boolean {
   return method === 'post' && /^\/nodes\/[^/]+\/(?:qemu|lxc|lxc\/\d+\/clone)$/.test(path)
 }
 
+/** True if a request to a storage timed out. If a share hangs, each repetition blocks another API worker of the node. */
+export function mayHaveBlocked(path: string, problem: RequestProblem): boolean {
+  const isTimeout =
+    (problem.kind === 'lost' && problem.reason === 'timeout') ||
+    (problem.kind === 'status' && problem.status === 596 && problem.text.includes('timed out'))
+  return isTimeout && /^\/nodes\/[^/]+\/(?:storage(?:\/|$)|vzdump\/extractconfig$)/.test(path)
+}
+
 function isPassing(
   problem: RequestProblem,
   repeatable: boolean,

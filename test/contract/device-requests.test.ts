@@ -31,7 +31,7 @@ const everything = requestsOf((connection) => {
     devices.reassign(vm, 'scsi1', {vmid: 101, key: 'scsi3', digest, targetDigest: digest}),
     devices.reassign(vm, 'unused0', {vmid: 101, key: 'unused0'}),
     devices.reassign(container, 'mp0', {vmid: 201, key: 'mp1', digest, targetDigest: digest}),
-    storages.list('pve1'),
+    storages.listAll('pve1'),
     storages.volumes('pve1', 'local-lvm'),
     storages.volumes('pve1', 'local-lvm', {vmid: 100, content: 'images'}),
     new NodeRepository(connection).bridges('pve1'),

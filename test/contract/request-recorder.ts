@@ -3,6 +3,7 @@ import {okAsync} from 'neverthrow'
 import {proxmoxApi} from 'proxmox-api'
 import type {PveVersion} from '../../src/schema/release.js'
 import {requestProblems} from './request-validity.js'
+import {StorageWatch} from '../../src/proxmox/storage-watch.js'
 
 export interface SentRequest {
   readonly method: string
@@ -20,7 +21,11 @@ export function requestsOf(calls: (connection: never) => unknown[]): () => reado
         return null
       },
     })
-    calls({api, request: () => okAsync({data: null}), serverTime: () => 1.8e12} as never)
+    // Sends at once, without waiting for an earlier request to the same storage.
+    const storageWatch = Object.assign(new StorageWatch(), {
+      inTurn: async (_node: string, _storage: string, send: () => unknown) => send(),
+    })
+    calls({api, storageWatch, request: () => okAsync({data: null}), serverTime: () => 1.8e12} as never)
     return sent
   }
 }

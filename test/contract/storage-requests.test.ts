@@ -25,7 +25,7 @@ describe('requests about storages', () =>
         storages.set('nas', {parameters: {content: 'iso', disable: false}, remove: ['nodes'], digest: 'a'.repeat(40)}),
         storages.set('nas', {remove: ['disable', 'nodes']}),
         storages.remove('nas'),
-        nodes.list('pve1', {storage: 'nas'}),
+        nodes.list('pve1', ['images', 'rootdir']),
         disks.list('pve1'),
         disks.smartData('pve1', '/dev/nvme0n1'),
         disks.pools('pve1'),

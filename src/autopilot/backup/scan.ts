@@ -61,9 +61,11 @@ export class ScanBatch {
   readonly #before: ReadonlyMap<string, readonly Replica[]>
   readonly #startedAt: number
 
+  /** @param isCheck true if no backup or restore needs the lists, so that storages that may hang are skipped */
   constructor(
     private readonly autopilot: Autopilot,
     targets: readonly BackupTarget[],
+    readonly isCheck = false,
   ) {
     this.#before = new Map(targets.map((target) => [target.name, autopilot.catalog.replicas(target)]))
     this.#startedAt = autopilot.timing.now()

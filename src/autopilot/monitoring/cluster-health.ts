@@ -10,6 +10,7 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 import {within} from '../../services/operation/within.js'
 import {Service} from '../../services/service.js'
 import type {Autopilot} from '../core/autopilot.js'
+import {asReported} from '../../domain/cluster/stalled.js'
 
 /** The cluster data that health checks need: nodes, guests, storages and quorum. */
 export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {
@@ -18,6 +19,8 @@ export interface ClusterFacts extends Omit<ClusterResources, 'storages'> {
   readonly storages: readonly GrowingStorage[]
   /** Unavailable storages of nodes that are online. */
   readonly unavailable: readonly NodeStorage[]
+  /** The storages of stalled nodes, whose state is unknown. */
+  readonly skipped?: readonly NodeStorage[]
   /** The VMIDs of the guests that are off while a backup of them is running, as in stop mode. */
   readonly stoppedForBackup?: readonly number[]
 }
@@ -44,9 +47,10 @@ export class ClusterHealth extends Service {
   read(minUsage = MIN_FORECAST_USAGE): ResultAsync<ClusterFacts, Failure> {
     return ResultAsync.combine([this.cluster.resources(undefined, 'all'), this.cluster.status()] as const).andThen(
       ([resources, {cluster}]) => {
-        const usable = resources.storages.filter(({available}) => available)
+        const usable = asReported(resources).storages.filter(({available}) => available)
         const online = new Set(resources.nodes.filter(({status}) => status === 'online').map(({node}) => node))
         const unavailable = resources.storages.filter(({available, node}) => !available && online.has(node))
+        const skipped = resources.storages.filter(({node}) => resources.stalled?.includes(node))
         const distinct = usable.filter(
           (entry) => !entry.shared || usable.find(({storage}) => storage === entry.storage) === entry,
         )
@@ -59,6 +63,7 @@ export class ClusterHealth extends Service {
           ...resources,
           storages,
           unavailable,
+          skipped,
           stoppedForBackup,
           quorate: cluster?.quorate ?? true,
         }))

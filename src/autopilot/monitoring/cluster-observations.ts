@@ -11,6 +11,7 @@ import type {Observation} from './up-or-down.js'
 import {monitored, clusterUnreachableText, type Monitored} from '../core/settings/monitored.js'
 import type {ClusterFacts} from './cluster-health.js'
 import type {Health} from '../core/settings/health.js'
+import {stallReason} from '../../domain/cluster/stalled.js'
 
 export const API = monitored('api')
 const QUORUM = monitored('quorum')
@@ -25,7 +26,7 @@ const DEPLOY_STEP = nextStep(
 )
 
 /** True for a node or storage that was removed from the cluster. */
-export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: ClusterFacts): boolean {
+export function isGone({key, kind}: Monitored, {nodes, skipped = [], storages, unavailable}: ClusterFacts): boolean {
   const isNode = kind === 'node' || kind === 'capacity'
   if (!isNode && kind !== 'storage') return false
   const [node = '', storage] = key.split('/')
@@ -34,7 +35,7 @@ export function isGone({key, kind}: Monitored, {nodes, storages, unavailable}: C
   // Treat a missing storage as removed only if its nodes are online, because Proxmox VE does not list the storages of
   // an offline node.
   const isComplete = storage === undefined ? nodes.every(({status}) => status === 'online') : known?.status === 'online'
-  return isComplete && ![...storages, ...unavailable].some((entry) => storageKey(entry) === key)
+  return isComplete && ![...storages, ...unavailable, ...skipped].some((entry) => storageKey(entry) === key)
 }
 
 type ClusterObservation = Omit<Observation, 'at'>
@@ -47,10 +48,12 @@ export function clusterObservations(
 ): ClusterObservation[] {
   const api = {...API, event: 'service_down', dependsOn: []} as const
   return cluster.match(
-    ({nodes, quorate, storages, unavailable}): ClusterObservation[] => {
+    ({nodes, quorate, skipped = [], stalled = [], storages, unavailable}): ClusterObservation[] => {
       const unavailableOn = new Map<string, string[]>()
       for (const entry of unavailable)
         unavailableOn.set(storageKey(entry), [...(unavailableOn.get(storageKey(entry)) ?? []), entry.node])
+      const reported = new Set([...storages, ...unavailable].map(storageKey))
+      const unknown = new Map(skipped.map((entry) => [storageKey(entry), entry.node]))
       return [
         api,
         {...QUORUM, event: 'quorum_lost', dependsOn: [API], ...(!quorate && {problem: 'the cluster has no quorum'})},
@@ -60,7 +63,16 @@ export function clusterObservations(
           dependsOn: [API, QUORUM],
           ...(status === 'offline' && {problem: `${node} is offline`}),
           ...(status === 'unknown' && {problem: `${CANNOT_CHECK}${node} does not report its status`}),
+          ...(stalled.includes(node) && {problem: CANNOT_CHECK + stallReason(node)}),
         })),
+        ...[...unknown]
+          .filter(([key]) => !reported.has(key))
+          .map(([key, node]): ClusterObservation => ({
+            ...monitored('storage', key),
+            event: 'service_down',
+            dependsOn: [monitored('node', node)],
+            problem: CANNOT_CHECK + stallReason(node),
+          })),
         ...nodes
           .filter(({status}) => status === 'online')
           .map((member): ClusterObservation => ({

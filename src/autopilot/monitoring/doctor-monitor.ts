@@ -181,7 +181,7 @@ function isHidden(check: string, found: readonly CheckedDiagnosis[]): boolean {
   return found.some((finding) =>
     finding.check === CONNECTION
       ? check !== CONNECTION
-      : needsStorages(check) && (finding.code === 'storage-offline' || finding.code === 'storage-slow'),
+      : needsStorages(check) && ['node-stalled', 'storage-offline', 'storage-slow'].includes(finding.code),
   )
 }
 

@@ -83,7 +83,9 @@ export function evaluateHealth(
   const rootOf = (failed: Monitored): RootCause => {
     const result = results.get(failed.name)
     if (result === undefined) return before.get(failed.name)?.cause ?? failed
-    const broken = result.dependsOn.find((dependency) => fails(dependency))
+    // The storages of a node cannot be checked while the node cannot, which is one problem.
+    const isFolded = result.kind === 'storage' && isUnchecked(result)
+    const broken = result.dependsOn.find((dependency) => isFolded || fails(dependency))
     return broken === undefined ? result : rootOf(broken)
   }
 

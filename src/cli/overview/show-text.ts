@@ -56,6 +56,7 @@ export function guestText(guest: ShownGuest, hints: Hints): string {
         'Last backup',
         lastBackup && `${asTime(lastBackup.createdAt)} on ${lastBackup.storage}`,
         guest.hasBackups === false && 'none',
+        guest.backupsSkipped !== undefined && `unknown: ${guest.backupsSkipped}`,
       ),
     ],
   ]

@@ -58,6 +58,7 @@ export interface ClusterFacts {
     readonly node: string
     readonly reason: string
     readonly isDenied?: true
+    readonly isSkipped?: true
   }[]
   /** The last backup tasks, whoever started them. Read only if a backup storage is disabled or could not be listed. */
   readonly recentRuns?: readonly BackupTask[]

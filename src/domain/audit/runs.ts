@@ -153,7 +153,7 @@ function unseenBackups(context: JobOfGuest, facts: AuditFacts): Fault | undefine
 function offlineStorage(name: string, guest: Guest, facts: AuditFacts): Fault | undefined {
   const unlisted = listingFailure(name, guest.node, facts)
   if (unlisted === undefined) return undefined
-  const code = unlisted.isDenied ? 'not-checked' : 'storage-offline'
+  const code = unlisted.isDenied || unlisted.isSkipped ? 'not-checked' : 'storage-offline'
   return warning(code, `the backups on ${name} cannot be listed: ${unlisted.reason}`)
 }
 

@@ -7,6 +7,11 @@ export interface ClusterResources {
   readonly nodes: readonly ClusterNode[]
   readonly guests: readonly Guest[]
   readonly storages: readonly NodeStorage[]
+  /**
+   * The nodes that answer, although the cluster lists them as `unknown`. They count as online. Their storages count as
+   * available, without usage figures; see `asReported`.
+   */
+  readonly stalled?: readonly string[]
 }
 
 /** A node as `GET /cluster/status` describes it. */

@@ -11,7 +11,7 @@ type DoctorCode =
   | 'clock-wrong'
   | `disk-${'failing' | 'hot' | 'orphaned' | 'unused' | 'worn'}`
   | `ha-${'disarmed' | 'failed' | 'local-disk' | 'maintenance' | 'waiting'}`
-  | `node-${'outdated' | 'silent'}`
+  | `node-${'outdated' | 'silent' | 'stalled'}`
   | 'permissions-missing'
   | `pool-${'degraded' | 'failed' | 'metadata-full'}`
   | `quorum-${'at-risk' | 'device-offline' | 'lost'}`

@@ -1,3 +1,4 @@
+import {stallReason} from '../cluster/stalled.js'
 import type {NodeStorage} from '../storage/storage.js'
 import {naturalOrder} from '../text/natural-order.js'
 import {formatSize} from '../text/size.js'
@@ -14,17 +15,19 @@ interface ListedVolume {
 export interface StorageOnNode extends NodeStorage {
   /** Why the storage is not available. */
   readonly reason?: string
+  /** Set if the storage was not asked, because its node is stalled. */
+  readonly isSkipped?: true
   /** Absent if the volumes could not be listed, or were listed on another node. */
   readonly volumes?: readonly ListedVolume[]
 }
 
 /**
- * Reports storages that a node cannot use, or could not list before the timeout.
+ * Reports storages that a node cannot use, could not list before the timeout, or was not asked about.
  * @param storages the enabled storages on nodes that respond
  */
 export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnosis[] {
   const names = [...new Set(storages.map(({storage}) => storage))].sort(naturalOrder)
-  return names.flatMap((name) => {
+  const found = names.flatMap((name) => {
     const places = storages.filter(({storage}) => storage === name)
     const away = places.filter(({available}) => !available)
     const slow = places.filter(({available, reason}) => available && reason !== undefined)
@@ -58,6 +61,19 @@ export function unavailableStorages(storages: readonly StorageOnNode[]): Diagnos
       }),
     ]
   })
+  const stalled = new Set(storages.filter(({isSkipped}) => isSkipped).map(({node}) => node))
+  return [...[...stalled].sort(naturalOrder).map(stalledNode), ...found]
+}
+
+function stalledNode(node: string): Diagnosis {
+  return {
+    code: 'node-stalled',
+    severity: 'warning',
+    subject: node,
+    message: 'storages not checked',
+    evidence: `${stallReason('the node')}. Check the file servers whose shares it mounts`,
+    unchecked: true,
+  }
 }
 
 const ALMOST_FULL = 0.9

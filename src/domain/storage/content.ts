@@ -23,6 +23,16 @@ export function hasGuestVolumes(content: readonly string[]): boolean {
   return content.some((type) => ['images', 'rootdir'].includes(broadContentType(type)))
 }
 
+/** The content types of guest disks. */
+export const GUEST_CONTENT = ['images', 'rootdir'] as const
+
+/** One content type that selects a storage, and probably few network shares. Empty for a storage without content. */
+export function narrowestContent(content: readonly string[]): string[] {
+  const disks = GUEST_CONTENT.find((type) => allowsContent(content, type))
+  const type = disks ?? content.find((other) => other !== 'backup') ?? content[0]
+  return type === undefined ? [] : [type]
+}
+
 /** True for a file that a storage does not list even if it exists, because its content type is not enabled there. */
 export function isUnlisted(content: readonly string[], volume: string): boolean {
   const type = /^[^:]+:(backup|import|iso|snippets|vztmpl)\//.exec(volume)?.[1]

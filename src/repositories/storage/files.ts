@@ -30,7 +30,12 @@ interface UploadEndpoints {
 
 /** ISO images, images to import and container templates: `/nodes/{node}/storage/{storage}/content|upload`. */
 export class VolumeFileRepository extends VolumeApi {
-  constructor(protected override readonly connection: Pick<Connection, 'api' | 'endpoints' | 'request' | 'upload'>) {
+  constructor(
+    protected override readonly connection: Pick<
+      Connection,
+      'api' | 'endpoints' | 'request' | 'storageWatch' | 'upload'
+    >,
+  ) {
     super(connection)
   }
 

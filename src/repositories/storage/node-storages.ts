@@ -1,14 +1,17 @@
 import type {StorageDefinition} from '../../domain/storage/definition.js'
-import type {ResultAsync} from 'neverthrow'
+import {ok, okAsync, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import type {Failure} from '../../domain/failure.js'
-import {VolumeApi} from './volume-api.js'
+import {StorageRepository} from './storages.js'
+import {stalledFailure, VolumeApi} from './volume-api.js'
 import {asFlag, asGuestType, asNumber, asText, requestRows, type Fields} from '../reply.js'
-import {broadContentType} from '../../domain/storage/content.js'
+import {allowsContent, broadContentType, hasGuestVolumes, narrowestContent} from '../../domain/storage/content.js'
 
 export interface StorageState extends Pick<StorageDefinition, 'content' | 'enabled' | 'shared' | 'storage' | 'type'> {
   /** True if the storage is mounted or reachable. */
   readonly active: boolean
+  /** Set if the node was not asked. `active` is then a guess, and the usage figures are absent. */
+  readonly isAssumed?: true
   readonly totalBytes?: number
   readonly usedBytes?: number
   /** Available space, which can be less than the total minus the used space. */
@@ -39,15 +42,58 @@ export interface Volume {
 /** The storages of a node and their contents: `/nodes/{node}/storage/…`. */
 export class NodeStorageRepository extends VolumeApi {
   /**
-   * `GET /nodes/{node}/storage`. The node tries to activate inactive storages.
+   * The enabled storages with one of the content types; `GET /nodes/{node}/storage`. The node activates all of them,
+   * even if one storage is named, so pass as few types as possible. A stalled node is asked only about guest disks, and
+   * only if no share can hold them. Otherwise, the states are assumed.
+   * @param including storages that are needed even if they are disabled or lack the content. If one is missing, the
+   * assumed states of all other storages are added
    */
-  list(node: string, filter: {readonly storage?: string} = {}): ResultAsync<StorageState[], Failure> {
-    return requestRows(
-      filter.storage === undefined
-        ? `list the storages of node ${node}`
-        : `read the state of storage ${filter.storage} on node ${node}`,
-      () => this.api.nodes.$(node).storage.$get(defined({...filter})),
-    ).map((rows) => rows.map((row) => stateFrom(row)))
+  list(
+    node: string,
+    content: readonly string[],
+    including: readonly string[] = [],
+  ): ResultAsync<StorageState[], Failure> {
+    const send = () => this.#states(node, content)
+    const ifStalled = () =>
+      this.assumed(node).andThen((states) => {
+        const selected = states.filter(
+          (state) => state.enabled && content.some((type) => allowsContent(state.content, type)),
+        )
+        const isSafe = content.every((type) => hasGuestVolumes([type])) && !selected.some(mayBeShare)
+        return isSafe ? send() : ok(selected)
+      })
+    const listed = content.length === 0 ? okAsync([]) : this.guarded(node, undefined, {send, ifStalled})
+    return listed.andThen((states: StorageState[]) => {
+      const isListed = (name: string) => states.some(({storage}) => storage === name)
+      if (including.every(isListed)) return ok(states)
+      return this.assumed(node).map((all) => [...states, ...all.filter(({storage}) => !isListed(storage))])
+    })
+  }
+
+  /** Like `list`, for a storage whose content types the caller does not know. */
+  listIncluding(node: string, storage: string): ResultAsync<StorageState[], Failure> {
+    return this.assumed(node).andThen((all) => {
+      const content = all.find((state) => state.storage === storage)?.content ?? []
+      return this.list(node, narrowestContent(content), [storage])
+    })
+  }
+
+  /** All storages, including disabled ones. Fails with `unreachable` on a stalled node. Prefer `list`. */
+  listAll(node: string): ResultAsync<StorageState[], Failure> {
+    return this.guarded(node, undefined, {
+      send: () => this.#states(node),
+      ifStalled: () => stalledFailure(`list the storages of node ${node}`, node),
+    })
+  }
+
+  /** The states that the configuration implies, which touches no storage: an enabled storage counts as active. */
+  assumed(node: string): ResultAsync<StorageState[], Failure> {
+    return new StorageRepository(this.connection).list().map((definitions) =>
+      definitions.map(({content, enabled, nodes, shared, storage, type}) => {
+        const isUsable = enabled && (nodes?.includes(node) ?? true)
+        return {storage, type, content, enabled: isUsable, active: isUsable, shared, isAssumed: true}
+      }),
+    )
   }
 
   /** Usage in the last month, without gaps; `GET /nodes/{node}/storage/{storage}/rrddata`. */
@@ -69,6 +115,17 @@ export class NodeStorageRepository extends VolumeApi {
   ): ResultAsync<Volume[], Failure> {
     return this.content('volumes', node, storage, filter).map((rows) => rows.map((row) => volumeFrom(row)))
   }
+
+  #states(node: string, content?: readonly string[]): ResultAsync<StorageState[], Failure> {
+    return requestRows(`list the storages of node ${node}`, () =>
+      this.api.nodes.$(node).storage.$get(defined({content: content?.join(',')})),
+    ).map((rows) => rows.map((row) => stateFrom(row)))
+  }
+}
+
+/** A directory can be the mount point of a share. */
+function mayBeShare({shared, storage, type}: StorageState): boolean {
+  return shared || (type === 'dir' && storage !== 'local')
 }
 
 function stateFrom(row: Fields): StorageState {

@@ -3,8 +3,14 @@ import {defined} from '../../domain/defined.js'
 import {asFlag, asNumber, asText, requestAndParse, requestRecord, requestRows, type Fields} from '../reply.js'
 import {Repository} from '../repository.js'
 
-import type {ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
+import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {stallReason} from '../../domain/cluster/stalled.js'
+import {failAsync, type Failure} from '../../domain/failure.js'
+import {isUnanswered} from '../failure.js'
+import {NodeRepository} from '../node/nodes.js'
+
+/** A node sends its status every ten seconds. */
+const MAX_STATUS_AGE_SECONDS = 20
 
 interface VolumeFacts {
   /** Path of the volume on the node. */
@@ -17,7 +23,7 @@ interface VolumeFacts {
 }
 
 /** Requests to the volumes of a storage: `/nodes/{node}/storage/{storage}/content`. */
-export abstract class VolumeApi extends Repository {
+export abstract class VolumeApi extends Repository<'storageWatch'> {
   /** `GET …/content/{volume}`. Needs Datastore.Audit on the storage, or privileges on the guest that owns the volume. */
   facts(node: string, storage: string, volume: string): ResultAsync<VolumeFacts, Failure> {
     return requestRecord(`read volume ${volume} on node ${node}`, () =>
@@ -48,12 +54,63 @@ export abstract class VolumeApi extends Repository {
     storage: string,
     filter: {readonly vmid?: number | undefined; readonly content?: string},
   ): ResultAsync<Fields[], Failure> {
-    return requestRows(`list the ${what} of storage ${storage} on node ${node}`, () =>
-      this.at(node, storage).content.$get(defined({...filter})),
-    )
+    const action = `list the ${what} of storage ${storage} on node ${node}`
+    return this.guarded(node, storage, {
+      send: () => requestRows(action, () => this.at(node, storage).content.$get(defined({...filter}))),
+      ifStalled: () => stalledFailure(`${action}, which did not answer`, node),
+    })
+  }
+
+  /**
+   * Sends a request that blocks an API worker if a share hangs. If a stalled node does not answer it, `ifStalled`
+   * replaces it and all further ones, until the node reports its status again.
+   * @param storage undefined for a request that touches several storages. It is never sent to an `unknown` node
+   */
+  protected guarded<T>(
+    node: string,
+    storage: string | undefined,
+    {ifStalled, send}: Record<'ifStalled' | 'send', () => ResultAsync<T, Failure>>,
+  ): ResultAsync<T, Failure> {
+    const watch = this.connection.storageWatch
+    const ask = async (): Promise<Result<T, Failure>> => {
+      if (watch.isSuspect(node, storage)) {
+        const isStalled = await this.isStalled(node)
+        if (isStalled.isErr()) return err(isStalled.error)
+        if (isStalled.value) return ifStalled()
+        watch.clear(node)
+      }
+
+      const answer = await send()
+      if (answer.isOk() || !isUnanswered(answer.error)) return answer
+      watch.suspect(node, storage)
+      return (await this.isStalled(node).unwrapOr(false)) ? ifStalled() : answer
+    }
+    return new ResultAsync(watch.inTurn(node, storage, ask))
+  }
+
+  /** True if a node has stopped reporting its status. For the first five minutes, only its frozen uptime shows that. */
+  private isStalled(node: string): ResultAsync<boolean, Failure> {
+    const {connection} = this
+    return safeTry(async function* () {
+      const rows = yield* requestRows('list the nodes', () => connection.api.cluster.resources.$get({type: 'node'}))
+      const reported = rows.find((row) => row.node === node)
+      if (reported?.status === 'unknown') return ok(true)
+      const reportedSeconds = asNumber(reported?.uptime)
+      if (reportedSeconds === undefined) return ok(false)
+      const live = await new NodeRepository(connection).status(node).unwrapOr(undefined)
+      return ok((live?.uptimeSeconds ?? 0) - reportedSeconds > MAX_STATUS_AGE_SECONDS)
+    })
   }
 
   protected at(node: string, storage: string) {
     return this.api.nodes.$(node).storage.$(storage)
   }
+}
+
+/** The failure of a request that was not sent to a stalled node. */
+export function stalledFailure(action: string, node: string): ResultAsync<never, Failure> {
+  return failAsync('unreachable', `Cannot ${action}: ${stallReason(node)}`, {
+    hint: `Check the file servers whose shares ${node} mounts`,
+    details: {reason: 'node-stalled', node},
+  })
 }

@@ -12,6 +12,7 @@ import {ClusterFactsReader} from './cluster-facts.js'
 import {GuestFactsReader} from './guest-facts.js'
 import {AuditRequests} from './requests.js'
 import {storageServers} from './storage-servers.js'
+import {asReported} from '../../domain/cluster/stalled.js'
 
 const TIMEOUT_MS = 60_000
 /** Reading the current guests and storages takes several requests in a row. */
@@ -62,7 +63,7 @@ export class BackupAuditService extends Service {
       }
 
       const requests = new AuditRequests(timeoutMs, signal)
-      const facts = await new ClusterFactsReader(pve, requests, resources, permissions).read()
+      const facts = await new ClusterFactsReader(pve, requests, asReported(resources), permissions).read()
       const reader = new GuestFactsReader(pve, requests, facts)
       const guests = resources.guests
         .filter(({template, vmid}) => vmids?.includes(vmid) ?? (templates || !template))

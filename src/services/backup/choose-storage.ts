@@ -33,9 +33,9 @@ export class BackupStorages extends Service {
     const {pve} = this
     return safeTry(async function* () {
       const writable: StorageState[] = []
-      for (const state of yield* pve.repository(NodeStorageRepository).list(node)) {
+      for (const state of yield* pve.repository(NodeStorageRepository).list(node, ['backup'])) {
         const isFull = state.freeBytes === 0 && state.type !== 'pbs'
-        if (!state.enabled || !state.active || !state.content.includes('backup') || isFull) continue
+        if (!state.enabled || !state.active || isFull) continue
         const path = `/storage/${state.storage}`
         const granted = yield* pve.repository(AccessRepository).permissions(path)
         if (Object.hasOwn(granted[path] ?? {}, 'Datastore.AllocateSpace')) writable.push(state)

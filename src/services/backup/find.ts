@@ -29,12 +29,15 @@ import {fanOut} from '../operation/fan-out.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
+import {stallReason} from '../../domain/cluster/stalled.js'
 
 const PARALLEL = 4
 
 export interface BackupPlaces {
   readonly storages?: readonly string[]
   readonly node?: string
+  /** True for a check or an overview, which leaves out the storages of stalled nodes. */
+  readonly isCheck?: boolean
 }
 
 /** The guest that a backup belongs to, which may have been deleted. */
@@ -50,6 +53,8 @@ export interface UnlistedStorage {
   readonly reason: string
   /** True if the storage works, but the login lacks a privilege. */
   readonly isDenied?: true
+  /** True if the storage was not asked, because its node is stalled. */
+  readonly isSkipped?: true
 }
 
 export interface BackupInventory {
@@ -100,9 +105,9 @@ export class BackupInventoryService extends Service {
     return storages.filter(({content, enabled}) => !enabled && content.includes('backup')).map(({storage}) => storage)
   }
 
-  /** Lists all backups of the cluster. It never fails: a storage that cannot be listed is in `unseen`. */
+  /** Lists all backups of the cluster, for a check. It never fails: a storage that cannot be listed is in `unseen`. */
   async survey(resources: ClusterResources, options: ListingOptions): Promise<BackupInventory> {
-    const placed = backupStoragesToList(resources, {}).unwrapOr({requested: [], unseen: []})
+    const placed = backupStoragesToList(resources, {isCheck: true}).unwrapOr({requested: [], unseen: []})
     const {backups, unseen} = await this.listPlaces(resources, placed.requested, options)
     return {backups, unseen: [...placed.unseen, ...unseen]}
   }
@@ -329,8 +334,8 @@ export function backupFrom({time, ...row}: BackupVolume, place: Pick<Backup, 'no
  * Fails with `not-found` for an unknown node or storage, and `refused` if a named storage does not hold backups.
  */
 export function backupStoragesToList(
-  {nodes, storages}: ClusterResources,
-  {node, storages: named}: BackupPlaces,
+  {nodes, stalled = [], storages}: ClusterResources,
+  {isCheck, node, storages: named}: BackupPlaces,
 ): Result<{requested: BackupPlace[]; unseen: UnlistedStorage[]}, Failure> {
   if (node !== undefined && !nodes.some((nodeEntry) => nodeEntry.node === node)) return err(nodeNotFound(node, nodes))
 
@@ -355,13 +360,15 @@ export function backupStoragesToList(
       (named === undefined || named.includes(nodeStorage.storage)) && (node === undefined || nodeStorage.node === node),
   )
   const online = new Set(nodes.filter(({status}) => status !== 'offline').map((nodeEntry) => nodeEntry.node))
-  const usable = (nodeStorage: NodeStorage): boolean => nodeStorage.available && online.has(nodeStorage.node)
+  const isStalled = (nodeStorage: NodeStorage): boolean => stalled.includes(nodeStorage.node)
+  const usable = (nodeStorage: NodeStorage): boolean =>
+    isStalled(nodeStorage) ? !isCheck && nodeStorage.available : nodeStorage.available && online.has(nodeStorage.node)
   const requested: BackupPlace[] = []
   const unseen: UnlistedStorage[] = []
   for (const storage of new Set(seen.map((nodeStorage) => nodeStorage.storage))) {
     const entries = seen
       .filter((nodeStorage) => nodeStorage.storage === storage)
-      .sort((a, b) => naturalOrder(a.node, b.node))
+      .sort((a, b) => Number(isStalled(a)) - Number(isStalled(b)) || naturalOrder(a.node, b.node))
     const shared = entries.some((nodeStorage) => nodeStorage.shared)
     const suitable = entries.filter((nodeStorage) => usable(nodeStorage)).map((nodeStorage) => nodeStorage.node)
     if (shared && suitable.length > 0) requested.push({storage, shared, nodes: suitable})
@@ -369,7 +376,8 @@ export function backupStoragesToList(
     for (const unusable of entries.filter((entry) => !usable(entry))) {
       if (shared && suitable.length > 0) continue
       const reason = online.has(unusable.node) ? 'the storage is not available on this node' : 'the node is offline'
-      unseen.push({storage, node: unusable.node, reason})
+      const why = isStalled(unusable) ? {reason: stallReason(unusable.node), isSkipped: true as const} : {reason}
+      unseen.push({storage, node: unusable.node, ...why})
     }
   }
 

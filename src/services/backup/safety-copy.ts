@@ -78,7 +78,7 @@ export class SafetyCopies extends Service {
     // For a VM, a backup server reports the size of the disks instead of the data.
     const savedBytes = type === 'qemu' && isOnBackupServer(backup) ? undefined : backup.sizeBytes
     const storages = this.pve.repository(NodeStorageRepository)
-    const states = await storages.list(node).unwrapOr([])
+    const states = await storages.list(node, [type === 'qemu' ? 'images' : 'rootdir']).unwrapOr([])
     let totalBytes = 0
     for (const [storage, disks] of groupBy(savedDisks(type, config), (disk) => disk.storage)) {
       const volumes = storage === undefined ? [] : await storages.volumes(node, storage, {vmid}).unwrapOr([])

@@ -8,6 +8,7 @@ import type {Fields} from '../../repositories/reply.js'
 import {NodeInfoService} from '../node/info.js'
 import {ClusterService, type ClusterOverview} from './status.js'
 import {Service} from '../service.js'
+import {asReported} from '../../domain/cluster/stalled.js'
 
 /** State of nodes, quorum, HA and clocks. Unavailable parts are absent. */
 export interface ClusterHealth extends ClusterOverview {
@@ -32,7 +33,7 @@ export class ClusterHealthService extends Service {
 
   /** Guests, nodes and storages in one list. */
   list(): ResultAsync<ClusterResource[], Failure> {
-    return this.cluster.resources().map(resourceList)
+    return this.cluster.resources().map(asReported).map(resourceList)
   }
 
   log(limit: number): ResultAsync<ClusterLogEntry[], Failure> {

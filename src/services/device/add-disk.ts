@@ -169,7 +169,7 @@ export class DiskPlaceService extends Service {
     if (known !== undefined) return okAsync({storage: known, warnings: []})
     const {guest} = target
     return this.cluster
-      .resources('storage')
+      .resources()
       .andThen(({storages}) => defaultStorage(guest.node, guest.type, storages))
       .map(({storage}) => ({
         storage,

@@ -106,20 +106,23 @@ export class Facts {
 
   /**
    * Storages with their contents. A shared storage appears once, plus once for each node that reports it as
-   * unavailable.
+   * unavailable. The storages of stalled nodes are skipped.
    */
   storages(): ResultAsync<readonly StorageOnNode[], Failure> {
     const storages = this.pve.repository(NodeStorageRepository)
     return this.once('storages', () =>
       ResultAsync.combine([this.resources(), this.respondingNodes()] as const).andThen(([resources, answering]) => {
-        const here = resources.storages.filter(({node}) => answering.has(node))
+        const {stalled = []} = resources
+        const known = resources.storages.filter(({node}) => answering.has(node))
+        const here = known.filter(({node}) => !stalled.includes(node))
         const isFirst = (nodeStorage: NodeStorage) =>
           here.find((other) => other.available && other.storage === nodeStorage.storage) === nodeStorage
         const places = here.filter(
           (nodeStorage) => !nodeStorage.shared || !nodeStorage.available || isFirst(nodeStorage),
         )
         return this.ofEach(places, ({node, storage}) => storages.volumes(node, storage)).map((listed) =>
-          here.map((nodeStorage): StorageOnNode => {
+          known.map((nodeStorage): StorageOnNode => {
+            if (stalled.includes(nodeStorage.node)) return {...nodeStorage, isSkipped: true}
             const result = listed[places.indexOf(nodeStorage)]
             if (result === undefined) return nodeStorage
             return result.ok

@@ -67,8 +67,12 @@ export class FileTransfers extends Service {
   }
 
   /** State of the storage; `no-capacity` if the file does not fit. */
-  checkFreeSpace({node, storage}: FilePlace, neededBytes: number): ResultAsync<StorageState | undefined, Failure> {
-    return this.storages.list(node, {storage}).andThen((listed) => {
+  checkFreeSpace(
+    content: FileTransfer['content'],
+    {node, storage}: FilePlace,
+    neededBytes: number,
+  ): ResultAsync<StorageState | undefined, Failure> {
+    return this.storages.list(node, [content]).andThen((listed) => {
       const state = listed.find((storageState) => storageState.storage === storage)
       const full = state && insufficientSpace(state, node, neededBytes)
       return full ? err({...full, hint: 'Free up space, or choose another storage with --storage'}) : ok(state)

@@ -179,7 +179,8 @@ export class FileDownloadService extends Service {
     if (existing.isErr()) return err(existing.error)
     const present = existing.value
     if (present !== undefined && !isSame(download, present)) return err(alreadyExists(download, present))
-    const space = present === undefined ? await this.arrivals.checkFreeSpace(place, sizeBytes ?? 0) : ok(undefined)
+    const space =
+      present === undefined ? await this.arrivals.checkFreeSpace(content, place, sizeBytes ?? 0) : ok(undefined)
     if (space.isErr()) return err(space.error)
     const changes = present === undefined
     return ok(

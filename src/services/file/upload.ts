@@ -229,8 +229,8 @@ export class FileUploadService extends Service {
   }
 
   /** Checks the free space on the storage, and on the receiving node, which buffers the file first. */
-  private async checkFreeSpace({before, place, receiver, sizeBytes}: Upload): Promise<Failure | undefined> {
-    const storage = await this.arrivals.checkFreeSpace(place, sizeBytes - (before?.sizeBytes ?? 0))
+  private async checkFreeSpace({before, content, place, receiver, sizeBytes}: Upload): Promise<Failure | undefined> {
+    const storage = await this.arrivals.checkFreeSpace(content, place, sizeBytes - (before?.sizeBytes ?? 0))
     if (storage.isErr()) return storage.error
     const root = receiver === undefined ? undefined : (await this.nodes.rootSpace(receiver)).unwrapOr(undefined)
     if (root?.freeBytes === undefined || receiver === undefined) return undefined

@@ -25,7 +25,7 @@ import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand, type NativeLine} from '../../domain/guest/native-command.js'
 import {until} from '../../domain/time/until.js'
-import {hasGuestVolumes} from '../../domain/storage/content.js'
+import {GUEST_CONTENT, hasGuestVolumes} from '../../domain/storage/content.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {DeletionQueue} from './deletion-queue.js'
 import {SeedImages} from './seed-images.js'
@@ -258,7 +258,7 @@ export class DeleteService extends Service {
   ): Promise<DeletedVolume[]> {
     const {storages} = this
     const known = new Set(named.map(({volume}) => volume))
-    const states = (await storages.list(guest.node)).unwrapOr([])
+    const states = (await storages.list(guest.node, GUEST_CONTENT)).unwrapOr([])
     const found: DeletedVolume[] = []
     for (const {active, content, enabled, storage} of states) {
       if (!active || !enabled || !hasGuestVolumes(content)) continue

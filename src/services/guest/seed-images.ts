@@ -26,8 +26,8 @@ export class SeedImages extends Service {
     if (readOrigin(config['description'], vmid)?.unfinished?.firstBoot === undefined) return []
     // The image exists before it is attached, and after it was ejected.
     const found: string[] = []
-    for (const {active, content, storage} of await this.storages.list(node).unwrapOr([])) {
-      if (!active || !content.includes('iso')) continue
+    for (const {active, storage} of await this.storages.list(node, ['iso']).unwrapOr([])) {
+      if (!active) continue
       const seed = `${storage}:iso/${seedFileName(vmid, config)}`
       const volumes = await this.storages.volumes(node, storage, {content: 'iso'}).unwrapOr([])
       if (volumes.some(({volume}) => volume === seed)) found.push(seed)

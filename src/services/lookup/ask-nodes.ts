@@ -3,51 +3,38 @@ import {NodeStorageRepository} from '../../repositories/storage/node-storages.js
 
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {ClusterNode} from '../../domain/node/node.js'
+import {narrowestContent} from '../../domain/storage/content.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
 
 /**
- * Reads missing data directly from the nodes: the guests and storages of a node whose `pvestatd` may be hanging, and
- * new storages that the cluster still reports as unavailable.
+ * Reads missing data directly from the nodes: the usage of a node whose `pvestatd` may be hanging, and new storages that
+ * the cluster still reports as unavailable. An `unknown` node is not asked about storages, because a share may hang.
  */
 export async function readFromNodes(
-  connection: ConstructorParameters<typeof NodeRepository>[0],
+  connection: ConstructorParameters<typeof NodeStorageRepository>[0],
   resources: ClusterResources,
   isMissing: (storage: NodeStorage) => boolean,
 ): Promise<ClusterResources> {
-  const nodes = new NodeRepository(connection)
-  const storages = new NodeStorageRepository(connection)
-  const storagesOf = async (node: string, storage?: string): Promise<NodeStorage[]> => {
-    const listed = await storages.list(node, storage === undefined ? {} : {storage})
-    return listed
-      .unwrapOr([])
-      .map(({active, enabled, freeBytes: _, ...state}) => ({...state, node, available: active && enabled}))
+  const readNode = async (node: ClusterNode): Promise<ClusterNode> => {
+    if (node.status !== 'unknown') return node
+    const figures = await new NodeRepository(connection).status(node.node)
+    if (figures.isErr()) return node
+    const {loadAverage: _, version: _version, ...known} = figures.value
+    return {...node, ...known, status: 'online'}
   }
+  const nodes = await Promise.all(resources.nodes.map(readNode))
+  const unknown = resources.nodes.filter(({status}) => status === 'unknown').map(({node}) => node)
+  const stalled = nodes.filter(({node, status}) => status === 'online' && unknown.includes(node)).map(({node}) => node)
 
-  const silent = resources.nodes
-    .filter(({status}) => status === 'unknown')
-    .map(async (node): Promise<{node: ClusterNode; storages: NodeStorage[]}[]> => {
-      const figures = await nodes.status(node.node)
-      if (figures.isErr()) return []
-      const {loadAverage: _, version: _version, ...known} = figures.value
-      return [{node: {...node, ...known, status: 'online'}, storages: await storagesOf(node.node)}]
-    })
-  const isSilent = new Set(resources.nodes.flatMap(({node, status}) => (status === 'unknown' ? [node] : [])))
-  const missing = resources.storages
-    .filter((nodeStorage) => isMissing(nodeStorage) && !isSilent.has(nodeStorage.node))
-    .map(({node, storage}) => storagesOf(node, storage))
-  const [answers, found] = await Promise.all([Promise.all(silent), Promise.all(missing)])
-  const answering = new Map(answers.flat().map((answer) => [answer.node.node, answer.node]))
-  const states = new Map(
-    [...answers.flat().flatMap((answer) => answer.storages), ...found.flat()].map((nodeStorage) => [
-      `${nodeStorage.node} ${nodeStorage.storage}`,
-      nodeStorage,
-    ]),
-  )
-  return {
-    ...resources,
-    nodes: resources.nodes.map((node) => answering.get(node.node) ?? node),
-    storages: resources.storages.map(
-      (nodeStorage) => states.get(`${nodeStorage.node} ${nodeStorage.storage}`) ?? nodeStorage,
-    ),
+  const readStorage = async (entry: NodeStorage): Promise<NodeStorage> => {
+    const {content, node} = entry
+    if (stalled.includes(node)) return {...entry, available: true}
+    if (unknown.includes(node) || !isMissing(entry)) return entry
+    const states = await new NodeStorageRepository(connection).list(node, narrowestContent(content)).unwrapOr([])
+    const state = states.find(({isAssumed, storage}) => storage === entry.storage && !isAssumed)
+    if (state === undefined) return entry
+    const {active, enabled, freeBytes: _, ...figures} = state
+    return {...figures, node, available: active && enabled}
   }
+  return {...resources, nodes, stalled, storages: await Promise.all(resources.storages.map(readStorage))}
 }

@@ -7,6 +7,7 @@ import {GuestRepository} from '../../repositories/guest/guests.js'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import type {Failure} from '../../domain/failure.js'
 import type {NodeStorage} from '../../domain/storage/storage.js'
+import type {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
 
 /** The guests whose current state is needed; without `names`, all of them. To check whether a name is free, all are needed. */
 interface CurrentGuests {
@@ -30,7 +31,7 @@ interface GuestList {
 }
 
 /** The connection that repositories need. */
-type Api = ConstructorParameters<typeof ClusterRepository>[0]
+type Api = ConstructorParameters<typeof NodeStorageRepository>[0]
 
 interface Reported {
   readonly resources: ClusterResources
@@ -48,7 +49,7 @@ const RUNNING: ReadonlySet<string> = new Set(['paused', 'prelaunch', 'suspended'
 export class Inventory extends ClusterRepository {
   private readonly guests: GuestRepository
 
-  constructor(connection: Api) {
+  constructor(protected override readonly connection: Api) {
     super(connection)
     this.guests = new GuestRepository(connection)
   }
@@ -96,7 +97,9 @@ export class Inventory extends ClusterRepository {
       !nodeStorage.available &&
       (storages === 'all' || storages.includes(nodeStorage.storage)) &&
       !offline.has(nodeStorage.node)
-    const silent = kind !== 'vm' && reported.nodes.some(({status}) => status === 'unknown')
+    const unknown = reported.nodes.filter(({status}) => status === 'unknown')
+    for (const {node} of unknown) this.connection.storageWatch.suspect(node)
+    const silent = kind !== 'vm' && unknown.length > 0
     const complete =
       silent || reported.storages.some(isMissing)
         ? await (await import('./ask-nodes.js')).readFromNodes(this.connection, resources, isMissing)

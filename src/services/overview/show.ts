@@ -41,6 +41,8 @@ interface GuestDetails {
   readonly snapshots?: readonly Snapshot[]
   /** False only if all storages could be read. */
   readonly hasBackups?: boolean
+  /** Why some backup storages were not asked. */
+  readonly backupsSkipped?: string
   readonly lastBackup?: Pick<Backup, 'storage' | 'volume'> & {readonly createdAt: string}
 }
 
@@ -88,7 +90,7 @@ export class ShowGuestService extends Service {
       this.addresses(guest, cardsOf(guest.type, config)),
       ifQuick(this.pve.repository(ConfigRepository).settings(guest)),
       ifQuick(this.pve.repository(SnapshotRepository).list(guest)),
-      ifQuick(this.pve.service(BackupInventoryService).listWithHidden({}, [guest])),
+      ifQuick(this.pve.service(BackupInventoryService).listWithHidden({isCheck: true}, [guest])),
       ifQuick(this.pve.repository(AccessRepository).permissions()),
     ])
     const backup = inventory?.backups.find(({safetyCopy}) => !safetyCopy)
@@ -104,6 +106,7 @@ export class ShowGuestService extends Service {
       nics: settings && nicsOf(guest.type, settings),
       snapshots: snapshotSet?.snapshots,
       hasBackups: hasBackups || isComplete ? hasBackups : undefined,
+      backupsSkipped: inventory?.unseen.find(({isSkipped}) => isSkipped)?.reason,
       lastBackup: backup && {createdAt: backup.time, storage: backup.storage, volume: backup.volume},
     })
   }

@@ -5,7 +5,7 @@ import {storageOf} from '../../domain/device/disks.js'
 import type {CpuLevel} from '../../domain/placement/cpu-level.js'
 import {mappingId, type DeviceNeed, type GuestNeeds} from '../../domain/placement/facts.js'
 import type {VolumeSpaceNeed} from '../../domain/placement/new-guest.js'
-import {isUnlisted} from '../../domain/storage/content.js'
+import {GUEST_CONTENT, isUnlisted} from '../../domain/storage/content.js'
 import {MappingRepository, type ResourceMapping} from '../../repositories/cluster/mappings.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {NodeStorageRepository} from '../../repositories/storage/node-storages.js'
@@ -98,10 +98,12 @@ export class ReachCheck extends Service {
       const volumes = storages.filter((need) => need.storage === storage)
       const size = volumes.reduce((sum, {bytes = 0}) => sum + bytes, 0)
       const written = volumes.reduce((sum, {bytes = 0, writtenBytes = bytes}) => sum + writtenBytes, 0)
-      const states = size === 0 ? [] : (await this.storages.list(node, {storage})).unwrapOr([])
+      const content = volumes.find((need) => need.content !== undefined)?.content
+      const types = content === undefined ? GUEST_CONTENT : [content]
+      const states = size === 0 ? [] : await this.storages.list(node, types).unwrapOr([])
       const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined) continue
-      const vmDisks = volumes.filter(({content}) => content === 'images')
+      const vmDisks = volumes.filter((need) => need.content === 'images')
       const vmDiskBytes = vmDisks.reduce((sum, {bytes = 0}) => sum + bytes, 0)
       const shortage =
         (await this.pve.service(StorageCheck).reservationShortage(state, node, vmDiskBytes)) ??
@@ -163,7 +165,7 @@ export class ReachCheck extends Service {
     if (listed.isErr())
       return ['not-found', 'refused'].includes(listed.error.kind) ? `storage ${storage} not available` : undefined
     if (listed.value.some((entry) => entry.volume === volume)) return undefined
-    const [state] = await this.storages.list(node, {storage}).unwrapOr([])
+    const state = (await this.storages.assumed(node).unwrapOr([])).find((entry) => entry.storage === storage)
     if (state === undefined || isUnlisted(state.content, volume)) return undefined
     const path = `/storage/${storage}`
     const own = (await this.access.permissions(path)).unwrapOr<Record<string, unknown>>({})[path]

@@ -9,6 +9,7 @@ import {NodeStorageRepository, type StorageState} from '../../repositories/stora
 import type {PreparedRestore, RestoreRequest} from '../backup/restore-request.js'
 import {BackupRestoreService} from '../backup/restore.js'
 import {Service} from '../service.js'
+import {GUEST_CONTENT} from '../../domain/storage/content.js'
 
 /** The usual ratio of data to its compressed archive. `guard` covers data that compresses better. */
 const COMPRESSION = 2
@@ -101,7 +102,7 @@ export class FitService extends Service {
   }
 
   private async stateOf(node: string, storage: string): Promise<StorageState | undefined> {
-    const states = await this.storages.list(node, {storage}).unwrapOr([])
+    const states = await this.storages.list(node, GUEST_CONTENT).unwrapOr([])
     return states.find((state) => state.storage === storage)
   }
 }

@@ -169,8 +169,8 @@ export class SnapshotCreateService extends Service {
 
   /** The failure if there is not enough space for the memory. Storages that the login may not see are left to the server's own checks. */
   async #checkMemorySpace(guest: Guest, config: Readonly<Record<string, unknown>>): Promise<Failure | undefined> {
-    const states = (await this.#storages.list(guest.node)).unwrapOr([])
-    const storage = memoryStorage(config, states)
+    const storage = memoryStorage(config, await this.#storages.assumed(guest.node).unwrapOr([]))
+    const states = await this.#storages.listIncluding(guest.node, storage).unwrapOr([])
     const state = states.find((storageState) => storageState.storage === storage)
     if (state === undefined) return undefined
     const memory = (Number.parseInt(String(config['memory'] ?? '512').replace('current=', ''), 10) || 0) * MIB

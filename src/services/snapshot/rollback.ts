@@ -142,13 +142,13 @@ export class SnapshotRollbackService extends Service {
    * to the server's own checks.
    */
   async #storageObstacle({guest, set}: SnapshotState, target: Snapshot): Promise<Failure | undefined> {
-    const [read, states] = await Promise.all([
-      this.#snapshots.config(guest, target.name),
-      this.#storages.list(guest.node),
-    ])
+    const read = await this.#snapshots.config(guest, target.name)
     if (read.isErr()) return read.error
     const disks = disksInSnapshot(guest.type, read.value)
-    const seen = states.unwrapOr([])
+    const needed = disks.flatMap(({storage}) => storage ?? [])
+    const seen = await this.#storages
+      .list(guest.node, [guest.type === 'qemu' ? 'images' : 'rootdir'], needed)
+      .unwrapOr([])
     const unavailableDisk = disks.find(({storage}) =>
       seen.some((storageState) => storageState.storage === storage && !(storageState.enabled && storageState.active)),
     )

@@ -40,10 +40,13 @@ export class StorageCheck extends Service {
   private readonly storages = this.pve.repository(NodeStorageRepository)
 
   require(requirements: SpaceNeed): ResultAsync<StorageState, Failure> {
-    return this.storages.list(requirements.node).andThen((states) => {
-      const state = states.find(({enabled, storage}) => storage === requirements.storage && enabled)
+    const {content, node, storage: name} = requirements
+    const listed =
+      content === undefined ? this.storages.listIncluding(node, name) : this.storages.list(node, [content], [name])
+    return listed.andThen((states) => {
+      const state = states.find(({enabled, storage}) => storage === name && enabled)
       if (state === undefined) return this.missing(requirements, states)
-      const {bytes = 0, content, isFullVmDisk = content === 'images', node} = requirements
+      const {bytes = 0, isFullVmDisk = content === 'images'} = requirements
       const shortage = this.reservationShortage(state, node, isFullVmDisk ? bytes : 0)
       return ResultAsync.fromSafePromise(shortage).andThen((full) =>
         full === undefined ? fits(state, requirements, states) : err(full),

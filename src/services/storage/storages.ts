@@ -13,6 +13,8 @@ import {NodeStorageRepository, type Volume} from '../../repositories/storage/nod
 import {StorageRepository} from '../../repositories/storage/storages.js'
 import {fanOut, type TargetResult} from '../operation/fan-out.js'
 import {Service} from '../service.js'
+import {narrowestContent} from '../../domain/storage/content.js'
+import {asReported} from '../../domain/cluster/stalled.js'
 
 /** `partly`: available on some of its nodes. `unknown`: available on none, or its nodes are offline. */
 type StorageStatus = 'available' | 'disabled' | 'partly' | 'unknown'
@@ -186,15 +188,19 @@ export class StorageService extends Service {
     Failure
   > {
     return ResultAsync.combine([this.definitions.list(), this.cluster.resources(undefined, 'all')] as const).map(
-      ([definitions, resources]) => ({definitions, resources}),
+      ([definitions, resources]) => ({definitions, resources: asReported(resources)}),
     )
   }
 
-  private stateOn({storage}: StorageDefinition, node: string): ResultAsync<StorageOnNode, Failure> {
-    return this.nodeStorages.list(node, {storage}).andThen((states) => {
+  private stateOn({content, storage}: StorageDefinition, node: string): ResultAsync<StorageOnNode, Failure> {
+    const {nodeStorages} = this
+    const listed =
+      content.length === 0 ? nodeStorages.listAll(node) : nodeStorages.list(node, narrowestContent(content), [storage])
+    return listed.andThen((states) => {
       const state = states.find((storageState) => storageState.storage === storage)
       if (state === undefined || !state.enabled) return okAsync<StorageOnNode, Failure>({node, state: 'disabled'})
-      const {active, freeBytes, totalBytes, usedBytes} = state
+      const {active, freeBytes, isAssumed, totalBytes, usedBytes} = state
+      if (isAssumed) return nodeStorages.volumes(node, storage).map((): StorageOnNode => ({node, state: 'active'}))
       // An inactive storage only reports zeros.
       if (!active) return this.whyInactive(storage, node)
       return okAsync<StorageOnNode, Failure>({

@@ -103,7 +103,7 @@ export class StorageUsageService extends Service {
     const done = await fanOut(
       nodes,
       (node) => node,
-      (node) => this.nodeStorages.list(node),
+      (node) => this.nodeStorages.listAll(node),
       {parallel, signal},
     )
     return new Map(done.map((result) => [result.target, result.ok ? result.value : []]))

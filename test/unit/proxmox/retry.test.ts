@@ -1,7 +1,7 @@
 import {expect} from 'chai'
 
 import type {Method, RequestProblem} from '../../../src/proxmox/request-error.js'
-import {locksFirst, retryPause} from '../../../src/proxmox/retry.js'
+import {locksFirst, mayHaveBlocked, retryPause} from '../../../src/proxmox/retry.js'
 
 const refused: RequestProblem = {kind: 'not-connected', reason: 'refused', attempts: []}
 const lost: RequestProblem = {kind: 'lost', reason: 'reset'}
@@ -26,6 +26,15 @@ describe('retryPause', () => {
   it('retries a GET after a transient error', () => {
     for (const problem of [refused, lost, silent, proxy(595), proxy(596), proxy(599)])
       expect(again(problem, 'get')).to.equal(true)
+  })
+
+  it('does not repeat a storage request that timed out, because each attempt can block an API worker', () => {
+    for (const path of ['/nodes/a/storage', '/nodes/a/storage/nas/content', '/nodes/a/vzdump/extractconfig']) {
+      expect(mayHaveBlocked(path, silent), path).to.equal(true)
+      expect(mayHaveBlocked(path, lost), path).to.equal(false)
+    }
+
+    for (const path of ['/storage', '/nodes/a/qemu']) expect(mayHaveBlocked(path, silent), path).to.equal(false)
   })
 
   it('retries a write only if it never arrived', () => {

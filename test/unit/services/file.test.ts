@@ -81,9 +81,10 @@ describe('verifying an uploaded file', () => {
         {storage: 'nas', ...(freeBytes !== undefined && {freeBytes})},
       ]
       pve.stub(NodeStorageRepository).list.callsFake(() => okAsync(states as never))
-      expect((await pve.service(FileTransfers).checkFreeSpace(arrival.place, 10)).isOk(), String(freeBytes)).to.equal(
-        fits,
-      )
+      expect(
+        (await pve.service(FileTransfers).checkFreeSpace(arrival.content, arrival.place, 10)).isOk(),
+        String(freeBytes),
+      ).to.equal(fits)
     }
   })
 })

@@ -251,9 +251,10 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
   }
 
   private notifyMissed(run: string, name: string, failed: Failure): void {
-    // A stale lock does not end by itself, so its alert cannot wait.
-    const isLockStale = this.autopilot.state.step(run, name)?.result?.lockedVmid !== undefined
-    const notice = this.alertsByAge && !isLockStale ? undefined : this.notice(err(failed), name)
+    // A stale lock or a hung share does not end by itself, so its alert cannot wait.
+    const {lockedVmid, reason} = this.autopilot.state.step(run, name)?.result ?? {}
+    const isLasting = lockedVmid !== undefined || reason === 'node-stalled'
+    const notice = this.alertsByAge && !isLasting ? undefined : this.notice(err(failed), name)
     if (notice !== undefined) this.queueAlert(run, name, notice)
   }
 

@@ -14,7 +14,13 @@ import type {Pve} from '../../../repositories/pve.js'
 import {BackupRepository} from '../../../repositories/storage/backups.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {Visibility} from '../../../services/access/visibility.js'
-import {BackupInventoryService, isBackupOf, type BackupInventory, type Owner} from '../../../services/backup/find.js'
+import {
+  BackupInventoryService,
+  isBackupOf,
+  type BackupInventory,
+  type BackupPlaces,
+  type Owner,
+} from '../../../services/backup/find.js'
 import {GuestService, resolveGuest} from '../../../services/lookup/guests.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
 import {StorageCheck} from '../../../services/storage/check.js'
@@ -32,16 +38,20 @@ class Batches {
 export class ClusterReads {
   readonly #answers = new Map<string, unknown>()
 
-  private constructor(private readonly pve: Pve) {}
+  private constructor(
+    private readonly pve: Pve,
+    private readonly isCheck = false,
+  ) {}
 
   /**
    * Returns the cache of cluster requests that a batch of operations shares, such as one pass over all services.
-   * @param batch identifies the batch. If omitted, returns a new cache for a single operation.
+   * @param batch identifies the batch. If omitted, returns a new cache for a single operation. If it has
+   * `isCheck`, the backups on stalled nodes are not listed.
    */
   static of(pve: Pve, batch?: object): ClusterReads {
     if (batch === undefined) return new ClusterReads(pve)
     const batches = pve.service(Batches).reads
-    const reads = batches.get(batch) ?? new ClusterReads(pve)
+    const reads = batches.get(batch) ?? new ClusterReads(pve, 'isCheck' in batch && batch.isCheck === true)
     batches.set(batch, reads)
     return reads
   }
@@ -143,14 +153,14 @@ export class ClusterReads {
    */
   backups(storage?: string): ResultAsync<BackupInventory, Failure> {
     return this.#once(`all backups ${storage ?? ''}`, () =>
-      this.pve.service(BackupInventoryService).list(storage === undefined ? {} : {storages: [storage]}),
+      this.pve.service(BackupInventoryService).list(this.#places(storage)),
     )
   }
 
   /** Lists a guest's backups on a storage, including those whose details Proxmox VE hides from a read-only login. */
   backupsWithHidden(storage: string, owner: Owner): ResultAsync<BackupInventory, Failure> {
     const listed = this.#once(`hidden backups ${storage}`, () =>
-      this.pve.service(BackupInventoryService).listWithHidden({storages: [storage]}),
+      this.pve.service(BackupInventoryService).listWithHidden(this.#places(storage)),
     )
     return listed.map(({backups, unseen}) => ({backups: backups.filter((backup) => isBackupOf(backup, owner)), unseen}))
   }
@@ -162,8 +172,7 @@ export class ClusterReads {
    * @param storage undefined for all storages
    */
   guestBackups(storage: string | undefined, owner: Owner): ResultAsync<BackupInventory, Failure> {
-    const places = storage === undefined ? {} : {storages: [storage]}
-    const listAlone = () => this.pve.service(BackupInventoryService).list(places, [owner])
+    const listAlone = () => this.pve.service(BackupInventoryService).list(this.#places(storage), [owner])
     const listAll = () => this.backups(storage)
     const first = this.#once(`backups ${storage ?? ''}`, listAlone)
     if (this.#isFirst(`owner on ${storage ?? ''}`, `${owner.type ?? ''} ${owner.vmid}`)) return first
@@ -173,6 +182,10 @@ export class ClusterReads {
       if (all.isErr() || all.value.unseen.length > unseen.length) return listAlone()
       return ok({...all.value, backups: all.value.backups.filter((backup) => isBackupOf(backup, owner))})
     })
+  }
+
+  #places(storage: string | undefined): BackupPlaces {
+    return {isCheck: this.isCheck, ...(storage !== undefined && {storages: [storage]})}
   }
 
   #isFirst(group: string, member: string): boolean {

@@ -159,7 +159,7 @@ function usableStorage(autopilot: Autopilot, bytes: number, only?: string): Resu
       for (const node of online.filter((name) => allowed?.includes(name) ?? true)) {
         const listed = await pve
           .service(StorageCheck)
-          .require({node, storage, bytes})
+          .require({node, storage, bytes, content: 'backup'})
           .andThen(() => pve.repository(NodeStorageRepository).volumes(node, storage, {content: 'backup'}))
         if (listed.isOk()) return ok({storage, node, volumes: listed.value.map(({volume}) => volume)})
         problems.add(listed.error.message)

@@ -281,7 +281,7 @@ export class NodeUpgradeService extends Service implements UpgradingNodes {
     return ResultAsync.combine([
       this.taskList.list(node, {source: 'active'}),
       this.cluster.current({nodes: [node]}),
-      this.storages.list(node),
+      this.storages.listAll(node),
       this.pve.repository(ClusterInfoRepository).cephRecovers(),
     ] as const).andThen(([tasks, {guests}, storages, recovers]) => {
       const running = guests.filter((guest) => guest.node === node && takesMemory(guest))

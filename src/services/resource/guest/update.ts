@@ -14,7 +14,7 @@ import {applyPatch, type Patch, type Settings} from '../../../domain/resource/se
 import {Secret} from '../../../domain/text/secret.js'
 import {PoolRepository} from '../../../repositories/cluster/pools.js'
 import {ConfigRepository} from '../../../repositories/guest/config.js'
-import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
+import {StorageRepository} from '../../../repositories/storage/storages.js'
 import {TaskService} from '../../task/tasks.js'
 import {TemplateService} from '../../template/convert.js'
 import type {Comparer, WriteContext} from '../kind.js'
@@ -131,7 +131,7 @@ function moveAndGrow(
     const {isMove, wanted: disk} = diskChange(key, state.settings, wanted)
     if (isMove) {
       const storage = disk?.storage ?? ''
-      const storages = yield* pve.repository(NodeStorageRepository).list(guest.node)
+      const storages = yield* pve.repository(StorageRepository).list()
       const usual = defaultDiskFormat(storages.find((other) => other.storage === storage)?.type)
       const format = guest.type === 'qemu' && key !== 'tpmstate0' ? (disk?.format ?? usual) : undefined
       const options = {storage, deleteSource: false, ...defined({format, digest: digestOf(state)})}
@@ -166,7 +166,7 @@ function sendSettings(
   const values = Object.fromEntries(entries.filter(([key]) => !reverted.includes(key) && !deleted.includes(key)))
   const inTask = guest.type === 'qemu' && keys.some((key) => isSlot('qemu', key))
   return safeTry(async function* () {
-    const storages = inTask ? yield* pve.repository(NodeStorageRepository).list(guest.node) : []
+    const storages = inTask ? yield* pve.repository(StorageRepository).list() : []
     const parameters = {
       ...withDiskFormats(values, storages),
       ...defined({

@@ -29,6 +29,7 @@ function setUp(version: string, now: Record<string, string> = {}) {
       {...storage, storage: 'off', type: 'nfs', content: ['images'], active: false},
     ]),
   )
+  storages.listIncluding.callsFake((node) => storages.list(node, []))
   storages.volumes.callsFake(() => okAsync([{volume: 'files:import/a.qcow2', content: 'import', sizeBytes: 2 * GIB}]))
   return {devices, service: pve.service(DiskPlaceService)}
 }

@@ -151,7 +151,7 @@ describe('node requirements of new guests', () => {
   it('reports a missing snippet only if the login could have seen it', async () => {
     const {access, check, storages} = setUp({})
     storages.volumes.returns(okAsync([]))
-    storages.list.returns(okAsync([{...state, type: 'dir', content: ['snippets']}]))
+    storages.assumed.returns(okAsync([{...state, storage: 'local', type: 'dir', content: ['snippets']}]))
     const lack = () => check.unmetRequirement('a', {bridges: [], devices: [], snippets: ['local:snippets/web.yml']})
     access.permissions.returns(okAsync({'/storage/local': {'Datastore.Audit': 1}}))
     expect(await lack()).to.equal(undefined)
@@ -160,7 +160,7 @@ describe('node requirements of new guests', () => {
     storages.volumes.returns(okAsync([{volume: 'local:snippets/web.yml', content: 'snippets'}]))
     expect(await lack()).to.equal(undefined)
     storages.volumes.returns(okAsync([]))
-    storages.list.returns(okAsync([{...state, type: 'dir', content: ['iso']}]))
+    storages.assumed.returns(okAsync([{...state, storage: 'local', type: 'dir', content: ['iso']}]))
     expect(await lack()).to.equal(undefined)
   })
 

@@ -79,7 +79,7 @@ describe('a file that a storage does not list', () => {
       const pve = new StubPve()
       const nas = {...lvm, ...elsewhere, content: [content]}
       const storages = pve.stub(NodeStorageRepository)
-      storages.list.returns(okAsync([nas]))
+      storages.listIncluding.returns(okAsync([nas]))
       storages.volumes.returns(okAsync([]))
       const resources = {nodes: [{node: 'b', status: 'online' as const}], guests: [], storages: [nas]}
       expect((await pve.service(VolumeFinder).nodesWith('nas:iso/a.iso', resources)).isErr()).to.equal(isMissing)

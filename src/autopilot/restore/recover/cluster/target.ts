@@ -80,7 +80,7 @@ export function readTarget(reader: ClusterReader): ResultAsync<TargetCluster, Fa
         cpus: Number(row['maxcpu'] ?? Infinity),
         memoryBytes: Number(row['maxmem'] ?? Infinity),
         interfaces: new Map(interfaces.map(({id, settings}) => [id.slice(name.length + 1), settings])),
-        storages: yield* reader.pve.repository(NodeStorageRepository).list(name),
+        storages: yield* reader.pve.repository(NodeStorageRepository).listAll(name),
         pools: await poolsOn(reader, name),
         pci: await optional('hardware/pci'),
         usb: await optional('hardware/usb'),

@@ -37,8 +37,12 @@ const SECRET_PARAMETERS = new Set([
 const SECRET_VALUE =
   /^\w+:\/\/([^/]*@|.*(\?|\/api\/webhooks\/|slack\.com\/services\/|telegram\.org\/bot))|(^|,)(key|pass\w*|secret|\w*token)=/
 
+/** `content` is the text of a file for the guest agent, but a list of these types for a storage. */
+const CONTENT_TYPES = /^((backup|ct-vol|images|import|iso|none|rootdir|snippets|vm-state|vm-vol|vztmpl)(,|$))+$/
+
 /** True if a parameter may contain a secret, judging by its name or its value. */
 export function isSecretParameter(name: string, value = ''): boolean {
+  if (name === 'content' && CONTENT_TYPES.test(value)) return false
   return SECRET_PARAMETERS.has(name.toLowerCase()) || SECRET_VALUE.test(value)
 }
 

@@ -32,6 +32,7 @@ export const setFlags = {
 const SECRETS = ['encryption-key', 'keyring', 'master-pubkey', 'password']
 /** Options that other flags or commands change. */
 const ELSEWHERE = dictionary<string>({
+  delete: 'Use --unset KEY',
   disable: 'Use storage enable or storage disable',
   content: 'Use --content a,b',
   nodes: 'Use --nodes a,b or --all-nodes',

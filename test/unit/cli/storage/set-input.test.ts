@@ -34,6 +34,7 @@ describe('the settings of a storage', () => {
     [{password: 'x'}, '--password-stdin'],
     [{disable: '1'}, 'storage disable'],
     [{nodes: 'a'}, '--nodes'],
+    [{delete: 'prune-backups'}, '--unset'],
   ] as const) {
     it(`the storage settings ${JSON.stringify(pairs)} are rejected: ${hint}`, () => {
       expect(settingsFrom(NO_FLAGS, pairs)._unsafeUnwrapErr().hint).to.contain(hint)

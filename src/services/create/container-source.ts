@@ -15,6 +15,7 @@ import {TemplateRepository} from '../../repositories/node/appliances.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {ReleaseGate} from '../access/release.js'
 import {Service} from '../service.js'
+import type {VolumeFile} from '../../domain/file/file.js'
 import {VolumeFileService} from '../file/files.js'
 import {FileTransfers} from '../file/arrival.js'
 import {VolumeFinder} from '../file/find.js'
@@ -124,9 +125,16 @@ export class ContainerSourceService extends Service {
     node: string | undefined,
     options: FetchOptions,
   ): Promise<Result<FoundSource, Failure>> {
-    const listed = await this.listed(resources, node)
+    const nodes = candidateNodes(resources, node)
+    const isFound = (files: readonly VolumeFile[]) =>
+      findAppliancesByNode(
+        files.map(({name}) => ({file: name})),
+        source.name,
+        nodes,
+      ).isOk()
+    const listed = await this.listed(resources, node, isFound)
     if (listed.isErr()) return err(listed.error)
-    const found = findAppliancesByNode(listed.value, source.name, candidateNodes(resources, node))
+    const found = findAppliancesByNode(listed.value, source.name, nodes)
     if (found.isOk()) return ok({source, volumeOn: (at) => found.value.get(at)?.find(({on}) => on(at))?.volume})
     if (found.error.kind !== 'not-found') return err(found.error)
 
@@ -219,8 +227,12 @@ export class ContainerSourceService extends Service {
   }
 
   /** Template files on all storages, with the nodes that can use them. */
-  private listed(resources: ClusterResources, node: string | undefined) {
-    return new ResultAsync(this.files.listIn('vztmpl', resources, {node})).map(({files}) =>
+  private listed(
+    resources: ClusterResources,
+    node: string | undefined,
+    isFound?: (files: readonly VolumeFile[]) => boolean,
+  ) {
+    return new ResultAsync(this.files.listIn('vztmpl', resources, {node}, isFound)).map(({files}) =>
       files.map(({name, nodes, storage, volume}) => {
         const suitable = storagesForContent('vztmpl', resources, {node, storage}).map((place) => place.node)
         return {file: name, volume, on: (at: string) => nodes.includes(at) && suitable.includes(at)}

@@ -185,9 +185,17 @@ export class VolumeFileService extends Service {
     content: FileContent,
     resources: ClusterResources,
     request: PlacementRequest,
+    isFound?: (files: readonly VolumeFile[]) => boolean,
   ): Promise<Result<FileList, Failure>> {
     const unknown = checkNodeAndStorage(resources, request)
     if (unknown !== undefined) return err(unknown)
+    // The shares of a stalled node may hang, so a search asks them only if no other storage has the file.
+    const safe = resources.storages.filter(({node, shared}) => !shared || resources.stalled?.includes(node) !== true)
+    if (isFound !== undefined && safe.length < resources.storages.length) {
+      const listed = await this.listIn(content, {...resources, storages: safe}, request)
+      if (listed.isOk() && isFound(listed.value.files)) return listed
+    }
+
     const suitable = storagesForContent(content, resources, request)
     const requested = suitable.filter(
       (nodeStorage) =>

@@ -138,6 +138,7 @@ describe('a node whose backup share hangs', function () {
       'snapshot rollback dns before --yes',
       'lxc clone dns copy --snapshot before',
       'lxc delete copy --yes',
+      'lxc create cache debian-12 --node pve1',
       'vm create web --empty --node pve1',
       'vm disk add web local-lvm:1G',
       'vm migrate web --to pve2',

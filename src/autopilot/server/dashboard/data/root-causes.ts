@@ -4,7 +4,7 @@ import type {HealthRow} from '../../../monitoring/health-rows.js'
 import {monitored} from '../../../core/settings/monitored.js'
 import type {ServiceRow} from './facts.js'
 
-/** An outage of the infrastructure, or a problem that several services share. */
+/** An outage, or a problem that several services share. */
 export interface RootCause {
   readonly title: string
   readonly detail?: string | undefined
@@ -33,7 +33,25 @@ export function rootCauses(
 ): RootCause[] {
   const causes = [...outages(services, infrastructure), ...offlineCopies(services, offline)]
   const explained = new Set(causes.flatMap((cause) => cause.explained))
-  return [...causes, ...sharedProblems(services.filter(({name}) => !explained.has(name)))]
+  const shared = sharedProblems(services.filter(({name}) => !explained.has(name)))
+  const all = [...causes, ...shared, ...singleOutages(services, shared)]
+  return all.sort((a, b) => Number(b.isDown) - Number(a.isDown))
+}
+
+/** Returns the services that are down, unless another entry already names them. */
+function singleOutages(services: readonly ServiceRow[], shared: readonly RootCause[]): RootCause[] {
+  const named = new Set([...services.flatMap(({cause}) => cause ?? []), ...shared.flatMap(({affected}) => affected)])
+  return services
+    .filter(({cause, health, name}) => health === 'down' && cause === undefined && !named.has(name))
+    .map(({name, problem, since}) => ({
+      title: outageTitle(name, 'down'),
+      detail: problem,
+      since,
+      isDown: true,
+      affected: [name],
+      // The table still has to show the service's last failed run.
+      explained: [],
+    }))
 }
 
 /**

@@ -167,6 +167,21 @@ describe('pages of the dashboard', () => {
     expect(iconOf(page, 'lab')).to.equal('warn')
   })
 
+  it('the overview shows outages once and above warnings, whether they affect one service or several', async () => {
+    store(NOW - 9 * HOUR_MS)
+    for (const target of copyTargets(SETTINGS, SETTINGS.services))
+      autopilot.catalog.recordScan(target, {message: '/mnt/usb is not mounted', isOffline: true})
+    const db = monitored('service', 'db')
+    const lab = monitored('service', 'lab')
+    const titles = async () => (await get('/')).match(/db is down|2 services: timeout|usb is offline/g)
+    observe(db, {state: 'down', problem: 'timeout'})
+    expect(await titles()).to.deep.equal(['db is down', 'usb is offline'])
+    observe(lab, {state: 'down', problem: 'timeout'})
+    expect(await titles()).to.deep.equal(['2 services: timeout', 'usb is offline'])
+    observe(lab, {state: 'unreachable', problem: 'no response', cause: db})
+    expect(await titles()).to.deep.equal(['db is down', 'usb is offline'])
+  })
+
   it('a service that is not reachable from outside has a problem, in the API as on the overview', async () => {
     store(NOW - 9 * HOUR_MS)
     observe(monitored('external', 'db'), {state: 'down', problem: 'timeout'})

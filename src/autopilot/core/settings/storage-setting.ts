@@ -8,6 +8,11 @@ export interface StorageSetting {
   readonly edit: string
 }
 
+/** True if the config file names a backup server or a path on the nodes. Both take precedence over a storage name. */
+export function namesServerOrPath({nodePaths, path, server}: BackupSettings): boolean {
+  return server !== undefined || path !== undefined || Object.keys(nodePaths).length > 0
+}
+
 /** Returns the key that ties a guest to one storage, whatever its Proxmox jobs do. */
 export function pinnedSetting(backup: BackupSettings, service: ServiceSettings): StorageSetting | undefined {
   if (service.storage !== undefined) {
@@ -15,9 +20,8 @@ export function pinnedSetting(backup: BackupSettings, service: ServiceSettings):
     return {key: `the storage key of service ${service.name}`, storage: service.storage, edit}
   }
 
-  const {nodePaths, path, server, storage} = backup
-  const isOverridden = server !== undefined || path !== undefined || Object.keys(nodePaths).length > 0
-  if (storage === undefined || isOverridden) return undefined
+  const {storage} = backup
+  if (storage === undefined || namesServerOrPath(backup)) return undefined
   const edit =
     'To follow the Proxmox jobs, replace backup.storage in the config file with backup.fallback_storage, and set it to the storage for guests without a job'
   return {key: 'backup.storage', storage, edit}

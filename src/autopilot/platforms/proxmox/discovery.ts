@@ -12,7 +12,8 @@ import {Service} from '../../../services/service.js'
 import type {OwningJob} from '../../core/drivers/destination.js'
 import {withoutTestGuests} from './test-guests.js'
 import {isListedAs, newServiceName, type ListedService} from '../../core/settings/known-guest.js'
-import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
+import type {AutopilotSettings, BackupSettings, ServiceSettings} from '../../core/settings/settings.js'
+import {namesServerOrPath} from '../../core/settings/storage-setting.js'
 import type {PackageManager} from '../../core/settings/update.js'
 import {readJobCoverage, type JobCoverage} from './job-coverage.js'
 
@@ -151,20 +152,15 @@ export class AutopilotInventory extends Service {
       const {guests, storages} = resources
       const real = await withoutTestGuests(this.pve, guests, restoreTests.vmids)
       const usual = backup.storage ?? backup.fallbackStorage
-      const draft = draftOf(resources, usual, listed)
-      const proposed = backup.storage === undefined ? draft : withPinnedStorage(draft)
-      // A removed fallback needs one edit, instead of an entry for each guest.
-      const hasDefault = backup.storage !== undefined || storages.some(({storage}) => storage === usual)
+      const proposed = draftForFile(resources, backup, listed)
       const added = proposed.services.filter(({storage, vmid}) => {
         const guest = real.find((candidate) => candidate.vmid === vmid)
         if (guest === undefined || listed.some((service) => isListedAs(service, guest))) return false
         if (all === undefined) return true
         // The setting `guests: all` already covers every guest. Add an entry only if the guest cannot use the default
         // storage, so that a guest never moves away from its existing backups.
-        const lacksDefault = !storages.some(
-          (found) => found.available && found.node === guest.node && found.storage === usual,
-        )
-        return hasDefault && lacksDefault && storage !== undefined && !all.isLeftOut(guest)
+        const lacksDefault = !storages.some((found) => found.node === guest.node && found.storage === usual)
+        return lacksDefault && storage !== undefined && !all.isLeftOut(guest)
       })
       const missing = listed.filter((service) => !guests.some((guest) => isListedAs(service, guest)))
       const gone = await Promise.all(
@@ -232,6 +228,19 @@ export function draftOf(
       }
     })
   return {...defined({storage: best, coverage}), services}
+}
+
+/**
+ * Proposes services for an existing config file. A guest's own storage overrides all backup settings, so it is proposed
+ * only as an exception to a default storage that is in effect and exists.
+ */
+function draftForFile(facts: DraftFacts, backup: BackupSettings, listed: readonly ListedService[]): AutopilotDraft {
+  const usual = backup.storage ?? backup.fallbackStorage
+  // An outage of the default storage is no reason to send a guest elsewhere for good.
+  const storages = facts.storages.map((found) => (found.storage === usual ? {...found, available: true} : found))
+  const draft = draftOf({...facts, storages}, usual, listed)
+  if (namesServerOrPath(backup) || !storages.some(({storage}) => storage === usual)) return withJobsOnly(draft)
+  return backup.storage === undefined ? draft : withPinnedStorage(draft)
 }
 
 function mainJobStorage(coverage: JobCoverage | undefined): string | undefined {

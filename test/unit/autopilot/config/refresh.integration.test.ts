@@ -48,10 +48,12 @@ describe('refreshing a config file', () => {
   beforeEach(() => (folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-refresh-'))))
   afterEach(() => fs.rmSync(folder, {recursive: true, maxRetries: 10}))
 
+  let storages: readonly NodeStorage[]
+  beforeEach(() => (storages = [storage('nas', 'a'), storage('local', 'b', false)]))
+
   const inventory = (guests: readonly Guest[]): AutopilotInventory => {
     const pve = new StubPve()
     pve.stub(JobRepository).list.callsFake(() => okAsync([]))
-    const storages = [storage('nas', 'a'), storage('local', 'b', false)]
     pve.stub(Inventory).resources.callsFake(() => okAsync({nodes: [], guests: [...guests], storages} as never))
     pve.stub(Inventory).isFree.callsFake((vmid) => okAsync(!guests.some((existing) => existing.vmid === vmid)))
     pve.stub(GuestRepository).config.callsFake(() => okAsync({rootfs: 'nas:1', scsi0: 'nas:1'} as never))
@@ -156,6 +158,27 @@ describe('refreshing a config file', () => {
     const test = {...guest(99_000, 'test-web'), tags: ['homelab-test', 'run-1']}
     expect((await refresh('services:\n', [guest(100), test])).added).to.deep.equal(['guest-100'])
   })
+
+  it('a refresh gives a guest its own storage if its node lacks the default storage', async () => {
+    const {text} = await refresh('backup: {storage: nas}\nguests: all\n', [guest(100), guest(102)])
+    expect((parse(text) as File).services).to.deep.equal([{name: 'guest-102', type: 'vm', vmid: 102, storage: 'local'}])
+  })
+
+  for (const backup of [
+    '{proxmox_backup_server: {server: pbs.lan, datastore: guests}}',
+    '{proxmox_backup_server: {server: pbs.lan, datastore: guests}, storage: nas}',
+    '{direct_storage: {path: /mnt/backups}, fallback_storage: nas}',
+    '{direct_storage: {node_paths: {b: /mnt/backups}}, storage: nas}',
+    '{root: /mnt/pve/backups}',
+    '{storage: not-added-yet}',
+    '{storage: offline}',
+  ])
+    it(`a refresh gives no guest its own storage with backup: ${backup}`, async () => {
+      storages = [...storages, {...storage('offline', 'b'), available: false}]
+      const {text} = await refresh(`backup: ${backup}\n`, [guest(102)])
+      expect((parse(text) as File).services).to.deep.equal([{name: 'guest-102', type: 'vm', vmid: 102}])
+      expect((await refresh(`backup: ${backup}\nguests: all\n`, [guest(102)])).added).to.deep.equal([])
+    })
 
   it('a refresh comments out deleted guests, unless another setting needs them', async () => {
     const text = [

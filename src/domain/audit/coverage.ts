@@ -2,7 +2,7 @@
 import {isByAutopilot} from '../backup/autopilot-mark.js'
 import type {Guest} from '../guest.js'
 import {guestsOfJob, type BackupJob} from '../job/job.js'
-import {nextDue} from '../job/last-run.js'
+import {nextDue, runsMoreOften} from '../job/last-run.js'
 import {DAY_MS} from '../time/duration.js'
 import {storageNamed, timeOf, type AuditedJob, type AuditFacts, type ClusterFacts, type GuestFacts} from './facts.js'
 import {changeJob, problem, warning, type Fault} from './finding.js'
@@ -44,8 +44,9 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   const {guest, service} = subject
   const enabled = enabledJobs(guest, facts)
   const scheduled = enabled.filter((job) => isEverDue(job, facts))
-  if (scheduled.length > 0 || service?.isScheduled)
-    return scheduled.flatMap((job) => storageFault(job, guest, facts) ?? wakeUpFault(job, facts) ?? [])
+  const faults = scheduled.flatMap((job) => storageFault(job, guest, facts) ?? wakeUpFault(job, facts) ?? [])
+  if (service?.isScheduled) return faults
+  if (scheduled.length > 0) return [...faults, ...disabledJobFaults(guest, scheduled, facts)]
   if (facts.jobs === undefined) return [warning('not-checked', 'the backup jobs cannot be read')]
 
   const recent = subject.backups.filter((backup) => facts.nowMs - timeOf(backup) <= RECENT_MS)
@@ -59,6 +60,20 @@ export function coverageFaults(subject: GuestFacts, facts: AuditFacts): Fault[] 
   if (isNewGuest(subject, facts))
     return [{...warning('no-job', 'new, and not in any backup job yet', remedy), isNew: true}]
   return [problem('no-job', 'not in any backup job', remedy)]
+}
+
+/** A monthly job keeps a guest covered, and would hide that its nightly job was disabled. */
+function disabledJobFaults(guest: Guest, scheduled: readonly AuditedJob[], facts: AuditFacts): Fault[] {
+  const {jobs = []} = facts
+  return jobs
+    .filter((job) => !job.enabled && guestsOfJob(job, [guest]).length > 0)
+    .filter((job) => isEverDue(job, facts) && runsMoreOften(job, scheduled))
+    .map((job) =>
+      warning('job-disabled', `job ${job.id} is disabled, and the enabled jobs run less often`, {
+        advice: 'Enable the job, or delete it if it is no longer needed.',
+        fix: changeJob(job, '--enable'),
+      }),
+    )
 }
 
 /** True for a guest's first day, in which it needs no backup yet. */

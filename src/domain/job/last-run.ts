@@ -22,6 +22,8 @@ export interface BackupTask extends TaskSummary {
 const LATEST_START_MS = 180_000
 /** Enough runs to tell a daily job from one that skips a day of the week. */
 const COMPARED_RUNS = 7
+/** Schedules that are equally frequent, such as `mon,thu` and `wed,sun`, differ a little over a few runs. */
+const RATE_TOLERANCE = 1.1
 const WORST_FIRST: readonly TaskState[] = ['failed', 'running', 'warnings', 'ok']
 const SELECTION = ['vmid', 'all', 'pool', 'exclude']
 /** Options that distinguish jobs with the same guests, storage and time. */
@@ -45,6 +47,12 @@ export function scheduledJobs(jobs: readonly BackupJob[], nowMs: number): Backup
     .map((job) => ({job, spanMs: spanOfRuns(job)}))
     .sort((a, b) => a.spanMs - b.spanMs)
     .map(({job}) => job)
+}
+
+/** True if a job's schedule has clearly more runs than those of the `others` together. */
+export function runsMoreOften(job: BackupJob, others: readonly BackupJob[]): boolean {
+  const otherRate = others.reduce((sum, other) => sum + 1 / spanOfRuns(other), 0)
+  return 1 / spanOfRuns(job) > otherRate * RATE_TOLERANCE
 }
 
 /** The time that a job needs for a fixed number of runs. It starts at a fixed date, so that the result never changes. */

@@ -113,6 +113,12 @@ const FAULTS: Record<AuditCode, [string, GuestAudit['state'], Case][]> = {
   ],
   'job-disabled': [
     ['the only job', 'problem', {jobs: [{enabled: false}]}],
+    ['an hourly job beside a nightly one', 'warning', {jobs: [{}, {id: 'often', enabled: false, schedule: 'hourly'}]}],
+    [
+      'a nightly job beside a weekly one',
+      'warning',
+      {jobs: [{schedule: 'sun 02:00'}, {id: 'often', enabled: false}], runs: [task(154)], backups: [backup(154)]},
+    ],
     [
       'the job of an excluded guest',
       'problem',
@@ -364,6 +370,11 @@ const HEALTHY: Record<string, Case> = {
   'a mapped device': {config: {...CONFIG, usb0: 'mapping=zigbee'}},
   'a pool': {guests: [{pool: 'lab'}], jobs: [{pool: 'lab'}]},
   'a disabled second job': {jobs: [{}, {id: 'old', enabled: false, storage: 'gone'}]},
+  'a disabled job that ran less often': {jobs: [{}, {id: 'old', enabled: false, schedule: 'sun 02:00'}]},
+  'a disabled hourly job for another guest': {jobs: [{}, {id: 'old', enabled: false, schedule: 'hourly', vmids: [7]}]},
+  'a disabled job that two jobs replace': {
+    jobs: [{}, {id: 'noon', schedule: '14:00'}, {id: 'old', enabled: false, schedule: '2,14:00'}],
+  },
   'a template without a job': {...noJob, guests: [{template: true}]},
   'a deliberate exclusion': {guests: [{}, {}], jobs: [{exclude: [101]}]},
   'a hibernated VM': {guests: [{lock: 'suspended'}]},

@@ -39,6 +39,7 @@ const TITLES: Readonly<Record<FindingCode, (noun: 'backup' | 'copy') => string>>
   'size-dropped': () => 'backup is much smaller than before',
   'source-warning': () => 'backup finished with a warning',
   'storage-setting': () => 'check the backup storage in the config file',
+  'taken-over': () => 'now backed up by the autopilot',
 }
 
 const AUDIT_TITLES: Partial<Record<AuditCode, string>> = {

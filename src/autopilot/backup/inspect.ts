@@ -38,6 +38,7 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
       'prune-failed',
       'shared-disk',
       'storage-setting',
+      'taken-over',
     ].includes(kind),
 )
 

@@ -12,6 +12,7 @@ import {carriedOverFaults, findGaps, findingsToAlert, isConclusive, isDisproved}
 import {draftFindings} from './drafts.js'
 import {applies, NO_JOB, serviceOfGuest} from './scope.js'
 import {storageSettingFindings} from './storage-settings.js'
+import {reviewTakeovers} from './takeovers.js'
 import {scheduledJobs} from '../../../domain/job/last-run.js'
 import {parseBackupVolume} from '../../../domain/backup/backup.js'
 import {primaryTarget} from '../../core/settings/target.js'
@@ -52,6 +53,7 @@ export function recordAudit(
     ignoredTests: detected.filter((fault) => fault.code === 'test-failed' && !counts(fault)),
   })
   reviewStorageSettings(autopilot, facts)
+  reviewTakeovers(autopilot, facts)
   const hasGaps = gaps.uncheckedVmids.size > 0 || gaps.runningJobs.size > 0
   return {needsRecheck: hasGaps || drafts.some(isProblemOfService)}
 }

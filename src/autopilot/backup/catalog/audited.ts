@@ -18,6 +18,9 @@ export interface AuditedGuest {
 /** By service name. */
 export const AUDITED_GUESTS = new StoredValue<AuditedGuest>('audited-guest')
 
+/** The ID of the Proxmox job that last covered a guest, by service name. It stays when the job no longer does. */
+export const LAST_JOB = new StoredValue<string>('last-job')
+
 /** Why the last attempt to audit failed. Absent after a successful one. */
 export const AUDIT_FAILURE = new StoredValue<string>('audit-failure')
 

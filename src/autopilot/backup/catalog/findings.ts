@@ -9,6 +9,9 @@ const NOTICE_MS = 90 * DAY_MS
 /** Used in place of a service name when a reported problem affects all services at a backup destination. */
 export const ALL_SERVICES = ''
 
+export const LEAVE_OUT_GUEST =
+  'If a guest needs no backups, add it to except in the config file, or set backup: false for it'
+
 /** The service and destination that a backup check covered. The check may report or resolve problems only for these. */
 export interface FindingScope {
   readonly service: string
@@ -95,8 +98,7 @@ export function isIgnorableAudit({audit}: StoredFinding): boolean {
 export function adviceFor(finding: StoredFinding): string[] {
   const {audit, holds = [], id, ignore, code, advice} = finding
   // Ignoring the audit's code would not help here, because the service would still lack backups.
-  if (audit?.job === undefined && audit?.faults.some(({stopsBackups}) => stopsBackups))
-    return [advice, 'If a guest needs no backups, add it to except in the config file, or set backup: false for it']
+  if (audit?.job === undefined && audit?.faults.some(({stopsBackups}) => stopsBackups)) return [advice, LEAVE_OUT_GUEST]
   if (isIgnorableAudit(finding)) return [advice, `If this is intended: homelab autopilot ignore ${id}`]
   const held = holds.length === 0 ? [] : ['The last backup before this change is held (kept from deletion)']
   const purpose = code === 'replica-damaged' ? 'To close this finding' : 'If this is expected'

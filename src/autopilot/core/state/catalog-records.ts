@@ -183,6 +183,7 @@ export const FINDING_CODES = [
   'export-failed',
   // Problems and warnings of the backup audit.
   'audit',
+  'taken-over',
 ] as const
 export type FindingCode = (typeof FINDING_CODES)[number]
 

@@ -1,6 +1,7 @@
 import {ok} from 'neverthrow'
 import {groupBy} from '../../../domain/group-by.js'
 import {counted} from '../../../domain/text/lines.js'
+import {LAST_JOB} from '../../backup/catalog/audited.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {needsOwnBackup, type AutopilotDraft} from '../../platforms/proxmox/discovery.js'
 import {nameList} from '../../core/settings/notification.js'
@@ -56,9 +57,10 @@ export function missedGuestLines({coverage, services, storage}: AutopilotDraft):
 
 /**
  * Returns the arguments with which `autopilot backup run` repeats no job's backups: service names, or none for all
- * services. Returns undefined if there is nothing to back up.
+ * services. Returns undefined if there is nothing to back up. Also records each guest's job, so that the first audit
+ * notices a change.
  */
-export async function firstBackupArgs({drivers, settings}: Autopilot): Promise<string[] | undefined> {
+export async function firstBackupArgs({drivers, settings, state}: Autopilot): Promise<string[] | undefined> {
   const batch = {}
   const own: string[] = []
   let hasJobs = false
@@ -68,7 +70,11 @@ export async function firstBackupArgs({drivers, settings}: Autopilot): Promise<s
           .destination(primaryTarget(settings, service))
           .andThen((destination) => destination.owningJob?.(batch) ?? ok(undefined))
       : ok(undefined)
-    if (job.unwrapOr(undefined) !== undefined) hasJobs = true
+    const id = job.unwrapOr(undefined)?.id
+    if (id !== undefined) {
+      hasJobs = true
+      LAST_JOB.set(state, service.name, id)
+    }
     // A guest without a job has no storage if the autopilot only watches.
     else if (job.isOk() || job.error.kind !== 'config-invalid') own.push(service.name)
   }

@@ -1,5 +1,5 @@
 import {expect} from 'chai'
-import {alertsOf, backToOk, statusOf} from '../../../helpers/autopilot/back-to-ok.js'
+import {alertChannel, alertsOf, backToOk, statusOf} from '../../../helpers/autopilot/back-to-ok.js'
 import {GuestSite} from '../../../helpers/autopilot/guest-site.js'
 import {addBackupServer} from '../../../helpers/backup/backup-server.js'
 import {startCluster} from '../../../helpers/proxmox/cluster.js'
@@ -46,6 +46,46 @@ describe('the way back to ok: a job that moves to another storage', () => {
     expect(site.home.read('homelab-autopilot.yaml')).to.contain('fallback_storage: pbs').and.not.contain('storage: nas')
   })
 
+  backToOk('taken-over', 'a disabled job is enabled again', () => site, {
+    cause: () => site.run('job set nightly --disable'),
+    follow: () => site.run('job set nightly --enable'),
+    nextRun: () => site.nextDay(),
+  })
+
+  backToOk('taken-over', 'the notice about a deleted job is acknowledged', () => site, {
+    cause: () => site.run('job delete nightly --yes'),
+    follow: (advice) => advice.run('autopilot ack'),
+  })
+
+  it('guests that are excluded from a job right after init share one alert', async () => {
+    const notifications = [alertChannel(site.alertFile)]
+    await site.run('job delete nightly --yes')
+    await site.run('job create --all --id everything --storage nas --schedule 02:00')
+    await site.run('autopilot init --replace --yes')
+    const config = site.home.read('homelab-autopilot.yaml')
+    site.home.write(
+      'homelab-autopilot.yaml',
+      config.replace(/^notifications:.*/m, `notifications: ${JSON.stringify(notifications)}`),
+    )
+    await site.run('api put /cluster/backup/everything -d exclude=100,101')
+    for (let day = 0; day < 2; day++) {
+      await site.homelab('autopilot', 'status')
+      await site.nextDay()
+    }
+
+    const alerts = alertsOf(site).filter(({text}) => text.includes('no longer backs up'))
+    expect(alerts).to.have.length(1)
+    expect(alerts[0]!.text).to.contain('backs up db, so').and.contain('backs up git, so')
+  })
+
+  it('a monthly job does not hide a disabled nightly one', async () => {
+    await site.run('job create dns --id rare --storage nas --schedule monthly')
+    await site.run('job set nightly --disable')
+    const {findings = []} = await statusOf(site)
+    expect(findings.find(({code}) => code === 'job-disabled')).to.include({severity: 'warning'})
+    expect(alertsOf(site).filter(({text}) => text.includes('job nightly is disabled'))).to.have.length(1)
+  })
+
   backToOk('storage-setting', 'a removed fallback that no guest needs is replaced', () => site, {
     async cause() {
       await moveJob()
@@ -68,6 +108,7 @@ describe('the way back to ok: a job that moves to another storage', () => {
       expect(await statusOf(site)).to.include({state: 'problem'})
     },
     follow: () => site.configure({fallback_storage: 'pbs'}),
+    leavesNotice: 'taken-over',
     allClears: 1,
   })
 

@@ -11,6 +11,7 @@ import {findingStatus, type FindingStatus} from './catalog/status.js'
 import {addressOf} from '../core/programs/program.js'
 import {ServiceRuns, type Notice, type RunResult} from '../core/runs/service-runs.js'
 import {leftOutText, type Component} from '../core/settings/component.js'
+import {withNamesake} from '../core/settings/known-guest.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster, lacksStorage, primaryTarget, type BackupTarget} from '../core/settings/target.js'
 import type {ServiceStep, Step} from '../core/state/state.js'
@@ -97,7 +98,7 @@ export class BackupRuns extends ServiceRuns<'backup', BackupOptions> {
         delete: expired.map(({id}) => id),
         ...(reason !== undefined && {warnings: [`each backup reads all files, as one tar stream: ${reason}`]}),
       })
-    })
+    }).mapErr((failed) => withNamesake(failed, autopilot.state.guests(), service.name))
   }
 
   /**

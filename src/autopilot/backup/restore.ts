@@ -15,6 +15,7 @@ import {Monitor} from '../monitoring/monitor.js'
 import {isWithin} from '../core/programs/paths.js'
 import {ServiceRuns, type RunOptions} from '../core/runs/service-runs.js'
 import {Transfers} from '../core/runs/transfers.js'
+import {withNamesake} from '../core/settings/known-guest.js'
 import type {StepOutcome} from '../core/settings/run.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Step} from '../core/state/state.js'
@@ -75,7 +76,9 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
       listsChanges: listsChanges && hasSingleFiles,
     }
     const supported = (order.part ?? order.missing) === undefined ? ok() : this.checkPartInPlace(service)
-    return supported.asyncAndThen(() => source.planRestore(request))
+    return supported
+      .asyncAndThen(() => source.planRestore(request))
+      .mapErr((failed) => withNamesake(failed, this.autopilot.state.guests(), service.name))
   }
 
   /** Fails with `not-supported` if single files of this service cannot be restored in place. */

@@ -10,7 +10,8 @@ import type {RawCommon, RawService} from './schema.js'
 
 /**
  * Splits the cluster's guests into two groups. `listed` has the guests with their own entry in the config file, by
- * service name. `unlisted` has those that only the setting `guests: all` selects, including deleted ones.
+ * service name. `unlisted` has those that only the setting `guests: all` selects, including deleted ones
+ * that the user has not removed.
  */
 export function guestServices(
   known: readonly KnownGuest[],
@@ -23,7 +24,7 @@ export function guestServices(
   const covered = new Set(listed.values())
   const isCovered = (guest: KnownGuest): boolean =>
     guest.isGone ? services.some(({name}) => name === guest.service) : covered.has(guest)
-  return {listed, unlisted: known.filter((guest) => !isLeftOut(guest) && !isCovered(guest))}
+  return {listed, unlisted: known.filter((guest) => !guest.isForgotten && !isLeftOut(guest) && !isCovered(guest))}
 }
 
 export function exceptMatcher(except: RawCommon['except'] = []): (guest: SelectedGuest) => boolean {

@@ -4,7 +4,7 @@ import {deleteBackups, ownBackups, type OwnBackups} from '../../autopilot/backup
 import {storedName} from '../../autopilot/core/settings/settings.js'
 import {EntryCommand} from '../../autopilot/setup/remove/command.js'
 import {deletionJson, deletionText, finishDeletion, serviceToDelete} from '../../autopilot/setup/remove/deletion.js'
-import {entryChoices, findEntry} from '../../autopilot/setup/remove/find.js'
+import {checkDeployedGuest, entryChoices, findEntry} from '../../autopilot/setup/remove/find.js'
 import type {Typed} from '../../cli/ask-missing.js'
 import {confirm} from '../../cli/change.js'
 import {confirmFlags, dryRunFlag} from '../../cli/flags.js'
@@ -15,6 +15,7 @@ export default class AutopilotRemove extends EntryCommand {
   static override summary = 'Remove a folder, service, copy, alert channel or health check.'
   static override description = [
     'Undoes `homelab autopilot add`: removes the entry from the config file, and closes its alerts. Your own files are never touched. Backups and their passwords stay, and you can still list and restore them.',
+    'With `guests: all`, the command forgets a deleted guest. A new guest with the same name is not affected.',
     'With --delete-backups, the command also deletes the backups and copies that this autopilot made of the service. That also works after the service was removed. If a destination is unplugged or append-only, the command names it and exits with 9. Backups on a Proxmox storage are never deleted.',
   ].join('\n\n')
   static override usage = 'autopilot remove [folder|compose|copy|alert|check] NAME [CHECK]'
@@ -40,6 +41,9 @@ export default class AutopilotRemove extends EntryCommand {
     ...confirmFlags,
   }
 
+  // A stored list would show a guest that was just deleted as living.
+  protected override readonly needsGuests = 'later'
+
   protected override async questions({args}: Typed): Promise<readonly Question[]> {
     if (args['name'] !== undefined) return []
     const choices = entryChoices(await this.open(), this.environment)
@@ -51,6 +55,7 @@ export default class AutopilotRemove extends EntryCommand {
     const autopilot = await this.open()
     const entry = this.unwrap(await findEntry(autopilot, argv as string[], this.environment))
     const {name} = entry
+    if (this.isDeployed) this.unwrap(checkDeployedGuest(autopilot, entry))
     const removal = entry.removal && this.unwrap(entry.removal())
     const edit = removal && (await this.prepare(autopilot, removal.edit))
     const service = flags['delete-backups'] ? this.unwrap(serviceToDelete(entry, this.isDeployed)) : undefined
@@ -60,8 +65,9 @@ export default class AutopilotRemove extends EntryCommand {
       })
 
     const files = edit?.files ?? []
+    const from = files.length === 0 ? '' : ` from ${files.join(' and ')}`
     const describe = (removeVerb: string, deleteVerb: string, backups: readonly OwnBackups[]): string[] => [
-      ...(removal === undefined ? [] : [`${removeVerb} ${removal.noun} ${name} from ${files.join(' and ')}`]),
+      ...(removal === undefined ? [] : [`${removeVerb} ${removal.noun} ${name}${from}`]),
       ...backups.map((stored) => deletionText(deleteVerb, stored)),
     ]
     const planned = service === undefined ? [] : await ownBackups(autopilot, service)

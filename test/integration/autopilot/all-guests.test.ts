@@ -133,6 +133,44 @@ describe('an autopilot config file with guests: all', () => {
     expect((await status()).get('db')).to.include({backup: 'ok'})
   })
 
+  async function rebuildDb(): Promise<void> {
+    await homelab('autopilot', 'backup', 'run', 'db')
+    await homelab('vm', 'delete', 'db', '--force', '--yes')
+    await homelab('vm', 'create', 'db', 'ubuntu-22.04', '--vmid', '150', '--node', 'pve1')
+  }
+
+  for (const services of [[], [{name: 'db', type: 'vm', vmid: 100}]])
+    it(`remove forgets a deleted guest with ${services.length} entries, and keeps its namesake`, async () => {
+      write({services})
+      await rebuildDb()
+      expect((await homelab('autopilot', 'remove', 'db', '--yes')).exitCode).to.equal(0)
+      expect([...(await status()).keys()])
+        .to.include('db-150')
+        .and.not.to.include('db')
+      expect(await backUp()).to.include('db-150 ok')
+      expect(await backupsOf('db')).to.deep.equal(await backupsOf('db-150'))
+      expect((await homelab('proxmox', 'backup', 'list', '100')).result).to.have.length(1)
+    })
+
+  it('errors about a deleted guest name its namesake', async () => {
+    await rebuildDb()
+    for (const command of ['backup run db', 'backup run db --dry-run', 'stop db', 'restore db --in-place --dry-run']) {
+      const {result} = await homelab('autopilot', ...command.split(' '))
+      expect(JSON.stringify(result), command).to.contain('For db (VM 150), use the name db-150')
+    }
+  })
+
+  it('the hint of remove names exactly one living guest', async () => {
+    await rebuildDb()
+    const refusal = async (name: string) => (await homelab('autopilot', 'remove', name, '--yes')).result
+    expect(await refusal('db-150'))
+      .to.have.nested.property('error.hint')
+      .that.contains('Add 150 to')
+    expect(await refusal('git'))
+      .to.have.nested.property('error.hint')
+      .that.contains('Add git to')
+  })
+
   it('a renamed guest is recognized by its identity, and can be selected by both names', async () => {
     await backUp()
     const before = [await backupsOf('git'), await backupsOf('dns')]

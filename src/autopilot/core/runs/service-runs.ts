@@ -1,4 +1,5 @@
 import {err, ok, type Result} from 'neverthrow'
+import {withNamesake} from '../settings/known-guest.js'
 import {monitored} from '../settings/monitored.js'
 import type {GoodNewsEvent, ProblemEvent, Topic} from '../settings/notification.js'
 import {isUnreachableFailure, newRunId, outcomeOf, type StepOutcome} from '../settings/run.js'
@@ -316,7 +317,9 @@ export abstract class Runs<Target extends {readonly name: string}, Kind extends 
       options.onPhase?.(text)
     }
     const worked = await this.work(run, target, {...options, onPhase}, before as Step<Kind>)
-    const result = worked.mapErr((failed) => (options.signal.aborted ? this.interrupted(name, failed) : failed))
+    const result = worked.mapErr((failed) =>
+      options.signal.aborted ? this.interrupted(name, failed) : withNamesake(failed, state.guests(), name),
+    )
     const notice = this.notice(result, name, options)
     const topic = TOPICS[this.kind]
     let outcome: StepOutcome = 'ok'

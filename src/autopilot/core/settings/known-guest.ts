@@ -2,7 +2,7 @@ import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../../../domain/dictionary.js'
 import {defined} from '../../../domain/defined.js'
 import type {Failure} from '../../../domain/failure.js'
-import {findGuestsByName, topicOf, type Guest} from '../../../domain/guest.js'
+import {findGuestsByName, guestLabel, topicOf, type Guest} from '../../../domain/guest.js'
 import {isNameUnknown} from '../../../domain/guest/nameless.js'
 import {parseSelector} from '../../../domain/guest/choose.js'
 
@@ -30,6 +30,11 @@ export interface KnownGuest extends SelectedGuest {
   readonly hasRun: boolean
   /** True if the guest was deleted. Its backups are kept. */
   readonly isGone: boolean
+  /**
+   * Set on a deleted guest that the user has removed. It is no service, but keeps its service name reserved, so that a
+   * new guest cannot continue and prune its copies.
+   */
+  readonly isForgotten?: true
 }
 
 /** A service that is listed in the config file. */
@@ -77,6 +82,21 @@ export function listedGuests<G extends Candidate>(
   return found
 }
 
+/** Returns the guest of a service. Undefined if it was deleted, or if `guests: all` does not know it. */
+export function livingGuest(guests: readonly KnownGuest[], name: string): KnownGuest | undefined {
+  return guests.find(({isGone, listedAs, service}) => !isGone && (listedAs ?? service) === name)
+}
+
+/** If a service is a deleted guest whose name another guest has now, adds that guest to the hint of its failure. */
+export function withNamesake(failed: Failure, guests: readonly KnownGuest[], service: string): Failure {
+  const deleted = guests.find((guest) => guest.isGone && !guest.isForgotten && guest.service === service)
+  if (deleted?.name === undefined || livingGuest(guests, service) !== undefined) return failed
+  const living = guests.find(({isGone, name}) => !isGone && name === deleted.name)
+  if (living === undefined) return failed
+  const note = `The service ${service} is a deleted guest. For ${guestLabel(living)}, use the name ${living.listedAs ?? living.service}`
+  return {...failed, hint: failed.hint === undefined ? note : `${note}. ${failed.hint}`}
+}
+
 /**
  * Parses the `except` list of the config file into a function that matches the excluded guests. Fails with `usage` if a
  * selector is invalid.
@@ -96,7 +116,7 @@ export function validName(name: string, otherwise: string): string {
 }
 
 /** A guest that currently exists in the cluster. */
-export type SeenGuest = Omit<KnownGuest, 'hasRun' | 'isGone' | 'listedAs' | 'service'>
+export type SeenGuest = Omit<KnownGuest, 'hasRun' | 'isForgotten' | 'isGone' | 'listedAs' | 'service'>
 
 /**
  * Merges the cluster's current guests, except templates, into the stored guest list. Each guest gets a unique service

@@ -6,7 +6,7 @@ import type {Autopilot} from '../../core/autopilot.js'
 /** Base class of the commands that remove or rename an entry of the config file on this machine. */
 export abstract class EntryCommand extends AutopilotCommand {
   protected override readonly needsCurrentFile = true
-  protected override readonly needsGuests = false
+  protected override readonly needsGuests: boolean | 'later' = false
 
   protected get isDeployed(): boolean {
     return (this.globals as {readonly local?: boolean}).local !== true && this.deploymentRecord() !== undefined

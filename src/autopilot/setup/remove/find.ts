@@ -5,6 +5,7 @@ import {didYouMean} from '../../../domain/text/suggest.js'
 import {findRemoved} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withoutLogin} from '../../core/settings/location.js'
+import {isInCluster} from '../../core/settings/target.js'
 import {localPath} from '../add/folders.js'
 import {
   channelRemoval,
@@ -62,6 +63,18 @@ export async function findEntry(
   const names = entries.map(({name}) => name)
   return fail('not-found', `"${typed}" not found in ${autopilot.settings.file}`, {
     hint: didYouMean(typed, names) || `You can remove: ${names.join(', ') || 'nothing'}`,
+  })
+}
+
+/**
+ * Fails with `not-supported` for a guest that only `guests: all` selects. Call it if the autopilot is deployed: only its
+ * container knows the deleted guests, so on this machine the same name may mean a living one.
+ */
+export function checkDeployedGuest({settings}: Autopilot, {kinds, name, service}: Entry): Result<void, Failure> {
+  if (service === undefined || !kinds.includes('service') || !isInCluster(service)) return ok()
+  if (settings.guests === undefined || settings.guests.listed.some((listed) => listed.name === name)) return ok()
+  return fail('not-supported', `cannot remove ${name}, because the autopilot is deployed with "guests: all"`, {
+    hint: 'A deleted guest stays listed, and needs no action. To stop the backups of a living guest, list its VMID under "except": homelab autopilot edit',
   })
 }
 

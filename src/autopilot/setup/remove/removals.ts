@@ -3,6 +3,7 @@ import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
 import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {guestLabel, nameOf} from '../../../domain/guest.js'
 import {shellWord} from '../../../domain/text/shell-words.js'
 import {subjectOf} from '../../backup/finding-alerts.js'
 import {removeService, type TextEdit} from '../../config/entries.js'
@@ -10,6 +11,7 @@ import {removeAt, sectionPath, servicePath, valueAt, valuesOf, type Path} from '
 import {existingText} from '../../config/load.js'
 import {fileWithService, unusedSecretFile, writeSecret} from '../../config/save.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {livingGuest} from '../../core/settings/known-guest.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import {serviceInName} from '../../core/settings/monitored.js'
 import {storedName, type Channel, type DestinationSettings, type ServiceSettings} from '../../core/settings/settings.js'
@@ -38,18 +40,28 @@ export interface Removal {
 
 export type ListedService = Pick<ServiceSettings, 'name' | 'storedAs' | 'type'>
 
-/** Fails with `refused` for a guest that `guests: all` would add again, and with `locked` while the service is busy. */
+/**
+ * Removes a service, or forgets a deleted guest. Fails with `refused` for a guest that `guests: all` would add again,
+ * and with `locked` while the service is busy.
+ */
 export function serviceRemoval(autopilot: Autopilot, service: ListedService): Result<Removal, Failure> {
   const {catalog, settings, state} = autopilot
   const {name} = service
-  if (isInCluster(service) && settings.guests !== undefined)
-    return fail('refused', `cannot remove ${name}, because "guests: all" covers every guest`, {
-      hint: `Add ${name} to "except" in the config file: homelab autopilot edit`,
+  const isCovered = isInCluster(service) && settings.guests !== undefined
+  const guests = state.guests()
+  const living = isCovered ? livingGuest(guests, name) : undefined
+  if (living !== undefined && !settings.guests?.isLeftOut(living)) {
+    // A name in `except` excludes every guest that has it.
+    const hasNamesake = guests.some((other) => other !== living && other.name === living.name)
+    const entry = hasNamesake ? living.vmid : nameOf(living)
+    return fail('refused', `cannot remove ${name}, because ${guestLabel(living)} exists and "guests: all" covers it`, {
+      hint: `Add ${entry} to "except" in the config file to stop its backups: homelab autopilot edit`,
     })
+  }
 
   const stored = storedName(service)
   const notes = isInCluster(service)
-    ? ['The guest and its backups stay. To list them: homelab proxmox backup list']
+    ? ['No guest or backup is deleted. To list the backups: homelab proxmox backup list']
     : [
         stored === name ? 'Its backups stay.' : `Its backups stay, under their original name ${stored}.`,
         `To restore them: homelab autopilot restore ${stored} --to DIR`,
@@ -66,9 +78,16 @@ export function serviceRemoval(autopilot: Autopilot, service: ListedService): Re
       for (const pattern of [name, `${name}@*`]) state.closeRemoved(pattern)
       state.messages.unmute(name)
       endStop(state, name)
+      if (isCovered) forgetDeletedGuest(autopilot, name)
       if (stored !== name) state.renameService(name, stored)
     },
   }))
+}
+
+function forgetDeletedGuest({state}: Autopilot, service: string): void {
+  state.setGuests(
+    state.guests().map((guest) => (guest.isGone && guest.service === service ? {...guest, isForgotten: true} : guest)),
+  )
 }
 
 /** Fails with `locked` while a service is backed up, copied, restored or updated. */

@@ -1,7 +1,7 @@
 import {findGuestsByName, type Guest} from '../../../../domain/guest.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import {heldBackups} from '../../../backup/lookup.js'
-import type {KnownGuest} from '../../../core/settings/known-guest.js'
+import {livingGuest, type KnownGuest} from '../../../core/settings/known-guest.js'
 import {serviceHost} from '../../../core/settings/location.js'
 import {guestSelector, typeLabel, type ServiceSettings} from '../../../core/settings/settings.js'
 import {withConfigFile} from '../../../core/settings/suggested-commands.js'
@@ -71,7 +71,7 @@ export function serviceViews<Row extends ServiceRow>(
   return rows.flatMap((row) => {
     const service = services.get(row.name)
     if (service === undefined) return []
-    const known = knownGuests.find((guest) => !guest.isGone && (guest.listedAs ?? guest.service) === row.name)
+    const known = livingGuest(knownGuests, row.name)
     const clusterGuest = findGuest(service, cluster.facts?.guests ?? [], known)
     const node = isInCluster(service) ? (clusterGuest ?? known)?.node : (serviceHost(service) ?? THIS_MACHINE)
     const hasHolds = row.findings?.some(({heldRuns}) => heldRuns !== undefined) === true

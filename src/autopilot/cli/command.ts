@@ -29,7 +29,6 @@ import {
   isDefaultFile,
   isRecoveryFile,
   loadAutopilot,
-  newAutopilotFile,
   signingKeyFile,
   type AutopilotOptions,
 } from '../config/load.js'
@@ -41,14 +40,7 @@ import {unlistedGuests} from '../platforms/proxmox/unlisted.js'
 import {newServiceName} from '../core/settings/known-guest.js'
 import type {AutopilotSettings, ServiceSettings} from '../core/settings/settings.js'
 import {withConfigFile, withLocalFlag} from '../core/settings/suggested-commands.js'
-import {
-  ADD_STORAGE,
-  CLUSTER_EXPORT,
-  copyTargets,
-  isInCluster,
-  withExport,
-  type BackupTarget,
-} from '../core/settings/target.js'
+import {CLUSTER_EXPORT, copyTargets, isInCluster, withExport, type BackupTarget} from '../core/settings/target.js'
 import {Database} from '../core/state/database.js'
 import {databaseName, DEFAULT_DATABASE, hasSeveralDatabases} from '../config/database-file.js'
 import {HealthRecords} from '../core/state/health-records.js'
@@ -252,14 +244,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   protected withFile(text: string): string {
     if (!this.#isParsed) return text
     const {local = false} = this.globals as {readonly local?: boolean}
-    const file = text.includes(ADD_STORAGE) ? (this.file ?? this.#fileForInit()) : this.file
-    return this.hints.inText(withConfigFile(local ? withLocalFlag(text) : text, file))
-  }
-
-  /** Returns the config file in use if `init` needs `--file` for it, as it does for a project or system-wide file. */
-  #fileForInit(): string | undefined {
-    const found = findAutopilotFile(this.environment, {file: undefined, onUnapproved() {}}).unwrapOr(undefined)
-    return found === newAutopilotFile(this.environment, undefined) ? undefined : found
+    return this.hints.inText(withConfigFile(local ? withLocalFlag(text) : text, this.file))
   }
 
   /** Returns the settings from the config file. With `guests: all`, they include the cluster's guests. */

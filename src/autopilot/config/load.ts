@@ -49,7 +49,7 @@ export interface AutopilotOptions {
   readonly onUnapproved: (file: string) => void
 }
 
-/** Returns the path at which `autopilot init` creates the config file. */
+/** Returns the path at which to create a config file if `findAutopilotFile` finds none. */
 export function newAutopilotFile(environment: AppEnvironment, file: string | undefined): string {
   const named = file ?? environment.env.HOMELAB_AUTOPILOT_FILE
   return named === undefined

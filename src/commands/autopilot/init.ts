@@ -8,7 +8,7 @@ import {reportSpace, reportUncovered} from '../../autopilot/cli/output/findings.
 import {isSimulated, simulatedHosts} from '../../autopilot/cli/simulation.js'
 import {draftText, declarationsOf, inline, servicesOnHosts, type DraftChoices} from '../../autopilot/config/draft.js'
 import {withServices} from '../../autopilot/config/edit.js'
-import {existingText, newAutopilotFile, findAutopilotFile, isDefaultFile} from '../../autopilot/config/load.js'
+import {existingText, findAutopilotFile, isDefaultFile} from '../../autopilot/config/load.js'
 import {refreshText} from '../../autopilot/config/refresh.js'
 import {replaceConfig} from '../../autopilot/config/save.js'
 import type {Autopilot} from '../../autopilot/core/autopilot.js'
@@ -44,6 +44,7 @@ import {
   type Topic,
 } from '../../autopilot/setup/init/choices.js'
 import {proposeDatabases} from '../../autopilot/setup/init/databases.js'
+import {fileToWrite} from '../../autopilot/setup/init/file.js'
 import {
   answerFlags,
   esxiFlags,
@@ -88,7 +89,7 @@ export default class AutopilotInit extends AutopilotCommand {
     'By default, the autopilot backs up every VM and container except templates, including guests that you create later. Without Proxmox VE, the wizard asks only about folders; in a script, use --root with --folder or --host.',
     'Guests in a Proxmox backup job get no second backup: the autopilot watches and tests the backups of the job. Guests that a job excludes are only monitored.',
     'Backups of files go to a restic repository, which stores only changes. If restic is missing, the setup wizard offers to install it. Without restic, the autopilot writes one full archive per backup.',
-    'If the autopilot config file already exists, the command adds newly found services to the file and comments out deleted guests. Your own settings and comments in the config file are kept. To start over with a new autopilot config file, for example with a different cluster, use --replace. If the cluster has no storage for proxmox_backup_server or direct_storage in the config file, the command offers to add one. With --yes or without a terminal, it only prints the command that adds the storage.',
+    'If a config file is already in use, also in /etc/homelab-autopilot or in an approved project, the command adds newly found services to the file and comments out deleted guests. Your own settings and comments in the config file are kept. To start over with a new autopilot config file, for example with a different cluster, use --replace. If the cluster has no storage for proxmox_backup_server or direct_storage in the config file, the command offers to add one. With --yes or without a terminal, it only prints the command that adds the storage.',
   ].join('\n\n')
   static override examples = [
     '<%= config.bin %> <%= command.id %>',
@@ -127,7 +128,7 @@ export default class AutopilotInit extends AutopilotCommand {
 
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotInit)
-    const file = newAutopilotFile(this.environment, this.file)
+    const file = this.unwrap(fileToWrite(this.environment, this.file, flags.replace))
     const before = flags.replace ? undefined : existingText(file)
     const answer = Object.keys(answerFlags).find((name) => (flags[name as keyof typeof flags] ?? false) !== false)
     if (before !== undefined && answer !== undefined) {
@@ -206,8 +207,9 @@ export default class AutopilotInit extends AutopilotCommand {
   /** Returns the questions of the setup wizard. There are none if the config file exists. */
   protected override async questions(typed: Typed): Promise<readonly Question[]> {
     const {flags} = typed
-    const file = newAutopilotFile(this.environment, flags['file'] as string | undefined)
-    if (flags['yes'] === true || (flags['replace'] !== true && existingText(file) !== undefined)) return []
+    const replace = flags['replace'] === true
+    const file = this.unwrap(fileToWrite(this.environment, flags['file'] as string | undefined, replace))
+    if (flags['yes'] === true || (!replace && existingText(file) !== undefined)) return []
     const {initQuestions} = await import('../../autopilot/setup/init/questions.js')
     const context = await currentContext(this.environment, flags['context'] as string | undefined)
     const machine = await this.checkThisMachine()
@@ -375,8 +377,16 @@ export default class AutopilotInit extends AutopilotCommand {
 
   /** Writes a new config file, and keeps a copy of the one that it replaces. */
   private async create(file: string, text: string): Promise<void> {
+    const previous = this.defaultFile()
     await this.write(file, existingText(file), text)
+    if (previous !== undefined && previous !== this.defaultFile())
+      await this.warning(`commands now use ${file} instead of ${previous}`)
     await this.usesSimulator(file)
+  }
+
+  /** Returns the config file that commands use without `--file`. */
+  private defaultFile(): string | undefined {
+    return findAutopilotFile(this.environment, {file: undefined, onUnapproved() {}}).unwrapOr(undefined)
   }
 
   /**
@@ -481,8 +491,7 @@ export default class AutopilotInit extends AutopilotCommand {
     const autopilot = await this.withAllGuests(await this.openWith(settings, 'read'))
     // Pass `--file` to the follow-up commands if they would otherwise pick a different config file, such as one in the
     // current folder.
-    const isFound = findAutopilotFile(this.environment, {file: undefined, onUnapproved() {}}).unwrapOr('') === file
-    const fileArgs = isFound ? [] : ['--file', file]
+    const fileArgs = this.defaultFile() === file ? [] : ['--file', file]
     const backupArgs = await firstBackupArgs(autopilot)
     const setup = {command: this, autopilot, home: this.environment.home, backupArgs, fileArgs, fileWords}
     const daemon = flags.start ? 'install' : undefined

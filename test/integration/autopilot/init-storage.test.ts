@@ -54,7 +54,7 @@ describe('autopilot init with a storage that only the config file has', () => {
     expect(stderr).to.contain('port 8007, but the config file has 8008').and.contain('cluster.name is other')
   })
 
-  it('runs no password command of an unapproved project, and names an approved one in the hint', async () => {
+  it('runs no password command of an unapproved project, and uses an approved one without --file', async () => {
     const file = `project/${FILE}`
     fs.mkdirSync(local('project'))
     write(file, sample().replace('"cat ', '"touch ').replace('root@pam', '$(id)@pbs'))
@@ -64,7 +64,10 @@ describe('autopilot init with a storage that only the config file has', () => {
     expect(storage('pbs')).to.equal(undefined)
     await homelab(['config', 'trust', local(file), '--yes'])
     const backup = await homelab(['autopilot', 'backup', 'run', 'nextcloud', '-o', 'table'], local('project'))
-    expect(backup.stderr).to.contain(`homelab autopilot init --file ${local(file)}`)
+    expect(backup.stderr).to.contain('storage: homelab autopilot init')
+    const {stdout} = await homelab(['autopilot', 'init', '--yes', '-o', 'table'], local('project'))
+    expect(stdout).to.contain(`${local(file)} is up to date`)
+    expect(fs.existsSync(local(FILE))).to.equal(false)
   })
 
   it('asks for the nodes and mount point of a directory, and refuses the system disk', async () => {

@@ -1,3 +1,5 @@
+import fs from 'node:fs'
+import path from 'node:path'
 import {expect} from 'chai'
 import {initQuestions} from '../../../src/autopilot/setup/init/questions.js'
 import type {ServiceEstimate} from '../../../src/autopilot/destinations/estimate/storage.js'
@@ -42,6 +44,16 @@ describe('autopilot init with a config file for another cluster', () => {
     await init('--replace')
     expect(folder.read('homelab-autopilot.yaml')).to.contain('hypervisor: {context: home}')
     expect((await init()).stdout).to.contain('is up to date')
+  })
+
+  it('hides the config file of an unfinished recovery only with --replace, and says so', async () => {
+    const file = 'homelab-autopilot.yaml'
+    folder.write(`state/recovery/first/${file}`, folder.read(file))
+    folder.write('state/recovery-config-path', path.join(folder.path, 'state/recovery/first', file))
+    fs.rmSync(path.join(folder.path, file))
+    expect((await init()).stderr).to.contain('a recovery has not installed its config file')
+    expect(fs.existsSync(path.join(folder.path, file))).to.equal(false)
+    expect((await init('--replace')).stderr).to.contain(`commands now use ${path.join(folder.path, file)} instead of`)
   })
 
   it('notices a login to a real cluster while the simulator is still the current context', async () => {

@@ -91,8 +91,9 @@ export abstract class VolumeApi extends Repository<'storageWatch'> {
   /** True if a node has stopped reporting its status. For the first five minutes, only its frozen uptime shows that. */
   private isStalled(node: string): ResultAsync<boolean, Failure> {
     const {connection} = this
+    const listed = requestRows('list the nodes', () => this.api.nodes.$get())
     return safeTry(async function* () {
-      const rows = yield* requestRows('list the nodes', () => connection.api.cluster.resources.$get({type: 'node'}))
+      const rows = yield* listed
       const reported = rows.find((row) => row.node === node)
       if (reported?.status === 'unknown') return ok(true)
       const reportedSeconds = asNumber(reported?.uptime)

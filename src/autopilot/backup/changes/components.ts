@@ -1,5 +1,6 @@
 import {counted} from '../../../domain/text/lines.js'
 import {DAY_MS} from '../../../domain/time/duration.js'
+import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {FileEntry, StoredFinding, FindingDraft, Hold, Receipt} from '../../core/state/catalog-records.js'
 import {type Comparison, hasContents, isGone, type Loss} from './compare.js'
@@ -307,16 +308,21 @@ function componentIn(receipt: Receipt | undefined, name: string): Component | un
 }
 
 /** Returns the last backup that still contained a disk, path or database, so that it can be kept from deletion. */
-function lastHolds(name: string, {components, files, open, previous}: ComponentContext): readonly Hold[] {
+function lastHolds(name: string, context: ComponentContext): readonly Hold[] {
+  const {comparisonWith, components, files, open, previous} = context
   const recorded = open.find((finding) => componentOf(finding) === name)
   if (recorded !== undefined || previous === undefined) return recorded?.holds ?? []
   const before = componentIn(previous, name)
-  if (before !== undefined) return before.leftOut === undefined ? [holdOf(previous)] : []
+  if (before !== undefined) return (before.leftOut ?? before.problem) === undefined ? [holdOf(previous)] : []
   // If a Proxmox job made the previous backup, there is no record of which disks it contains.
   const included = previous.components?.filter(({leftOut}) => leftOut === undefined)
   const isUnknown = included === undefined || (files === undefined && included.length === 0)
-  const wasInside = components.some((other) => other.name !== name && isWithinAny(name, pathsOf(other)))
-  return isUnknown || wasInside ? [holdOf(previous)] : []
+  const isInside = components.some((other) => other.name !== name && isWithinAny(name, pathsOf(other)))
+  if (!isUnknown && !isInside) return []
+  // A new file that cannot be read is in no backup, so it must not send a restore back.
+  const earlier = comparisonWith(previous)?.earlier.files
+  const wasBackedUp = earlier?.values().some((file) => file.type !== 'directory' && isWithin(file.path, name))
+  return wasBackedUp === false ? [] : [holdOf(previous)]
 }
 
 function retryStep(action: string, {service}: ComponentContext): string {

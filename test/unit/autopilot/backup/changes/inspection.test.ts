@@ -561,6 +561,18 @@ describe('inspection of components', () => {
     expect(service.open).to.deep.equal([])
   })
 
+  it('an unreadable file holds a backup only if that backup has the file', () => {
+    const service = new InspectedService()
+    service.fill('/srv', 20)
+    service.backUp()
+    service.components.push({name: '/srv/new.conf', problem: 'not readable'})
+    service.backUp()
+    expect([...kinds(service), ...heldRuns(service)]).to.deep.equal(['component-problem problem'])
+    service.components.push({name: '/srv/img1.jpg', problem: 'not readable'})
+    service.backUp()
+    expect(heldRuns(service)).to.deep.equal(['run1'])
+  })
+
   it('not_backed_up ends the problem of a missing, excluded or unreadable component', () => {
     const service = twoDisks()
     service.components = [

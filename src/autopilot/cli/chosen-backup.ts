@@ -12,7 +12,7 @@ import {makePlan} from '../../services/operation/plan.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {planPathRestore, type ChosenFile} from '../restore/browse/chosen-files.js'
 import {findPart, type WantedPath} from '../restore/browse/listing.js'
-import {chooseForRestore, heldForMajorLoss, lossText} from '../restore/choice.js'
+import {chooseForRestore, heldOffer, type Offer, type Proposal} from '../restore/choice.js'
 import type {RestoreResult, RestoreTarget} from '../core/drivers/restorer.js'
 import {backupWarnings, shortBackupId} from '../backup/catalog/selection.js'
 import {chooseBackup, copiesOf} from '../backup/lookup.js'
@@ -22,7 +22,7 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import {clearFolder, isEmptyOrNew} from '../platforms/files/restore-files.js'
 import {isReplicaAtFault} from '../platforms/files/unpack.js'
 import type {AutopilotCommand} from './command.js'
-import {datedId, heldBefore, heldWarning, withDate} from './held-backups.js'
+import {datedId, dilemmaTexts, heldBefore, heldWarning, prefersOlder, withDate} from './held-backups.js'
 import {restoreOutput} from '../core/runs/output.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import type {FlagValues} from '../../cli/list-command.js'
@@ -56,11 +56,12 @@ interface BackupCommand {
   readonly autopilot: Autopilot
   readonly service: ServiceSettings
   readonly flags: BackupFlags & {readonly path?: string | undefined}
-  /** Returns the command line that repeats this command with another backup. */
-  readonly commandFor?: (backup: Backup) => string
+  /** Returns the command line that repeats this command with another backup, or for only one path. */
+  readonly commandFor?: (backup: Backup, path?: string) => string
 }
 
 export interface RestoreCommand extends BackupCommand {
+  readonly commandFor: NonNullable<BackupCommand['commandFor']>
   readonly flags: BackupFlags & {
     readonly to?: string | undefined
     readonly path?: string | undefined
@@ -84,54 +85,77 @@ function requestOf({autopilot, flags}: BackupCommand): {before?: number; id?: st
 
 /**
  * Chooses the backup to restore, and explains the choice. If that backup lacks requested data, the command will exit
- * with `partial`. If a notice reports lost data, also offers the user the backup from before the loss.
- * @param onNotice `warn` does not ask: it uses that backup after a major loss, and otherwise only names it
+ * with `partial`. Ends the command with `usage` if only the user can choose, and cannot be asked.
+ * @param heedsNotices false if the caller searches the held backups for lost files itself
  */
-export async function backupToRestore(context: RestoreCommand, onNotice: 'ask' | 'ignore' | 'warn'): Promise<Backup> {
+export async function backupToRestore(context: RestoreCommand, heedsNotices: boolean): Promise<Proposal> {
   const {autopilot, command, flags, service} = context
-  const choose = (request: ReturnType<typeof requestOf>) =>
-    command.unwrap(chooseForRestore(autopilot, service, {...request, ...defined({path: flags.path})}))
-  let choice = await choose(requestOf(context))
+  const choose = (request: ReturnType<typeof requestOf>, avoidsLosses = false) =>
+    command.unwrap(chooseForRestore(autopilot, service, {...request, avoidsLosses, ...defined({path: flags.path})}))
   const isExplicit = flags.backup !== undefined || flags.before !== undefined
-  const usesNotices = !isExplicit && onNotice !== 'ignore'
-  const mayAsk = onNotice === 'ask' && command.prompt.possible
-  const isAutomatic = usesNotices && !mayAsk && flags.path === undefined
-  const major = isAutomatic ? heldForMajorLoss(heldBefore(autopilot, service, choice.backup)) : undefined
-  if (major !== undefined) {
-    const skipped = lossText(major, choice.backup)
-    choice = {...(await choose({...requestOf(context), before: major.backup.time})), skipped}
-  }
+  const usesNotices = heedsNotices && !isExplicit
+  // A terminal user is offered each held backup below.
+  const proposal = await choose(requestOf(context), usesNotices && !mayAsk(context) && flags.path === undefined)
 
-  const held = usesNotices ? await acceptedHeld(context, choice.backup, mayAsk) : undefined
-  // With `--from`, look up the held backup by its time, because its ID differs from one destination to the next.
-  if (held !== undefined)
-    choice = await choose(flags.from === undefined ? {id: held.id} : {before: held.time, from: flags.from})
+  const dilemma = isExplicit ? undefined : proposal.dilemma
+  let older = dilemma !== undefined && (await decide(context, proposal.backup, dilemma)) ? dilemma.backup : undefined
+  if (usesNotices) older ??= await acceptedHeld(context, proposal)
+  // With `--from`, look up the older backup by its time, because its ID differs from one destination to the next.
+  const request = older && (flags.from === undefined ? {id: older.id} : {before: older.time, from: flags.from})
+  const choice = request === undefined ? proposal : await choose(request)
 
   const {backup, gaps, isIncomplete, problem, skipped} = choice
   for (const gap of gaps) await command.warning(gap)
   if (skipped !== undefined) await command.warning(`${skipped}. Using ${datedId(backup)}`)
   if (problem !== undefined) await command.warning(isIncomplete ? `the restore is incomplete: ${problem}` : problem)
   if (isIncomplete && !flags['dry-run']) command.endWith(EXIT_CODES.partial)
-  return withDoubts(context, backup)
+  await withDoubts(context, backup)
+  return choice
 }
 
-/** Returns the held backup that the user prefers to `chosen`, if any. */
-async function acceptedHeld(context: RestoreCommand, chosen: Backup, mayAsk: boolean): Promise<Backup | undefined> {
+/**
+ * Lets the user choose between two backups, and returns true for the older one. Without a terminal or with `--yes`,
+ * ends the command with `usage` and the command for each.
+ * @param olderPath the only path that the older backup is needed for
+ */
+export async function decide(
+  context: RestoreCommand,
+  newer: Backup,
+  older: Offer,
+  olderPath?: string,
+): Promise<boolean> {
+  const {command, commandFor, service} = context
+  if (mayAsk(context)) return prefersOlder(command, newer, older)
+  const texts = dilemmaTexts(newer, older)
+  return command.fail('usage', `choose the backup of ${service.name} to restore: ${older.reason}`, {
+    hint: [
+      `Backup ${texts.newer}. To restore it: ${commandFor(newer)}`,
+      `Backup ${texts.older}. To restore it: ${commandFor(older.backup, olderPath)}`,
+    ].join('\n'),
+    details: {reason: 'choice-needed', newer: newer.id, older: older.backup.id},
+  })
+}
+
+function mayAsk({command, flags}: RestoreCommand): boolean {
+  return command.prompt.possible && !flags.yes && command.format !== 'json'
+}
+
+/** Returns the held backup that the user prefers to the proposed one, if any. */
+async function acceptedHeld(context: RestoreCommand, proposal: Proposal): Promise<Backup | undefined> {
   const {autopilot, command, service} = context
-  const held = heldBefore(autopilot, service, chosen)
-  if (!mayAsk) {
+  const held = heldBefore(autopilot, service, proposal.backup)
+  if (!mayAsk(context)) {
     for (const hold of held) await command.warning(heldWarning(hold))
     return undefined
   }
 
-  for (const backup of new Map(held.map((hold) => [hold.backup.id, hold.backup])).values()) {
-    const holds = held.filter((hold) => hold.backup.id === backup.id)
-    for (const {finding} of holds) await command.warning(`${finding.message} (finding ${finding.id})`)
-    command.note(`chosen backup: ${datedId(chosen)}`)
-    command.note(`held backup:   ${datedId(backup)}`)
-    const question = 'Restore the held backup instead? It was kept because it was made before the data changed.'
-    const isAdvised = heldForMajorLoss(holds) !== undefined
-    if (await command.unwrap(command.prompt.confirm(question, '--backup', isAdvised))) return backup
+  // Each backup is offered once, for the finding that argues most strongly for it.
+  const offers = held.map((hold) => heldOffer(hold, proposal))
+  const offered = new Set([proposal.dilemma?.backup.run])
+  for (const offer of offers.toSorted((a, b) => Number(a.isAdvised === false) - Number(b.isAdvised === false))) {
+    if (offered.has(offer.backup.run)) continue
+    offered.add(offer.backup.run)
+    if (await prefersOlder(command, proposal.backup, offer)) return offer.backup
   }
 
   return undefined

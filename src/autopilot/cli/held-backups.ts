@@ -1,11 +1,15 @@
 import {asTime} from '../../cli/output/human.js'
+import {printable} from '../../cli/output/text-width.js'
+import {terminalWidth, wrapProse} from '../../cli/output/wrap.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {isNewer, shortBackupId} from '../backup/catalog/selection.js'
 import {heldBackups} from '../backup/lookup.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import type {HeldBackup} from '../restore/choice.js'
+import {followsCriticalLoss, needsChoice, type HeldBackup, type Offer, type Proposal} from '../restore/choice.js'
+import {findingText} from '../restore/problems.js'
+import type {BaseCommand} from '../../cli/base-command.js'
 
 /** Returns the backups older than `chosen` that are being kept because of suspected data loss, oldest first. */
 export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chosen: Backup): HeldBackup[] {
@@ -14,8 +18,47 @@ export function heldBefore(autopilot: Autopilot, service: ServiceSettings, chose
     .sort((a, b) => a.backup.time - b.backup.time)
 }
 
+/** Returns the held backups to search for lost files: newest first, but those that need the user's choice last. */
+export function heldForLostFiles(
+  autopilot: Autopilot,
+  service: ServiceSettings,
+  {backup: chosen, latest}: Proposal,
+): (HeldBackup & Pick<Proposal, 'dilemma'>)[] {
+  const held = heldBefore(autopilot, service, chosen).toReversed()
+  const distant = held.filter(({backup}) => needsChoice(backup, latest))
+  return [
+    ...held.filter((hold) => !distant.includes(hold)),
+    ...distant.map((hold) => ({...hold, dilemma: {backup: hold.backup, reason: findingText(hold.finding)}})),
+  ]
+}
+
 export function heldWarning({backup, finding}: HeldBackup): string {
-  return `${finding.message} (finding ${finding.id}). The backup ${datedId(backup)} is from before this problem. To restore that backup instead, add --backup ${shellWord(backup.id)}`
+  return `${findingText(finding)}. The backup ${datedId(backup)} is from before this problem. To restore that backup instead, add --backup ${shellWord(backup.id)}`
+}
+
+/** Describes what each of the two backups of a dilemma lacks. */
+export function dilemmaTexts(newer: Backup, {backup: older}: Offer): {newer: string; older: string} {
+  const doubt = followsCriticalLoss(older) ? 'was itself made after a critical loss, and ' : ''
+  return {
+    newer: `${datedId(newer)} has the recent changes, but also this problem`,
+    older: `${datedId(older)} is from before this problem, but ${doubt}lacks all later changes`,
+  }
+}
+
+/** Asks whether to restore an older backup in place of `newer`. Ends the command if the question is cancelled. */
+export async function prefersOlder(command: BaseCommand, newer: Backup, offer: Offer): Promise<boolean> {
+  const texts = dilemmaTexts(newer, offer)
+  // The user needs these lines to answer, even with --quiet.
+  const {stderr} = command.runtime
+  const lines = [offer.reason, `  1. ${texts.newer}`, `  2. ${texts.older}`].map((line) => printable(line))
+  command.progress.stop()
+  stderr.write(`${wrapProse(lines.join('\n'), terminalWidth(stderr))}\n`)
+  if (offer.isAdvised !== undefined)
+    return command.unwrap(command.prompt.confirm('Restore the earlier backup instead?', '--backup', offer.isAdvised))
+  for (;;) {
+    const answer = await command.unwrap(command.prompt.text('Which backup should be restored (1 or 2)?', '--backup'))
+    if (/^[12]$/.test(answer.trim())) return answer.trim() === '2'
+  }
 }
 
 export function datedId({id, time}: Backup): string {

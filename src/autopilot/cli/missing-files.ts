@@ -1,5 +1,6 @@
 import {okAsync, type ResultAsync} from 'neverthrow'
 import {runChange} from '../../cli/change.js'
+import {defined} from '../../domain/defined.js'
 import {EXIT_CODES, type Failure} from '../../domain/failure.js'
 import {counted} from '../../domain/text/lines.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -9,9 +10,10 @@ import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {MissingFiles, RestorePlan} from '../core/drivers/restorer.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {Backup} from '../core/state/catalog-records.js'
+import type {Proposal} from '../restore/choice.js'
 import {findPath} from '../restore/browse/listing.js'
-import {backupToRestore, performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
-import {datedId, heldBefore, heldWarning, withDate} from './held-backups.js'
+import {backupToRestore, decide, performRestore, withCopies, type RestoreCommand} from './chosen-backup.js'
+import {datedId, heldBefore, heldForLostFiles, heldWarning, withDate} from './held-backups.js'
 import {restoreOutput} from '../core/runs/output.js'
 
 interface Planned {
@@ -26,7 +28,8 @@ interface Planned {
  */
 export async function putBackMissing(context: RestoreCommand): Promise<object> {
   const {autopilot, command, flags, service} = context
-  const chosen = await backupToRestore(context, 'ignore')
+  const proposal = await backupToRestore(context, false)
+  const chosen = proposal.backup
   const planFrom = (backup: Backup): ResultAsync<Planned, Failure> => {
     const {path: wanted} = flags
     const found: ResultAsync<{path: string}, Failure> =
@@ -36,12 +39,15 @@ export async function putBackMissing(context: RestoreCommand): Promise<object> {
   const first = await command.unwrap(withCopies(context, chosen, planFrom))
   const scope = first.order.missing![0]!
   const isExplicit = (flags.backup ?? flags.before) !== undefined
-  const lostFiles = async () => (isExplicit ? undefined : findLostFiles(context, chosen, scope))
-  const held = isEmpty(first.missing) ? await lostFiles() : undefined
+  const lostFiles = async () => (isExplicit ? undefined : findLostFiles(context, proposal, scope))
+  const found = isEmpty(first.missing) ? await lostFiles() : undefined
+  const isDeclined =
+    found?.dilemma !== undefined && !(await decide(context, chosen, found.dilemma, found.order.missing![0]))
+  const held = isDeclined ? undefined : found
   if (held !== undefined)
     await command.warning(`the newest backup was made after files were lost. Using ${datedId(held.order.from)}`)
   // Other notices are about files that still exist, but were overwritten.
-  else if (isEmpty(first.missing) && !isExplicit)
+  else if (isEmpty(first.missing) && !isExplicit && !isDeclined)
     for (const hold of heldBefore(autopilot, service, chosen)) await command.warning(heldWarning(hold))
 
   const {missing, order, plan} = held ?? first
@@ -85,15 +91,21 @@ export function planMissing(
   return planned.map((plan) => ({order, plan, missing: plan.missing!}))
 }
 
-/** Plans the restore from the newest held backup whose lost files within `scope` are still missing, if there is one. */
-async function findLostFiles(context: RestoreCommand, chosen: Backup, scope: string): Promise<Planned | undefined> {
-  for (const {backup, finding} of heldBefore(context.autopilot, context.service, chosen).toReversed()) {
+/**
+ * Plans the restore from the first held backup whose lost files within `scope` are still missing, if there is one.
+ */
+async function findLostFiles(
+  context: RestoreCommand,
+  proposal: Proposal,
+  scope: string,
+): Promise<(Planned & Pick<Proposal, 'dilemma'>) | undefined> {
+  for (const {backup, dilemma, finding} of heldForLostFiles(context.autopilot, context.service, proposal)) {
     const tree = pathOfSubject(finding.subject)
     if (finding.code !== 'files-lost' || !(isWithin(tree, scope) || isWithin(scope, tree))) continue
     const planned = await withCopies(context, backup, (from) =>
       planMissing(context, from, isWithin(tree, scope) ? tree : scope),
     )
-    if (planned.isOk() && !isEmpty(planned.value.missing)) return planned.value
+    if (planned.isOk() && !isEmpty(planned.value.missing)) return {...planned.value, ...defined({dilemma})}
     if (planned.isErr() && planned.error.kind !== 'not-found')
       await context.command.warning(`cannot search ${datedId(backup)} for lost files: ${planned.error.message}`)
   }

@@ -9,7 +9,6 @@ import {PRIMARY} from '../core/settings/target.js'
 import {nodeShell} from '../platforms/proxmox/volume-files.js'
 import type {Autopilot} from '../core/autopilot.js'
 import {rememberRecoveryFile} from '../config/load.js'
-import {heldForMajorLoss, type HeldBackup} from '../restore/choice.js'
 import {planWithGuests, sshObstacle} from '../restore/recover/guests.js'
 import {
   checkMoves,
@@ -30,7 +29,6 @@ import {addStorages, missingStorages} from '../restore/recover/storages.js'
 import {STEPS, type RecoveryPlan, type RecoveryRequest} from '../restore/recover/types.js'
 import type {Bundle} from '../restore/bundle/bundle.js'
 import {AutopilotCommand} from './command.js'
-import {datedId} from './held-backups.js'
 import {installAutopilot, startCommand} from '../restore/recover/finish.js'
 import {addStoredGuests, type OpenedRecovery} from '../restore/recover/open.js'
 import type {RecoveryHost} from '../restore/recover/read-bundle.js'
@@ -152,14 +150,6 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     if (added.length === 0 || flags.yes === true) return confirm(this, question, flags)
     if (await this.unwrap(this.prompt.confirm(question, '--yes'))) return
     this.fail('refused', `cancelled: nothing was restored, but the added storages remain: ${added.join(', ')}`)
-  }
-
-  /** Asks whether to restore the backup from before a data loss. */
-  protected async prefersHeld(service: string, held: HeldBackup): Promise<boolean> {
-    const {backup, finding} = held
-    await this.warning(`${service}: ${finding.message}`)
-    const question = `Restore the earlier backup ${datedId(backup)} instead?`
-    return this.unwrap(this.prompt.confirm(question, '--yes', heldForMajorLoss([held]) !== undefined))
   }
 
   /** Searches one or all storages, and adds their guests to the recovery's bundle and temporary config. */

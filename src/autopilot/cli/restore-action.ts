@@ -12,10 +12,10 @@ import {PageClock} from '../server/dashboard/data/page-clock.js'
 import type {ActionPlan, Alternative, Field} from '../server/dashboard/site.js'
 import {problemOf} from '../backup/catalog/verdict.js'
 import {findPart} from '../restore/browse/listing.js'
-import {chooseForRestore, heldForMajorLoss, lossText} from '../restore/choice.js'
+import {chooseForRestore, type Offer} from '../restore/choice.js'
 import {RestoreRuns, type RestoreJob} from '../backup/restore.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
-import {heldBefore, heldWarning} from './held-backups.js'
+import {dilemmaTexts, heldBefore, heldForLostFiles, heldWarning} from './held-backups.js'
 import type {Backup} from '../core/state/catalog-records.js'
 
 export interface RestoreEngine {
@@ -55,13 +55,17 @@ export function planRestore(
     const [file] = (inPlace && selectedPaths(form)) || []
     const choice = inPlace ? inPlaceChoice(file) : yield* targetOf(form, capabilities, `${service.name}-restored`, home)
     const {commands, fields = [], target, ...texts} = choice
-    const {backup, found, gaps, problem, skipped} = yield* chooseForRestore(autopilot, service, defined({id}))
-    const holds = heldBefore(autopilot, service, backup)
-    const major = id === undefined && target.missing === undefined ? heldForMajorLoss(holds) : undefined
-    if (major !== undefined) {
-      const earlier = yield* planRestore(autopilot, engine, service, {...form, backup: major.backup.id}, inPlace)
-      return ok({...earlier, warnings: [lossText(major, backup), ...(earlier.warnings ?? [])]})
-    }
+    const avoidsLosses = target.missing === undefined
+    const proposal = yield* chooseForRestore(autopilot, service, {avoidsLosses, ...defined({id})})
+    const {backup, found, gaps, problem, skipped} = proposal
+    const askBetween = (older: Offer, olderForm: Form): ActionPlan => ({
+      text: `Choose the backup to restore: ${older.reason}`,
+      command: commands.map((flags) => command('restore', service.name, ...flags)).join(' && '),
+      alternatives: dilemmaLinks(inPlace ? 'do/restore-in-place' : 'do/restore', [backup, form], [older, olderForm]),
+      isEmpty: true,
+      begin: () => fail('usage', 'no backup is chosen', {hint: 'Go back, and choose one of the two backups'}),
+    })
+    if (proposal.dilemma !== undefined) return ok(askBetween(proposal.dilemma, form))
 
     const part =
       file === undefined ? undefined : yield* findPart(autopilot, service, backup, {wanted: file, isExact: true})
@@ -71,14 +75,15 @@ export function planRestore(
     const isEmpty = missing?.folders.length === 0
     // The newest backup lacks the files that were lost before it was made, so propose the backup from before the loss.
     if (isEmpty && id === undefined) {
-      for (const {backup: earlier, finding} of holds.toReversed()) {
+      for (const {backup: earlier, dilemma, finding} of heldForLostFiles(autopilot, service, proposal)) {
         const lost = {backup: earlier.id, ...selectionFields(lostPaths(finding))}
         const proposed = await planRestore(autopilot, engine, service, lost, false)
-        if (proposed.isOk() && !proposed.value.isEmpty) return proposed
+        if (proposed.isErr() || proposed.value.isEmpty) continue
+        return dilemma === undefined ? proposed : ok(askBetween(dilemma, lost))
       }
     }
 
-    const held = holds.map((hold) => heldWarning(hold))
+    const held = heldBefore(autopilot, service, backup).map((hold) => heldWarning(hold))
     const reasons = [...gaps, skipped, problem].filter((reason) => reason !== undefined)
     return ok({
       ...texts,
@@ -94,6 +99,20 @@ export function planRestore(
       begin: () => restore(service, order),
     })
   })
+}
+
+/** Links to the plans for both backups of a dilemma. Neither is preselected. */
+function dilemmaLinks(page: string, [newer, form]: [Backup, Form], [older, olderForm]: [Offer, Form]): Alternative[] {
+  const texts = dilemmaTexts(newer, older)
+  return [
+    {text: 'Use the newer backup', reason: `Backup ${texts.newer}.`, page, query: {...form, backup: newer.id}},
+    {
+      text: 'Use the older backup',
+      reason: `Backup ${texts.older}.`,
+      page,
+      query: {...olderForm, backup: older.backup.id},
+    },
+  ]
 }
 
 function alternativesTo(

@@ -6,7 +6,6 @@ import {asTime} from '../../cli/output/human.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
 import {problemOf} from '../backup/catalog/verdict.js'
-import {searchBackups} from '../backup/lookup.js'
 import type {Autopilot} from '../core/autopilot.js'
 import type {MissingFiles} from '../core/drivers/restorer.js'
 import {isWithin} from '../core/programs/paths.js'
@@ -14,9 +13,9 @@ import type {ServiceSettings} from '../core/settings/settings.js'
 import type {Backup} from '../core/state/catalog-records.js'
 import {findVersions, type Versions} from '../platforms/files/versions.js'
 import {findPath} from '../restore/browse/listing.js'
-import {chooseAmong, chooseForRestore, heldForMajorLoss} from '../restore/choice.js'
-import {heldBefore} from './held-backups.js'
+import {chooseForRestore} from '../restore/choice.js'
 import type {AutopilotCommand} from './command.js'
+import {datedId} from './held-backups.js'
 import {planMissing} from './missing-files.js'
 import type {backupFlags} from './chosen-backup.js'
 import type {placeFlags} from './restore-line.js'
@@ -58,6 +57,8 @@ export async function askRestore(
   const serviceOf = (answers: Answers): ServiceSettings => services.find(({name}) => name === answers['service']![0])!
   const whatOf = (answers: Answers): string => answers['?what']?.[0] ?? ''
   let candidates: readonly Candidate[] = []
+  /** The first choice of a list is preselected, so this keeps Enter from deciding a dilemma. */
+  let placeholder: readonly Choice[] = []
   let file: FileVersions | undefined
   const answers = await askQuestions(
     [
@@ -75,7 +76,9 @@ export async function askRestore(
         ask: 'What should come back?',
         when: () => asksHow,
         async choices(given) {
-          candidates = await searchCandidates(command, autopilot, serviceOf(given))
+          const searched = await searchCandidates(command, autopilot, serviceOf(given))
+          candidates = searched.candidates
+          placeholder = searched.hasDefault ? [] : [{value: '', text: 'Choose a date below'}]
           return [...missingChoices(candidates), ...otherChoices(autopilot, serviceOf(given))]
         },
       },
@@ -98,7 +101,10 @@ export async function askRestore(
         ask: 'From which date?',
         when: () => asksHow,
         choices: (given) =>
-          whatOf(given) === 'version' ? versionChoices(file!) : dateChoices(candidates, whatOf(given)),
+          whatOf(given) === 'version'
+            ? versionChoices(file!)
+            : [...placeholder, ...dateChoices(candidates, whatOf(given))],
+        refusal: async (id) => (id === '' ? 'there is no default: select a date with the arrow keys' : undefined),
       },
       {key: '?to', ask: 'New folder for the files:', when: (given) => whatOf(given) === 'to', suggested: 'restored'},
     ],
@@ -127,12 +133,14 @@ async function searchCandidates(
   command: AutopilotCommand,
   autopilot: Autopilot,
   service: ServiceSettings,
-): Promise<Candidate[]> {
+): Promise<{candidates: Candidate[]; hasDefault: boolean}> {
   command.progress.start(`search the backups of ${service.name}`)
-  const {found, newest} = await command.unwrap(searchBackups(autopilot, service, {}))
+  const {
+    backup: preferred,
+    dilemma,
+    found,
+  } = await command.unwrap(chooseForRestore(autopilot, service, {avoidsLosses: true}))
   const usable = found.filter(({state}) => state !== 'damaged').toSorted((a, b) => b.time - a.time)
-  const choice = await chooseAmong(found, newest)
-  const {backup: preferred} = heldForMajorLoss(heldBefore(autopilot, service, choice.backup)) ?? choice
   const backups = [preferred, ...usable.filter(({id}) => id !== preferred.id)]
   const canPutBack = !service.isRemoved && autopilot.drivers.source(service).capabilities.partInPlace
   const candidates: Candidate[] = []
@@ -150,7 +158,9 @@ async function searchCandidates(
   for (const problem of searched[0]?.problems ?? []) await command.warning(problem)
   if (searched.length > 0 && searched.every(({folders}) => folders.length === 0))
     command.note(`No file can be put back: searched ${counted(searched.length, 'backup')} for missing files.`)
-  return candidates
+  if (dilemma !== undefined)
+    await command.warning(`${dilemma.reason}. The backup ${datedId(dilemma.backup)} is from before this problem`)
+  return {candidates, hasDefault: dilemma === undefined}
 }
 
 /** Moves the backups with a problem to the end, because the first choice of a list is preselected. */

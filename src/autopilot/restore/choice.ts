@@ -1,19 +1,33 @@
-/** Chooses the backup for `restore`, `recover` and the dashboard. Restore tests and rollbacks do not use this. */
+/**
+ * Chooses the backup for `restore`, `recover` and the dashboard. Restore tests and rollbacks do not use this. The rules
+ * are in docs/guides/backup/findings.md.
+ */
 import {ok, safeTry, type ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
 import {defined} from '../../domain/defined.js'
-import {conclusiveTest, isFailedRestore, type RecordedTest} from '../../domain/restore-test/recorded.js'
+import type {RecordedTest} from '../../domain/restore-test/recorded.js'
+import {DAY_MS} from '../../domain/time/duration.js'
 import type {Autopilot} from '../core/autopilot.js'
-import {isWithin} from '../core/programs/paths.js'
-import type {Component} from '../core/settings/component.js'
 import type {ServiceSettings} from '../core/settings/settings.js'
 import {copyTargets, isInCluster} from '../core/settings/target.js'
-import type {Backup, Hold, StoredFinding} from '../core/state/catalog-records.js'
+import {fromRecord, type Backup, type StoredFinding} from '../core/state/catalog-records.js'
 import {isNewer, shortBackupId, type BackupChoice} from '../backup/catalog/selection.js'
-import {isDataLoss} from '../backup/catalog/findings.js'
-import {pathOfSubject} from '../backup/changes/wording.js'
-import {listBackups, searchBackups} from '../backup/lookup.js'
+import {heldBackups, listBackups, searchBackups} from '../backup/lookup.js'
 import {findPath} from './browse/listing.js'
+import {
+  concerns,
+  findingText,
+  isMajorLoss,
+  lacksData,
+  lossProblems,
+  recordedProblems,
+  solves,
+  testProblems,
+  type Problem,
+} from './problems.js'
+
+/** How far a finding may send a restore back without the user's choice. */
+const MAX_REWIND_MS = 3 * DAY_MS
 
 export interface Choice {
   readonly backup: Backup
@@ -25,7 +39,23 @@ export interface Choice {
   readonly isIncomplete?: true
 }
 
-interface SearchedChoice extends Choice {
+/** An older backup that has data which a newer one lacks. It also lacks everything that was written since. */
+export interface Offer extends Choice {
+  /** The finding that argues for the older backup. */
+  readonly reason: string
+  /** The default answer. Absent if there must be none. */
+  readonly isAdvised?: boolean
+}
+
+/** The best backup that needs no choice by the user. */
+export interface Proposal extends Choice {
+  /** The newest readable backup that has the requested path. */
+  readonly latest: Backup
+  /** Set if an older backup may be better, but only the user can tell which of the two losses matters more. */
+  readonly dilemma?: Offer
+}
+
+interface SearchedProposal extends Proposal {
   /** The backups that the search found. */
   readonly found: readonly Backup[]
   /** Warnings about the places that could not be searched for a newer backup of a Proxmox guest. */
@@ -38,47 +68,53 @@ export interface HeldBackup {
   readonly backup: Backup
 }
 
-/** Returns the absolute form of the requested path, or undefined if a backup has no files there. */
-type PathFinder = (backup: Backup) => Promise<string | undefined>
+interface RestoreRequest extends BackupChoice {
+  /** The name of the only destination to search. */
+  readonly from?: string
+  /** The only file or folder to restore. */
+  readonly path?: string
+  /** True to prefer the backup from before a major loss that is still reported. */
+  readonly avoidsLosses?: boolean
+}
 
-interface Problem {
-  readonly message: string
-  /** Absent if the problem concerns the whole service. */
-  readonly component?: Component | undefined
-  /** The last backup without the problem, if its finding names one. */
-  readonly hold?: Hold | undefined
-  /** True if a disk or path is configured to be left out. That can last for months, so it never selects an old backup. */
-  readonly isExclusion?: boolean
-  /** True for a failed test. All data may be there nevertheless, as when only a health check has failed. */
-  readonly isTest?: boolean
+interface Evidence {
+  /** Returns the absolute form of the requested path, or undefined if a backup has no files there. */
+  readonly find?: ((backup: Backup) => Promise<string | undefined>) | undefined
+  /** The recorded tests of Proxmox guests, latest first. */
+  readonly tests?: readonly RecordedTest[] | undefined
+  /** Open findings. Those about a major loss argue for the backup that they hold. */
+  readonly findings?: readonly StoredFinding[]
 }
 
 /**
  * Searches the destinations for the backup to restore. A backup that is requested by its ID is used in any case. Returns
  * the failures of `searchBackups`.
- * @param request `from` is the name of a destination, and `path` the only file or folder to restore
  */
 export function chooseForRestore(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {path, ...request}: BackupChoice & {readonly from?: string; readonly path?: string},
-): ResultAsync<SearchedChoice, Failure> {
+  {avoidsLosses = false, path, ...request}: RestoreRequest,
+): ResultAsync<SearchedProposal, Failure> {
   // The backups of a container have no file list, so a search would read every archive in full.
   const find = path === undefined || isInCluster(service) ? undefined : pathFinder(autopilot, service, path)
+  const tests = isInCluster(service) ? autopilot.testRecord?.list() : undefined
   return safeTry(async function* () {
     const {found, newest, unsearched} = yield* searchBackups(autopilot, service, request)
-    const tests = isInCluster(service) ? autopilot.testRecord?.list() : undefined
     const gaps = isInCluster(service) ? unsearched.map((reason) => `a newer backup may exist: ${reason}`) : []
     if (request.id !== undefined) {
-      const {problem} = await chooseAmong([newest], newest, find, tests)
-      return ok({backup: newest, found, gaps, ...defined({problem})})
+      const {problem} = await chooseAmong([newest], newest, {find, tests})
+      return ok({backup: newest, latest: newest, found, gaps, ...defined({problem})})
     }
 
-    const {before = Infinity} = request
-    const backups = found.filter(({time}) => time <= before)
-    const choice = await chooseAmong(backups, newest, find, tests)
-    const hasPath = find === undefined || (await find(choice.backup)) !== undefined
-    if (request.from !== undefined || (hasPath && choice.isIncomplete !== true)) return ok({...choice, found, gaps})
+    const {before = Infinity, from} = request
+    const held = avoidsLosses ? heldBackups(autopilot, service) : []
+    const evidence = {find, tests, findings: held.map(({finding}) => finding)}
+    // Only a destination for copies may still have a held backup.
+    const heldCopies = from === undefined ? held.map(({backup}) => backup) : []
+    const backups = [...found, ...heldCopies].filter(({time}) => time <= before)
+    const proposal = await chooseAmong(backups, newest, evidence)
+    const hasPath = find === undefined || (await find(proposal.backup)) !== undefined
+    if (from !== undefined || (hasPath && proposal.isIncomplete !== true)) return ok({...proposal, found, gaps})
 
     // A destination for copies may keep its backups for longer.
     for (const target of copyTargets(autopilot.settings, [service])) {
@@ -86,41 +122,32 @@ export function chooseForRestore(
       backups.push(...copies.filter(({time}) => time <= before))
     }
 
-    return ok({...(await chooseAmong(backups, newest, find, tests)), found, gaps})
+    return ok({...(await chooseAmong(backups, newest, evidence)), found, gaps})
   })
 }
 
 /**
- * Chooses the newest backup that has the requested path and no problem. An older backup replaces one with a problem only
- * if it has the affected data. If no backup has the path, chooses `newest`.
+ * Proposes the newest backup that has the requested path and no problem. An older backup replaces one with a problem
+ * only if it has the affected data, and is a dilemma if it `needsChoice`. If no backup has the path, proposes `newest`.
  * @param backups ordered by destination, closest first
  * @param newest the result of `selectBackup`; a backup of another origin or of less trust never replaces it
- * @param tests the recorded tests of Proxmox guests, latest first
  */
 export async function chooseAmong(
   backups: readonly Backup[],
   newest: Backup,
-  find?: PathFinder,
-  tests: readonly RecordedTest[] = [],
-): Promise<Choice> {
-  const reasons = new Map<Backup, string>()
-  for (const backup of backups)
-    if (backup.state === 'damaged' && isNewer(backup, newest)) reasons.set(backup, 'it is damaged')
-  const choose = (backup: Backup, problems: readonly Problem[], path?: string): Choice => {
-    const isRequested = ({component, isExclusion, isTest}: Problem): boolean =>
-      !isExclusion && !isTest && (path === undefined || pathsOf(component).some((own) => isWithin(own, path)))
-    const problem = problems.find(isRequested) ?? problems[0]
-    return {
-      backup,
-      ...defined({
-        skipped: skippedText(reasons, backup),
-        problem: problem && `backup ${shortBackupId(backup.id)} has a problem: ${problem.message}`,
-      }),
-      ...(problems.some(isRequested) && {isIncomplete: true}),
-    }
-  }
+  {find, findings = [], tests = []}: Evidence = {},
+): Promise<Proposal> {
+  const damaged = backups.filter((backup) => backup.state === 'damaged' && isNewer(backup, newest))
+  const reasons = new Map(damaged.map((backup) => [backup, 'it is damaged']))
+  // The damaged backup may be the one that ended a critical notice.
+  const ended = damaged.length > 0 && find === undefined ? criticalNotices(newest) : []
+  const losses = [...findings.filter((finding) => isMajorLoss(finding, backups)), ...ended]
 
-  let best: {readonly choice: Choice; readonly problems: readonly Problem[]} | undefined
+  let latest: Backup | undefined
+  let automatic: Choice | undefined
+  /** The problems of the best backup so far. */
+  let unsolved: readonly Problem[] | undefined
+  let dilemma: Offer | undefined
   for (const backup of [newest, ...olderThan(newest, backups)]) {
     const path = await find?.(backup)
     if (find !== undefined && path === undefined) {
@@ -128,34 +155,54 @@ export async function chooseAmong(
       continue
     }
 
-    const problems = problemsOf(backup, backups).filter((problem) => path === undefined || concerns(problem, path))
-    problems.push(...testProblems(backup, tests))
-    const serious = problems.filter(({isExclusion}) => !isExclusion)
-    if (serious[0] !== undefined) reasons.set(backup, serious[0].message)
-    if (best === undefined || best.problems.some((problem) => solves(backup, serious, problem)))
-      best = {choice: choose(backup, problems, path), problems: serious}
-    if (best.problems.length === 0) break
+    const recorded = recordedProblems(backup, backups).filter((own) => path === undefined || concerns(own, path))
+    const all = [...recorded, ...testProblems(backup, tests), ...lossProblems(backup, losses)]
+    const problems = all.filter(({kind}) => kind !== 'exclusion')
+    if (problems[0] !== undefined) reasons.set(backup, problems[0].message)
+    if (!problems.some(({kind}) => kind === 'unreadable')) latest ??= backup
+    const solved = unsolved?.find((problem) => solves(backup, problems, problem))
+    if (unsolved !== undefined && solved === undefined) continue
+
+    const choice = {...describe(backup, all, path), ...defined({skipped: skippedText(reasons, backup)})}
+    dilemma = solved && needsChoice(backup, latest ?? backup) ? {...choice, reason: solved.message} : undefined
+    if (dilemma === undefined) automatic = choice
+    unsolved = problems
+    if (unsolved.length === 0) break
   }
 
-  return best?.choice ?? choose(newest, [])
+  const choice = automatic ?? {backup: newest, ...defined({skipped: skippedText(reasons, newest)})}
+  return {...choice, latest: latest ?? choice.backup, ...defined({dilemma})}
 }
 
-/**
- * Returns the held backup that replaces the newest one for a whole service, unless the user decides otherwise. That
- * takes a notice about half of the service, or about a source folder or database as a whole. After a loss in a subfolder,
- * an old backup would probably lack more than it brings back.
- * @param held oldest first
- */
-export function heldForMajorLoss(held: readonly HeldBackup[]): HeldBackup | undefined {
-  return held.find(({backup: {components = []}, finding: {code, isCritical, subject}}) => {
-    const names = components.flatMap((component) => [component.name, ...pathsOf(component)])
-    return isCritical === true || (isDataLoss({kind: code}) && names.includes(pathOfSubject(subject)))
-  })
+/** True if only the user may decide to go back from the latest backup to an older one. */
+export function needsChoice(older: Backup, latest: Backup): boolean {
+  return isNewer(latest, older) && (latest.time - older.time > MAX_REWIND_MS || followsCriticalLoss(older))
 }
 
-/** Explains why a held backup replaces the newer ones. */
-export function lossText({finding}: HeldBackup, skipped: Backup): string {
-  return `skipped the newer backup ${shortBackupId(skipped.id)}: ${finding.message} (finding ${finding.id})`
+/** True if a backup was made between a critical loss and its repair or acknowledgement, as after ransomware. */
+export function followsCriticalLoss(backup: Backup): boolean {
+  return criticalNotices(backup).length > 0
+}
+
+/** Offers a held backup in place of a proposed one. It is the default after a major loss, unless that `needsChoice`. */
+export function heldOffer({backup, finding}: HeldBackup, {latest}: Pick<Proposal, 'latest'>): Offer {
+  const offer = {...describe(backup, recordedProblems(backup, [])), reason: findingText(finding)}
+  const isMajor = isMajorLoss(finding, [backup])
+  return isMajor && needsChoice(backup, latest) ? offer : {...offer, isAdvised: isMajor}
+}
+
+function criticalNotices({findings = []}: Backup): StoredFinding[] {
+  return findings.filter(({isCritical}) => isCritical).map(fromRecord)
+}
+
+function describe(backup: Backup, problems: readonly Problem[], path?: string): Choice {
+  const missing = problems.find((problem) => lacksData(problem, path))
+  const problem = missing ?? problems.find(({kind}) => kind !== 'loss')
+  return {
+    backup,
+    ...(problem && {problem: `backup ${shortBackupId(backup.id)} has a problem: ${problem.message}`}),
+    ...(missing && {isIncomplete: true}),
+  }
 }
 
 /** Returns the usable backups before `newest` that have the same origin, one for each run, newest first. */
@@ -170,51 +217,6 @@ function olderThan(newest: Backup, backups: readonly Backup[]): Backup[] {
   return [...byRun.values()].sort((a, b) => b.time - a.time)
 }
 
-/** Lists everything that `problemOf` could name, with the affected components. */
-function problemsOf(backup: Backup, all: readonly Backup[]): Problem[] {
-  const {components = [], findings = []} = backup
-  const older = all.filter((other) => isNewer(backup, other)).flatMap((other) => other.components ?? [])
-  const known = [...components, ...older]
-  const problems: Problem[] = findings
-    .filter(({severity}) => severity === 'problem')
-    .map(({holds, kind, message, subject}) => ({
-      message,
-      hold: holds?.[0],
-      component: known.find(({name}) => subject === name || subject.startsWith(`${name} since `)),
-      isExclusion: kind === 'component-excluded',
-    }))
-  for (const component of components)
-    if (component.problem !== undefined) problems.push({message: `${component.name}: ${component.problem}`, component})
-  return problems
-}
-
-function testProblems({id}: Backup, tests: readonly RecordedTest[]): Problem[] {
-  const test = conclusiveTest(tests.filter(({backup}) => backup?.volume === id))
-  if (test?.result !== 'failed') return []
-  return [{message: isFailedRestore(test) ? test.reason : `it failed its test: ${test.reason}`, isTest: true}]
-}
-
-function pathsOf(component: Component | undefined): readonly string[] {
-  return component === undefined ? ['/'] : (component.paths ?? [component.name])
-}
-
-function concerns({component}: Problem, path: string): boolean {
-  return pathsOf(component).some((own) => isWithin(path, own) || isWithin(own, path))
-}
-
-/**
- * True if an older backup has the data that a newer one lacks because of a problem. That is the backup which the
- * finding holds. If that one is gone or damaged, an earlier one will do, unless it predates the affected component.
- * @param own the problems of the older backup
- */
-function solves({components, run, time}: Backup, own: readonly Problem[], {component, hold}: Problem): boolean {
-  if (own.some((other) => other.component?.name === component?.name)) return false
-  if (run === hold?.run) return true
-  if (hold !== undefined && time > hold.time) return false
-  if (components === undefined || component === undefined) return true
-  return components.some(({leftOut, name}) => name === component.name && leftOut === undefined)
-}
-
 function skippedText(reasons: ReadonlyMap<Backup, string>, chosen: Backup): string | undefined {
   const newer = [...reasons].filter(([backup]) => isNewer(backup, chosen)).sort(([a], [b]) => b.time - a.time)
   if (newer[0] === undefined) return undefined
@@ -223,7 +225,7 @@ function skippedText(reasons: ReadonlyMap<Backup, string>, chosen: Backup): stri
   return `skipped the newer backup ${shortBackupId(id)}${others > 0 ? ` and ${others} more` : ''}: ${reason}`
 }
 
-function pathFinder(autopilot: Autopilot, service: ServiceSettings, wanted: string): PathFinder {
+function pathFinder(autopilot: Autopilot, service: ServiceSettings, wanted: string): Evidence['find'] {
   const byRun = new Map<string, string | undefined>()
   return async (backup) => {
     if (byRun.has(backup.run)) return byRun.get(backup.run)

@@ -8,7 +8,9 @@ import {RecoveryCommand} from '../../autopilot/cli/recovery-command.js'
 import {openRecovery} from '../../autopilot/restore/recover/open.js'
 import {planText} from '../../autopilot/cli/output/recovery.js'
 import {rememberRecoveryFile} from '../../autopilot/config/load.js'
-import type {HeldBackup} from '../../autopilot/restore/choice.js'
+import {prefersOlder} from '../../autopilot/cli/held-backups.js'
+import type {Backup} from '../../autopilot/core/state/catalog-records.js'
+import type {Offer} from '../../autopilot/restore/choice.js'
 import {checkPlan, involvesGuests, planRecovery} from '../../autopilot/restore/recover/plan.js'
 import {recordedPlan, unfinishedRecovery} from '../../autopilot/restore/recover/records.js'
 import {RecoveryRuns} from '../../autopilot/restore/recover/runs.js'
@@ -97,8 +99,10 @@ export default class AutopilotRecover extends RecoveryCommand {
       return flags['dry-run'] ? this.showPlan(recorded) : carryOut(unfinished)
     }
 
-    const prefersHeld = mayAsk ? (service: string, held: HeldBackup) => this.prefersHeld(service, held) : undefined
-    const plan = await this.unwrap(planRecovery({autopilot, bundle: opened.bundle, request, moves, prefersHeld}))
+    const ask = (service: string, newer: Backup, offer: Offer) =>
+      prefersOlder(this, newer, {...offer, reason: `${service}: ${offer.reason}`})
+    const planning = {autopilot, bundle: opened.bundle, request, moves, prefersOlder: mayAsk ? ask : undefined}
+    const plan = await this.unwrap(planRecovery(planning))
     if (flags['dry-run']) return this.showPlan(plan)
     this.note(planText(plan))
     this.unwrap(checkPlan(plan, opened.configFile))

@@ -1,7 +1,7 @@
 import {defined} from '../../../domain/defined.js'
 import {isInFuture} from '../../../domain/time/clock.js'
 import type {Listed} from '../../core/drivers/destination.js'
-import type {Receipt, Replica, Backup} from '../../core/state/catalog-records.js'
+import type {Hold, Replica, Backup} from '../../core/state/catalog-records.js'
 import {assess} from './verdict.js'
 
 export const UNSIGNED = 'is not signed by this machine, so it may have been modified'
@@ -80,7 +80,7 @@ export function isTrusted(backup: Backup): boolean {
  * True if `backup` is newer than `other`. Backups from the same run count as equally old, even if their timestamps
  * differ.
  */
-export function isNewer(backup: Receipt, other: Receipt): boolean {
+export function isNewer(backup: Hold, other: Hold): boolean {
   return backup.run !== other.run && backup.time > other.time
 }
 

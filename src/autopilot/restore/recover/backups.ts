@@ -14,12 +14,12 @@ import {isProxmoxStorage} from '../../destinations/proxmox/volumes.js'
 import {isDataLoss} from '../../backup/catalog/findings.js'
 import {listBackups, searchOtherStorages, withOtherStorages} from '../../backup/lookup.js'
 import type {BundledGuest} from '../bundle/bundle.js'
-import {chooseAmong, type Choice, type HeldBackup} from '../choice.js'
+import {chooseAmong, type HeldBackup, type Proposal} from '../choice.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
 import {targetsOf, type BackupTarget} from '../../core/settings/target.js'
 import {startRisk} from './stored-guests.js'
 
-export interface FoundBackups extends Choice {
+export interface FoundBackups extends Proposal {
   /** The backups that open findings hold, oldest first. They may have data that the chosen backup lacks. */
   readonly held: readonly HeldBackup[]
 }
@@ -29,6 +29,8 @@ interface Search {
   readonly skipsPrimary?: boolean
   /** The service's guest according to the signed recovery bundle. */
   readonly guest: BundledGuest | undefined
+  /** True to prefer the backup from before a major loss that is still reported. */
+  readonly avoidsLosses?: boolean
   /** The backups that could not be read, in the order of the attempts. Only their copies and older backups are chosen. */
   readonly unreadable?: readonly Backup[]
 }
@@ -41,7 +43,7 @@ interface Search {
 export function findBackups(
   autopilot: Autopilot,
   service: ServiceSettings,
-  {skipsPrimary = false, guest, unreadable = []}: Search,
+  {avoidsLosses = false, skipsPrimary = false, guest, unreadable = []}: Search,
 ): ResultAsync<FoundBackups, Failure> {
   const {catalog, settings, timing} = autopilot
   const {backup: stored, vmid} = guest ?? {}
@@ -80,16 +82,27 @@ export function findBackups(
       found = found.filter((backup) => !wasTried(backup) && !isNewer(backup, first) && isSameService(backup))
     }
 
-    const choose = async (): Promise<Choice | undefined> => {
+    // The state database lists problems only for backups made with this config file. For any other backup, read the
+    // problems from its metadata.
+    const findingsAt = ({findings = [], from}: Backup) => [
+      ...catalog.openFindings(service.name),
+      ...(from === undefined ? [] : findings.map(fromRecord)),
+    ]
+    const choose = async (): Promise<Proposal | undefined> => {
       const newest = selectBackup(found, {}, timing.now())
-      return newest && chooseAmong(found, newest, undefined, autopilot.testRecord?.list())
-    }
-    let choice = await choose()
-    while (choice !== undefined && guest !== undefined && (await isUnfit(autopilot, choice.backup, guest))) {
-      found.splice(found.indexOf(choice.backup), 1)
-      choice = await choose()
+      if (newest === undefined) return undefined
+      const findings = avoidsLosses ? findingsAt(newest) : []
+      const proposal = await chooseAmong(found, newest, {findings, tests: autopilot.testRecord?.list()})
+      for (const {backup} of [proposal, proposal.dilemma ?? []].flat()) {
+        if (guest === undefined || !(await isUnfit(autopilot, backup, guest))) continue
+        found = found.filter((other) => other !== backup)
+        return choose()
+      }
+
+      return proposal
     }
 
+    const choice = await choose()
     if (choice === undefined) return err(failure('not-found', ['no backup found', ...failures].join('; ')))
     const chosen = choice.backup
     if (unsigned.has(chosen)) {
@@ -97,13 +110,7 @@ export function findBackups(
       return err(failure('refused', `${shortBackupId(chosen.id)} ${UNSIGNED}`, {hint}))
     }
 
-    // The state database lists problems only for backups made with this config file. For any other backup, read the
-    // problems from its metadata.
-    const findings = [
-      ...catalog.openFindings(service.name),
-      ...(chosen.from === undefined ? [] : (chosen.findings ?? []).map(fromRecord)),
-    ]
-    const held = findings.flatMap((finding) =>
+    const held = findingsAt(chosen).flatMap((finding) =>
       (finding.holds ?? []).flatMap(({run, time}) => {
         const ofRun = found.filter((backup) => backup.run === run)
         const backup = selectBackup(ofRun, {}, timing.now()) ?? selectBackup(found, {before: time}, timing.now())

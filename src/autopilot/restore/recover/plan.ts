@@ -1,6 +1,8 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {counted} from '../../../domain/text/lines.js'
+import {DAY_MS} from '../../../domain/time/duration.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -12,8 +14,8 @@ import {leftOutText} from '../../core/settings/component.js'
 import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, PRIMARY} from '../../core/settings/target.js'
-import {chooseAmong, heldForMajorLoss, lossText, type Choice, type HeldBackup} from '../choice.js'
-import {findBackups, hasSigningKey, problemWithLosses, restoreCommand} from './backups.js'
+import {followsCriticalLoss, heldOffer, type Choice, type Offer} from '../choice.js'
+import {findBackups, hasSigningKey, problemWithLosses, restoreCommand, type FoundBackups} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
@@ -38,11 +40,8 @@ interface Planning {
    * copies also pretends that the primary destination is lost.
    */
   readonly isRehearsal?: boolean
-  /**
-   * Called if a service had a data loss alert. Returns true if the user wants the backup from before the loss. Without
-   * this callback, that backup is used after a major loss. After a smaller one, the service counts as incomplete.
-   */
-  readonly prefersHeld?: ((service: string, held: HeldBackup) => Promise<boolean>) | undefined
+  /** Asks whether to restore an older backup of a service. Absent if the user cannot be asked. */
+  readonly prefersOlder?: ((service: string, newer: Backup, offer: Offer) => Promise<boolean>) | undefined
 }
 
 /** A service to recover, with the backup that was chosen for it or the reason why there is none. */
@@ -196,7 +195,7 @@ function selectServices(
  * steps.
  */
 async function chooseFor(
-  {autopilot, bundle, isRehearsal, prefersHeld}: Planning,
+  {autopilot, bundle, isRehearsal, prefersOlder}: Planning,
   service: ServiceSettings,
   manual: Note[],
 ): Promise<Result<Choice, Failure>> {
@@ -210,6 +209,7 @@ async function chooseFor(
   // The decision to start a discovered guest rests on the configuration in this backup, so no other is planned.
   if (guest?.discovery !== undefined && guest.backup !== undefined) return ok({backup: guest.backup})
   const found = await findBackups(autopilot, service, {
+    avoidsLosses: prefersOlder === undefined,
     skipsPrimary: isRehearsal === true && bundle.destination !== PRIMARY,
     guest,
   })
@@ -219,18 +219,14 @@ async function chooseFor(
     return err(commands.length === 0 || found.error.kind !== 'not-found' ? found.error : {...found.error, hint})
   }
 
-  const {held: holds, ...chosen} = found.value
-  const major = heldForMajorLoss(holds)
-  const held = major ?? holds[0]
-  const usesHeld = held !== undefined && (prefersHeld === undefined ? held === major : await prefersHeld(subject, held))
-  let choice: Choice = usesHeld
-    ? {...(await chooseAmong([], held.backup)), skipped: lossText(held, chosen.backup)}
-    : chosen
+  const {held, latest} = found.value
+  const ask = prefersOlder && ((offer: Offer) => prefersOlder(subject, found.value.backup, offer))
+  const choice = ask === undefined ? unattendedChoice(found.value) : await userChoice(found.value, ask)
   const {backup} = choice
-  if (usesHeld) {
+  if (isNewer(latest, backup)) {
     // The loss may have been intended, and the newer backups may have work that came after it.
     const target = isInCluster(service) ? ['--as', 'NAME'] : ['--to', 'DIR']
-    const command = shellLine(['homelab', 'autopilot', 'restore', subject, '--backup', chosen.backup.id, ...target])
+    const command = shellLine(['homelab', 'autopilot', 'restore', subject, '--backup', latest.id, ...target])
     manual.push({
       subject,
       message: 'anything that was added or changed after the held backup does not come back',
@@ -238,11 +234,7 @@ async function chooseFor(
     })
   }
 
-  const unused = holds.filter((hold) => isNewer(backup, hold.backup))
-  // A user who has declined the held backup has accepted the loss.
-  if (prefersHeld === undefined)
-    choice = {...choice, ...defined({problem: problemWithLosses({...choice, held: unused})})}
-  for (const {backup: earlier, finding} of unused) {
+  for (const {backup: earlier, finding} of held.filter((hold) => isNewer(backup, hold.backup))) {
     const message = `the chosen backup may lack data: ${finding.message}`
     manual.push({
       subject,
@@ -269,6 +261,25 @@ async function chooseFor(
 
   const {baselines: _baselines, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
   return ok({...choice, backup: needed})
+}
+
+/** A recovery cannot wait for an answer, so it settles a dilemma itself. The service then counts as incomplete. */
+function unattendedChoice(found: FoundBackups): Choice {
+  const {dilemma} = found
+  if (dilemma === undefined || followsCriticalLoss(dilemma.backup))
+    return {...found, ...defined({problem: problemWithLosses(found) ?? dilemma?.reason})}
+  const age = counted(Math.round((found.latest.time - dilemma.backup.time) / DAY_MS), 'day')
+  return {...dilemma, problem: `its backup is ${age} older than the newest one, which has a problem: ${dilemma.reason}`}
+}
+
+/** A user who declines an older backup has accepted the loss. */
+async function userChoice(found: FoundBackups, prefers: (offer: Offer) => Promise<boolean>): Promise<Choice> {
+  const offers = found.held.map((hold) => heldOffer(hold, found))
+  const strongest = offers.find(({isAdvised}) => isAdvised !== false) ?? offers[0]
+  const isRepeat = strongest?.backup.run === found.dilemma?.backup.run
+  for (const offer of [found.dilemma, isRepeat ? undefined : strongest])
+    if (offer !== undefined && (await prefers(offer))) return offer
+  return found
 }
 
 function blocked(service: ServiceSettings, {hint, message}: Pick<Note, 'hint' | 'message'>): PlannedService {

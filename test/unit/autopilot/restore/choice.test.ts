@@ -1,14 +1,29 @@
 import {expect} from 'chai'
 import type {Component} from '../../../../src/autopilot/core/settings/component.js'
-import type {Backup, FindingCode} from '../../../../src/autopilot/core/state/catalog-records.js'
+import {
+  fromRecord,
+  type Backup,
+  type FindingCode,
+  type FindingRecord,
+} from '../../../../src/autopilot/core/state/catalog-records.js'
 import {chooseAmong} from '../../../../src/autopilot/restore/choice.js'
+import {DAY_MS} from '../../../../src/domain/time/duration.js'
 
 const PHOTOS: Component = {name: '/photos', files: 9}
 const MUSIC: Component = {name: '/music', files: 9}
 const UNMOUNTED: Component = {name: '/music', files: 1, problem: 'no disk is mounted'}
 
 function backup(day: number, components: Component[], more: Partial<Backup> = {}): Backup {
-  return {id: `day${day}`, run: `run${day}`, time: day, sizeBytes: 1, service: 'nas', state: 'ok', components, ...more}
+  return {
+    id: `day${day}`,
+    run: `run${day}`,
+    time: day * DAY_MS,
+    sizeBytes: 1,
+    service: 'nas',
+    state: 'ok',
+    components,
+    ...more,
+  }
 }
 
 function finding(
@@ -17,16 +32,26 @@ function finding(
   severity: 'notice' | 'problem' = 'problem',
   heldDay?: number,
 ): Partial<Backup> {
-  const holds = heldDay === undefined ? [] : [{run: `run${heldDay}`, time: heldDay}]
+  const holds = heldDay === undefined ? [] : [{run: `run${heldDay}`, time: heldDay * DAY_MS}]
   return {
     findings: [{id: 'a', service: 'nas', openedAt: 0, kind, subject, severity, message: kind, nextStep: '', holds}],
   }
 }
 
-async function choose(backups: Backup[], find?: (candidate: Backup) => string | undefined) {
+/** A critical notice that holds the backup of a day. */
+function attack(heldDay: number): FindingRecord {
+  return {
+    ...finding('files-lost', '/photos', 'notice', heldDay).findings![0]!,
+    id: `attack${heldDay}`,
+    isCritical: true,
+  }
+}
+
+async function choose(backups: Backup[], find?: (candidate: Backup) => string | undefined, open: FindingRecord[] = []) {
   const newest = backups.find(({state}) => state === 'ok')!
-  const {backup: chosen, ...rest} = await chooseAmong(backups, newest, find && (async (candidate) => find(candidate)))
-  return {id: chosen.id, ...rest}
+  const evidence = {find: find && (async (candidate: Backup) => find(candidate)), findings: open.map(fromRecord)}
+  const {backup: chosen, dilemma, latest: _latest, ...rest} = await chooseAmong(backups, newest, evidence)
+  return {id: chosen.id, ...rest, ...(dilemma && {dilemma: dilemma.backup.id})}
 }
 
 describe('the choice of a backup to restore', () => {
@@ -80,6 +105,37 @@ describe('the choice of a backup to restore', () => {
     const problem = 'backup day2 has a problem: /music: no disk is mounted'
     for (const other of others)
       expect(await choose([unmounted(2), other])).to.eql({id: 'day2', problem, isIncomplete: true})
+  })
+
+  it('a problem sends a restore back by three days, and leaves more to the user', async () => {
+    expect(await choose([unmounted(4), good])).to.include({id: 'day1'})
+    expect(await choose([unmounted(5), unmounted(4), good])).to.include({id: 'day5', dilemma: 'day1'})
+  })
+
+  it('the three days count from the newest backup that is readable and has the path', async () => {
+    expect(await choose([backup(90, [PHOTOS], {state: 'damaged'}), unmounted(4), good])).to.include({id: 'day1'})
+    const find = ({id}: Backup) => (id === 'day90' ? undefined : '/music')
+    expect(await choose([backup(90, [PHOTOS]), unmounted(4), good], find)).to.include({id: 'day1'})
+  })
+
+  it('an old notice does not keep a restore from avoiding a new attack', async () => {
+    const [purge] = finding('rows-lost', '/music', 'notice', 1).findings!
+    const backups = [backup(61, [PHOTOS], {findings: [attack(60)]}), backup(60, [PHOTOS]), good]
+    expect(await choose(backups, undefined, [purge!, attack(60)])).to.include({id: 'day60', dilemma: 'day1'})
+  })
+
+  it('after an attack on two nights, only the backup from before both needs no choice', async () => {
+    const first = backup(2, [PHOTOS], {findings: [attack(1)]})
+    const second = backup(3, [PHOTOS], {findings: [attack(1), attack(2)]})
+    const before = await choose([second, first, good], undefined, [attack(1), attack(2)])
+    expect(before).to.include({id: 'day1'}).and.not.have.property('dilemma')
+    const repaired = backup(4, [PHOTOS], {findings: [attack(2)]})
+    expect(await choose([repaired, second, first, good], undefined, [attack(2)])).to.eql({id: 'day4', dilemma: 'day2'})
+  })
+
+  it('a damaged backup of repaired files does not lead to the encrypted ones', async () => {
+    const backups = [backup(3, [PHOTOS], {state: 'damaged'}), backup(2, [PHOTOS], {findings: [attack(1)]}), good]
+    expect(await choose(backups)).to.include({id: 'day1'})
   })
 
   it('only the problems of the requested path count', async () => {

@@ -112,7 +112,7 @@ describe('the record of backup tests', () => {
 
   it('makes a restore skip a backup that failed its test', async () => {
     const [newest, older] = [10, 34].map((age) => ({id: backup(age).volume, run: `${age}`, time: -age}) as Backup)
-    const choice = await chooseAmong([newest!, older!], newest!, undefined, [backupTest({result: 'failed'})])
+    const choice = await chooseAmong([newest!, older!], newest!, {tests: [backupTest({result: 'failed'})]})
     expect(choice.backup).to.equal(older)
     expect(choice.skipped).to.contain('it failed its test')
   })

@@ -127,11 +127,14 @@ export async function decide(
   const {command, commandFor, service} = context
   if (mayAsk(context)) return prefersOlder(command, newer, older)
   const texts = dilemmaTexts(newer, older)
-  return command.fail('usage', `choose the backup of ${service.name} to restore: ${older.reason}`, {
-    hint: [
-      `Backup ${texts.newer}. To restore it: ${commandFor(newer)}`,
-      `Backup ${texts.older}. To restore it: ${commandFor(older.backup, olderPath)}`,
-    ].join('\n'),
+  // A hint is printed as one line, so the message has the commands.
+  const lines = [
+    `choose the backup of ${service.name} to restore: ${older.reason}`,
+    `Backup ${texts.newer}. To restore it: ${command.hints.inText(commandFor(newer))}`,
+    `Backup ${texts.older}. To restore it: ${command.hints.inText(commandFor(older.backup, olderPath))}`,
+  ]
+  return command.fail('usage', lines.join('\n'), {
+    hint: 'Run one of these two commands',
     details: {reason: 'choice-needed', newer: newer.id, older: older.backup.id},
   })
 }

@@ -65,9 +65,12 @@ const PROBLEM: StoredFinding = {
   openedAt: NOW,
 }
 
+const listed = [1, 100].map((hoursAgo) => ({receipt: receiptOf(hoursAgo), isAuthentic: true}))
+
 /** The pages ask the source only which actions it supports. */
 class GuestDrivers {
   source = () => ({capabilities: {}})
+  destination = () => okAsync({distance: 0, list: () => okAsync({address: 'nas', replicas: listed})})
 }
 
 describe('findings in the dashboard', () => {
@@ -78,7 +81,7 @@ describe('findings in the dashboard', () => {
   function start(isReadOnly = false): Hono {
     return dashboard(autopilot, {
       start: () => expect.fail('no run is started'),
-      actions: actionsOf(autopilot, {fileWords: ''} as never),
+      actions: actionsOf(autopilot, {fileWords: '', environment: {home: '/root'}} as never),
       onError: (error) => expect.fail(error.stack),
       assets: {script: '', style: ''},
       access: {credentials: new MemoryCredentials(TOKEN), hosts: ['127.0.0.1'], isReadOnly},
@@ -124,6 +127,18 @@ describe('findings in the dashboard', () => {
     const values = Object.fromEntries([...inputs].map(([, name, value]) => [name, value]))
     return async () => (await request(path, {method: 'POST', body: new URLSearchParams({...values, finding})})).status
   }
+
+  it('a restore that would go back more than three days links to both backups, and cannot be confirmed', async () => {
+    const old = receiptOf(100)
+    store(old)
+    autopilot.catalog.saveFinding({...NOTICE, isCritical: true, holds: [{run: old.run, time: old.time}]})
+    const page = await get('/services/db/do/restore-in-place')
+    expect(page)
+      .to.contain('Choose the backup to restore')
+      .and.match(/restore-in-place\?backup=backup-1"[^>]*>Use the newer backup/)
+      .and.match(/restore-in-place\?backup=backup-100"[^>]*>Use the older backup/)
+      .and.match(/<button[^>]* disabled[^>]* data-confirm/)
+  })
 
   it('the overview shows a notice with its buttons although its service is ok', async () => {
     autopilot.catalog.saveFinding(NOTICE)

@@ -1,0 +1,64 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import {DAY_MS} from '../../../src/domain/time/duration.js'
+import {FolderSite} from '../../helpers/autopilot/folder-site.js'
+import {answer} from '../../helpers/cli/transcript.js'
+import {startCluster} from '../../helpers/proxmox/cluster.js'
+
+describe('a restore ten days after a major loss that nobody has acknowledged', () => {
+  let site: FolderSite
+  let newest: string
+  const run = (...argv: string[]) => site.homelab('autopilot', ...argv)
+  const diary = (folder = ''): string => fs.readFileSync(`${folder}${site.at('photos/diary')}`, 'utf8')
+  const commandsIn = (text: string): string[][] =>
+    [...text.matchAll(/homelab autopilot (restore .*)/g)].map(([, line]) => line!.split(' '))
+
+  beforeEach(async () => {
+    site = new FolderSite()
+    for (let index = 0; index < 20; index++) site.write(`photos/${index}.jpg`, `photo ${index}`)
+    site.write('photos/diary', 'held')
+    await run('backup', 'run')
+    for (let index = 0; index < 20; index++) fs.rmSync(site.at(`photos/${index}.jpg`))
+    site.write('photos/diary', 'newest')
+    site.days = 10
+    newest = (await run('backup', 'run', '--json')).json().results[0].backup
+    site.write('photos/diary', 'live')
+  })
+  afterEach(() => site.remove())
+
+  it('changes nothing with --yes, exits with 2, and prints a working command for each backup', async () => {
+    const {exitCode, stderr} = await run('restore', 'photos', '--in-place', '--yes')
+    expect([exitCode, diary()], stderr).to.eql([2, 'live'])
+    const restored: string[] = []
+    for (const words of commandsIn(stderr)) {
+      expect((await run(...words, '--yes')).exitCode, words.join(' ')).to.equal(0)
+      restored.push(diary())
+    }
+
+    expect(restored).to.eql(['newest', 'held'])
+  })
+
+  it('asks on a terminal, and does not take Enter for an answer', async () => {
+    const cluster = await startCluster()
+    const options = {configDir: site.home, runtime: {now: () => Date.now() + site.days * DAY_MS}}
+    try {
+      for (const [choice, expected] of Object.entries({1: 'newest', 2: 'held'})) {
+        const argv = ['autopilot', 'restore', 'photos', '--to', site.at(choice)]
+        const {exitCode, stderr} = await answer(cluster, argv, options, ['', choice])
+        expect(stderr).to.contain('Which backup should be restored (1 or 2)?')
+        expect([exitCode, diary(site.at(choice))], stderr).to.eql([0, expected])
+      }
+    } finally {
+      await cluster.stop()
+    }
+  })
+
+  it('recovers the held backup with --yes, exits with 9, and prints a working command for the newest', async () => {
+    fs.rmSync(site.at('photos'), {recursive: true})
+    const {exitCode, stdout} = await run('recover', '--from', site.at('main'), '--yes')
+    expect([exitCode, diary()], stdout).to.eql([9, 'held'])
+    const words = commandsIn(stdout).find((command) => command.includes(newest))!
+    expect((await run(...words.with(-1, site.at('copy')))).exitCode).to.equal(0)
+    expect(diary(site.at('copy'))).to.equal('newest')
+  })
+})

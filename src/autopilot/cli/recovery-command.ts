@@ -21,12 +21,13 @@ import {
   typedPath,
   type Moves,
 } from '../restore/recover/moves.js'
+import {holdBackup} from '../restore/recover/kept.js'
 import {lastMoves, recordedPlan, resultOf} from '../restore/recover/records.js'
 import {recoveryReport} from '../restore/recover/report.js'
 import {RecoveryRuns, type RecoveryOptions} from '../restore/recover/runs.js'
 import {searchStorages} from '../restore/recover/search.js'
 import {addStorages, missingStorages} from '../restore/recover/storages.js'
-import {STEPS, type RecoveryPlan, type RecoveryRequest} from '../restore/recover/types.js'
+import {restoreStep, STEPS, type RecoveryPlan, type RecoveryRequest} from '../restore/recover/types.js'
 import type {Bundle} from '../restore/bundle/bundle.js'
 import {AutopilotCommand} from './command.js'
 import {installAutopilot, startCommand} from '../restore/recover/finish.js'
@@ -173,7 +174,13 @@ export abstract class RecoveryCommand extends AutopilotCommand {
       signal,
       bundle: opened.bundle,
       since: autopilot.timing.now(),
-      install: (plan) => installAutopilot(opened, plan).andTee(() => rememberRecoveryFile(environment, undefined)),
+      install: (plan) =>
+        installAutopilot(opened, plan)
+          .andTee(() => rememberRecoveryFile(environment, undefined))
+          .asyncMap(async (installed) => {
+            await this.holdForKeptFiles(autopilot, run, installed.installedFile)
+            return installed
+          }),
       applySettings: async () => ({
         staged: stagedRecords(environment, (await this.unwrap(this.clusterContext(autopilot.settings))).endpoints),
         keepSecret: (name, secret) =>
@@ -192,6 +199,17 @@ export abstract class RecoveryCommand extends AutopilotCommand {
         return {value, text: reportText(value), ...(!signal.aborted && {exitCode})}
       },
     )
+  }
+
+  /** Holds the backups that have more than the kept files. The installed config file has its own state database. */
+  private async holdForKeptFiles({state}: Autopilot, run: string, file: string | undefined): Promise<void> {
+    for (const {name} of recordedPlan(state, run)!.services) {
+      const {held} = resultOf(state, run, restoreStep(name))
+      if (held === undefined || file === undefined) continue
+      const settings = await this.load({file})
+      if (settings.isOk()) holdBackup(await this.openWith(settings.value, 'read'), name, held)
+      else await this.warning(`cannot hold the backup of ${name}: ${settings.error.message}`)
+    }
   }
 
   /** After a complete recovery, prints the report and offers to start the autopilot the same way it ran before. */

@@ -107,7 +107,7 @@ describe('autopilot recover', () => {
     fs.mkdirSync(at('data/photos'))
     fs.writeFileSync(at('data/photos/new'), 'new')
     fs.writeFileSync(at('data/db/file'), 'changed since')
-    expect(statuses(await recover('', 9))).to.deep.equal({db: 'unchecked', app: 'healthy', photos: 'failed'})
+    expect(statuses(await recover('', 9))).to.deep.equal({db: 'unchecked', app: 'healthy', photos: 'incomplete'})
     expect(fs.readdirSync(at('data/photos'))).to.deep.equal(['new'])
 
     fs.rmSync(at('data/photos/new'))
@@ -123,7 +123,7 @@ describe('autopilot recover', () => {
       (await run('old', 'autopilot recover --from usb --only dns --dry-run --json')).json().services[0].action,
     ).to.equal('keep')
     const {stdout} = await run('old', 'autopilot recover --from usb --only dns --yes')
-    expect(stdout).to.contain('Services recovered: 0 of 1. Existing guests kept: 1.')
+    expect(stdout).to.contain('Services recovered: 0 of 1. Kept as they were: 1.')
     expect(stdout).to.match(/Kept, not restored:\n.*dns: .*\n.*homelab autopilot restore dns --in-place/)
     expect(stdout).not.to.contain('Recovered')
     await run('old', 'lxc stop dns --yes')
@@ -173,7 +173,10 @@ describe('autopilot recover', () => {
     burn()
     await recover('--only photos')
     fs.writeFileSync(at('data/photos/new'), 'new')
-    expect(statuses(await recover('', 9))).to.include({all: 'failed', photos: 'unchecked'})
+    const {stdout} = await run('new', 'autopilot recover --kit kit.yaml --dry-run', 10)
+    expect(stdout).to.match(/Existing files that will be kept:\n.*all: /)
+    await run('new', 'autopilot recover --kit kit.yaml --yes --only app')
+    expect(statuses(await recover())).to.include({all: 'unchecked', photos: 'unchecked'})
     expect(fs.readFileSync(at('data/photos/new'), 'utf8')).to.equal('new')
 
     fs.rmSync(at('data'), {recursive: true})
@@ -221,7 +224,8 @@ describe('autopilot recover', () => {
     }
 
     fs.writeFileSync(at('nas/deep/.foreign'), 'foreign')
-    expect(statuses(await recoverOffline(9))).to.include({inner: 'unchecked', outer: 'failed'})
+    const {services} = await recoverOffline(0)
+    expect(services.filter((service) => 'kept' in service).map(({service}) => service)).to.eql(['outer'])
     fs.rmSync(at('nas/deep/.foreign'))
     await recoverOffline(0)
   })

@@ -169,7 +169,7 @@ describe('the recovery bundle and the kit', () => {
     fs.renameSync(at('usb'), at('mounted'))
 
     const recover = 'recover --kit kit.yaml --from mounted --yes'
-    expect(as('new', recover, 8)).to.contain('nothing can be restored')
+    expect(as('new', `${recover} --dry-run`)).to.contain('Existing files that will be kept')
     expect(fs.existsSync(at('new/homelab-autopilot.yaml'))).to.equal(false)
     // A retry with another path must also update the installed config file.
     as('new', `${recover} --map folder:${at('photos')}=~/mistake`)

@@ -15,7 +15,9 @@ const DELETED = 'Deleted before the disaster, and not restored'
 
 /** True if a recovery plan has no problems and can restore every selected service. */
 export function isComplete({manual, problems, services, unsearched = []}: RecoveryPlan): boolean {
-  const isRestorable = services.every(({action, problem}) => action !== 'blocked' && problem === undefined)
+  const isRestorable = services.every(
+    ({action, keptFiles, problem}) => action !== 'blocked' && (keptFiles?.loss ?? problem) === undefined,
+  )
   return problems.length === 0 && unsearched.length === 0 && sortNotes(manual).failures.length === 0 && isRestorable
 }
 
@@ -23,19 +25,21 @@ export function isComplete({manual, problems, services, unsearched = []}: Recove
 export function planDocument(plan: RecoveryPlan): object {
   const {bundle, deleted = [], mapping, problems, unsearched = []} = plan
   const {failures, manual, warnings} = sortNotes(plan.manual)
-  const services = plan.services.map(({action, backup, discovery, folders, guest, kind, name, problem, reason}) => ({
-    service: name,
-    kind,
-    action,
-    ...defined({deleted: discovery?.deleted, folders}),
-    ...defined({vmid: guest?.vmid, node: guest?.node, message: reason?.message ?? problem, hint: reason?.hint}),
-    ...(backup && {
-      backup: backup.id,
-      backupTime: new Date(backup.time).toISOString(),
-      destination: backup.place ?? PRIMARY,
-      sizeBytes: backup.sizeBytes,
+  const services = plan.services.map(
+    ({action, backup, discovery, folders, guest, keptFiles, kind, name, problem, reason = keptFiles?.loss}) => ({
+      service: name,
+      kind,
+      action,
+      ...defined({deleted: discovery?.deleted, folders}),
+      ...defined({vmid: guest?.vmid, node: guest?.node, message: reason?.message ?? problem, hint: reason?.hint}),
+      ...(backup && {
+        backup: backup.id,
+        backupTime: new Date(backup.time).toISOString(),
+        destination: backup.place ?? PRIMARY,
+        sizeBytes: backup.sizeBytes,
+      }),
     }),
-  }))
+  )
   return {
     dryRun: true,
     ok: isComplete(plan),
@@ -56,7 +60,9 @@ export function planText(plan: RecoveryPlan): string {
   const {failures, manual, warnings} = sortNotes(plan.manual)
   const restored = services.filter(({action}) => action === 'restore')
   const bytes = restored.reduce((sum, {backup}) => sum + (backup?.sizeBytes ?? 0), 0)
-  const kept = services.filter(({action}) => action === 'keep').map(({name}) => name)
+  const kept = services
+    .filter(({action, keptFiles}) => action === 'keep' && keptFiles === undefined)
+    .map(({name}) => name)
   return [
     'storage' in request.source
       ? `Guests with backups on storage ${request.source.storage}`
@@ -65,6 +71,7 @@ export function planText(plan: RecoveryPlan): string {
     ...section('Cannot be restored', [...services.flatMap(({reason}) => reason ?? []), ...failures].map(noteLine)),
     ...section('Guests may be missing', unsearched.map(noteLine)),
     ...section(`Restore ${counted(restored.length, 'service')} (${formatSize(bytes)})`, restored.map(plannedLine)),
+    ...section('Existing files that will be kept', services.flatMap(keptLine)),
     ...section('Existing guests that will be kept, without checking their disks', kept),
     ...section(DELETED, deleted.map(noteLine)),
     ...section('Mapping (to change it: --map KIND:FROM=TO)', mapping.map(mappedLine)),
@@ -86,12 +93,13 @@ export function reportText(report: RecoveryReport): string {
       .filter(({status}) => isOk === (status === 'ok'))
       .map(({message, step}) => `${step}: ${message ?? 'interrupted'}`)
   const [healthy, unchecked] = [linesOf('healthy', false), linesOf('unchecked', false)]
-  const keptCount = kept.length === 0 ? '' : ` Existing guests kept: ${kept.length}.`
+  const keptCount = kept.length === 0 ? '' : ` Kept as they were: ${kept.length}.`
   return [
     ...(ok ? [] : ['The recovery is incomplete: fix the causes below, then run the same command again.']),
     `Services recovered: ${healthy.length + unchecked.length} of ${services.length}.${keptCount}`,
     ...section('Not recovered', [...linesOf('failed'), ...stepLines(false), ...failures.map(noteLine)]),
-    ...section('Restored, but data is missing', linesOf('incomplete')),
+    ...section('Restored, but data is missing', linesOf('incomplete', false)),
+    ...section('Kept, but data may be missing', linesOf('incomplete', true)),
     ...section('Not working', linesOf('unhealthy')),
     ...section('Not finished', linesOf('open')),
     ...section('Guests may be missing', unsearched.map(noteLine)),
@@ -124,6 +132,12 @@ function plannedLine(planned: PlannedService): string {
     problem,
   ]
   return [`${name}: ${details.filter(Boolean).join(', ')}`, ...folders.map((folder) => `to ${folder}`)].join('\n')
+}
+
+function keptLine({keptFiles, name, problem}: PlannedService): string[] {
+  if (keptFiles === undefined) return []
+  const {filled, loss = {subject: name, message: problem ?? 'no loss of files was found'}} = keptFiles
+  return [[noteLine(loss), ...filled.map((folder) => `${folder} is empty, and will be restored`)].join('\n')]
 }
 
 function serviceLine(report: ServiceReport): string {

@@ -11,23 +11,27 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import type {Backup} from '../../core/state/catalog-records.js'
 import {movedPath} from './moves.js'
 
-/**
- * Shell script that prints the host name, and then each given path that contains data. A folder with only `lost+found`
- * counts as empty.
- */
-const SURVEY = `printf '%s\\0' "$(uname -n)"
+/** Shell function that tests a path for data. Empty folders and `lost+found` are none, but an unreadable folder is. */
+const HAS_DATA = `has_data() {
+  [ -f "$1" ] || { [ -d "$1" ] && find "$1/" -name lost+found -prune -o ! -type d -print 2>&1 | grep -q .; }
+}`
+
+/** Shell script that prints the host name, and then each given path that contains data. */
+const SURVEY = `${HAS_DATA}
+printf '%s\\0' "$(uname -n)"
 for path; do
-  if [ -f "$path" ] || { [ -d "$path" ] && ls -A -- "$path" 2>&1 | grep -qvx 'lost+found'; }; then printf '%s\\0' "$path"; fi
+  if has_data "$path"; then printf '%s\\0' "$path"; fi
 done`
 
 /**
- * Shell script that prints the entries of each given folder. For an unreadable folder, it prints a dummy entry, so that
- * the folder does not count as empty.
+ * Shell script that prints the entries with data in each given folder. For an unreadable folder, it prints a dummy entry,
+ * so that the folder does not count as empty.
  */
-const ENTRIES = `for folder; do
+const ENTRIES = `${HAS_DATA}
+for folder; do
   if [ -e "$folder" ] && ! { [ -d "$folder" ] && [ -r "$folder" ] && [ -x "$folder" ]; }; then printf '%s\\0' "$folder/*"; fi
   for entry in "\${folder%/}"/* "\${folder%/}"/.[!.]* "\${folder%/}"/..?*; do
-    if [ -e "$entry" ] || [ -L "$entry" ]; then printf '%s\\0' "$entry"; fi
+    if has_data "$entry" || [ -L "$entry" ]; then printf '%s\\0' "$entry"; fi
   done
 done`
 
@@ -43,6 +47,8 @@ export interface HostSurvey {
   readonly hostname: string
   /** A sentence about the existing data that a restore would replace. Absent if there is none. */
   readonly conflict?: string
+  /** The paths without data, if others have some. */
+  readonly empty?: readonly string[]
 }
 
 /** Returns the paths that restoring a service writes to on the service's host. */
@@ -75,8 +81,9 @@ export function surveyHost(
     !parents.has(entry) && !own.some((written) => isWithin(entry, written)) && !UNTOUCHED.has(posix.basename(entry))
   return safeTry(async function* () {
     const others = paths.filter((path) => !parents.has(path))
-    const [hostname = '', occupied] = yield* query(SURVEY, ['sh', ...others], service.host, programs)
-    if (occupied !== undefined) return ok({hostname, conflict: `${occupied} is not empty`})
+    const [hostname = '', ...occupied] = yield* query(SURVEY, ['sh', ...others], service.host, programs)
+    const empty = others.filter((path) => !occupied.includes(path))
+    if (occupied.length > 0) return ok({hostname, conflict: `${occupied[0]} is not empty`, empty})
     const entries = parents.size === 0 ? [] : yield* query(ENTRIES, ['sh', ...parents], service.host, programs)
     const foreign = entries.find((entry) => isForeign(entry))
     if (foreign !== undefined) return ok({hostname, conflict: `${posix.dirname(foreign)} is not empty`})

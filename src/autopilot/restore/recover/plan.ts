@@ -19,8 +19,9 @@ import {findBackups, hasSigningKey, problemWithLosses, restoreCommand, type Foun
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
-import {hasIntactGuest, surveyHost, writtenPaths} from './hosts.js'
-import {isMovable, isWritable, type Moves} from './moves.js'
+import {hasIntactGuest, runsIn, surveyHost, writtenPaths} from './hosts.js'
+import {findLoss, foldersToFill, hasFolders} from './kept.js'
+import {isMovable, isWritable, movedPath, type Moves} from './moves.js'
 import {recoveredHost} from './ownership.js'
 import {restoredWithGuest, earlierRestore} from './records.js'
 import {missingSecrets, missingStorages} from './storages.js'
@@ -51,8 +52,8 @@ interface Candidate {
 }
 
 /**
- * Plans a recovery. It lists the destinations and queries the hosts and the cluster, but reads no backup and changes
- * nothing. Fails with `not-found` if `--only` names an unknown service. Also returns the failures of `planWithGuests`.
+ * Plans a recovery. It lists the destinations and queries the hosts and the cluster, but changes nothing. Of the
+ * backups, it reads only the file lists to compare with surviving files. Fails with `not-found` if `--only` names an unknown service. Also returns the failures of `planWithGuests`.
  */
 export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Failure> {
   const {autopilot, bundle, request} = planning
@@ -90,11 +91,13 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
       const restoreRun = planning.isRehearsal === true ? undefined : earlierRestore(autopilot.state, service.name)
       if (found.isErr() && !isAvailable(candidate)) services.push(blocked(service, found.error))
       else if (isInCluster(service)) services.push(planGuest(planning, candidate, cluster, restoreRun))
-      else if (found.isOk()) services.push(await planFiles(planning, service, found.value, restoreRun))
+      else if (found.isOk()) services.push(await planFiles(planning, service, found.value, cluster, restoreRun))
     }
 
     const withProblem = (planned: PlannedService): PlannedService =>
-      planned.action === 'restore' ? {...planned, ...defined({problem: choices.get(planned.name)?.problem})} : planned
+      planned.action === 'restore' || planned.keptFiles?.filled.length
+        ? {...planned, ...defined({problem: choices.get(planned.name)?.problem})}
+        : planned
     const isAdded = ({subject}: Note): boolean => added.some(({storage}) => subject === `storage ${storage}`)
     return ok({
       request,
@@ -325,6 +328,7 @@ async function planFiles(
   planning: Planning,
   service: ServiceSettings,
   backup: Backup,
+  cluster: ClusterPlan | undefined,
   restoreRun: string | undefined,
 ): Promise<PlannedService> {
   const {autopilot, bundle, isRehearsal} = planning
@@ -349,11 +353,21 @@ async function planFiles(
   if (restoreRun !== undefined && !(isLostAgain && state.step(restoreRun, name)?.outcome === 'ok'))
     return {...timed, restoreRun}
   if (survey.isErr()) return timed
-  const {conflict, hostname} = survey.value
+  const {conflict, empty = [], hostname} = survey.value
   const host = recoveredHost({autopilot, bundle, since: timing.now()}, service, hostname)
   if (conflict === undefined || host?.isOwn === true || restoredWithGuest(state, name) !== undefined) return timed
   if (await hasIntactGuest(autopilot, service, backup)) return {...planned, action: 'keep'}
-  return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
+  // Files in a restored guest have not survived: they are as old as the guest's backup.
+  const lost = (cluster?.guests ?? []).filter((guest) => guest.state === 'restore').map(({vmid}) => vmid)
+  const isInLostGuest = bundle.guests.some((guest) => lost.includes(guest.vmid) && runsIn(service, hostname, guest))
+  if (host !== undefined || isInLostGuest || !hasFolders(autopilot, service))
+    return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
+  const survivor = {autopilot, service, backup}
+  const stored = foldersToFill(survivor, empty)
+  const found = await findLoss(survivor, stored)
+  const loss = found && {subject: name, message: found.problem, hint: found.hint}
+  const filled = stored.map((folder) => movedPath(folder, service.movedPaths))
+  return {...planned, action: 'keep', keptFiles: {filled, ...defined({loss})}}
 }
 
 export function dependsOn(settings: AutopilotSettings, service: string): readonly string[] {

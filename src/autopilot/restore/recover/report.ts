@@ -12,14 +12,14 @@ export interface ServiceReport {
    * The outcome of the recovery for the service.
    * - `unchecked`: restored, but not checked, because it has no health check or was not running before.
    * - `unhealthy`: restored, but not working.
-   * - `incomplete`: restored from a backup that has a problem, so some data is not back.
+   * - `incomplete`: restored from a backup that has a problem, or kept although its backup has more data.
    * - `failed`: not restored.
    * - `open`: the recovery was interrupted before finishing this service.
    */
   readonly status: 'failed' | 'healthy' | 'incomplete' | 'open' | 'unchecked' | 'unhealthy'
   /**
-   * Set if the recovery skipped the guest because it still existed. The `status` field then reflects only the guest's
-   * health checks.
+   * Set if the guest or the files still existed, and were not restored. For a guest, the `status` field then reflects
+   * only its health checks.
    */
   readonly kept?: true
   readonly deleted?: 'probably' | 'yes'
@@ -118,10 +118,13 @@ function serviceReport({state, timing}: Autopilot, run: string, planned: Planned
   const start = state.step(run, startStep(name))?.outcome
   if (start !== 'ok' && start !== 'failed') return {service: name, status: 'open', ...back}
   const {hint, isHealthy, message} = resultOf(state, run, startStep(name))
-  if (incomplete && start === 'ok') return incomplete
+  const kept = defined({kept: restored.isKept})
+  if (incomplete && start === 'ok') return {...incomplete, ...kept, ...defined({hint: restored.hint})}
   const status = start === 'failed' ? 'unhealthy' : isHealthy ? 'healthy' : 'unchecked'
   const text = backupTime === undefined ? `${restored.message}; ${message}` : message
-  if (restored.isKept !== true) return {service: name, status, ...back, ...defined({message: text, hint})}
+  // Files were compared with their backup, so there is no reason to replace them.
+  if (restored.isKept !== true || restored.isCompared === true)
+    return {service: name, status, ...kept, ...back, ...defined({message: text, hint})}
   // A discovered guest may be in no config file, so the autopilot's restore command would not know it.
   const command =
     discovery === undefined || backup === undefined

@@ -17,6 +17,7 @@ import type {Note} from './cluster/types.js'
 import {placeArchivedGuest} from './guests.js'
 import {kindOf} from '../../platforms/service-kinds.js'
 import {hasIntactGuest, surveyHost, writtenPaths, type HostSurvey} from './hosts.js'
+import {hasFolders, keepFiles} from './kept.js'
 import {isStillUnused, recoveredHost, type RecoveryAttempt} from './ownership.js'
 import {restoredWithGuest, resultOf} from './records.js'
 import {restoreStep, type Attempt, type PlannedService, type RecoveryPlan, type StepResult} from './types.js'
@@ -49,7 +50,7 @@ export function restoreService(work: ServiceWork): ResultAsync<StepResult, Failu
   const {action, name, reason} = planned
   return safeTry(async function* () {
     if (reason !== undefined) return fail('refused', reason.message, defined({hint: reason.hint}))
-    if (action === 'keep') return ok(KEPT)
+    if (action === 'keep' && planned.keptFiles === undefined) return ok(KEPT)
     const guest = work.bundle.guests.find((bundled) => bundled.service === name)
     const recorded = resultOf(autopilot.state, run, restoreStep(name))
     const asPlanned = planned.backup && {backup: planned.backup, problem: planned.problem}
@@ -103,7 +104,7 @@ function unreadableNote(subject: string, failed: Backup, cause: Failure, next: B
 
 /**
  * Checks a service's host for existing data before a restore. Returns undefined to proceed, or a result if no restore
- * is needed (e.g. the files were restored with their VM). Fails with `refused` rather than overwrite data that this
+ * is needed (the files survived, or were restored with their VM). Fails with `refused` rather than overwrite data that this
  * recovery did not write.
  * @param hasBegun true when resuming an interrupted restore
  */
@@ -112,11 +113,16 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Result
   const {name} = service
   const command = restoreCommand(name, backup.id)
   return safeTry(async function* () {
-    const {conflict, hostname} = yield* awaitHost(work, backup).mapErr((failed) => ({
+    const {
+      conflict,
+      empty = [],
+      hostname,
+    } = yield* awaitHost(work, backup).mapErr((failed) => ({
       ...failed,
       hint: `Once the host is reachable, run this recovery again, or run: ${command}`,
     }))
     if (conflict === undefined) return ok(undefined)
+    if (work.planned.keptFiles !== undefined) return keepFiles(work, backup, empty)
     const hint = `To restore it anyway: ${command}`
     const host = recoveredHost(work, service, hostname)
     if (hasBegun && host?.isOwn !== false) return ok(undefined)
@@ -124,6 +130,7 @@ function checkHost(work: ServiceWork, backup: Backup, hasBegun: boolean): Result
       const earlier = restoredWithGuest(autopilot.state, name)
       if (earlier !== undefined) return ok(earlier)
       if (await hasIntactGuest(autopilot, service, backup)) return ok(KEPT)
+      if (host === undefined && hasFolders(autopilot, service)) return keepFiles(work, backup, empty)
       return fail('refused', `${conflict}, and a recovery never overwrites data`, {hint})
     }
 

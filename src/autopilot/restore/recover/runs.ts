@@ -27,7 +27,7 @@ export interface RecoveryOptions extends RunOptions {
   /** Returns the options for restoring cluster resources. Called only if the recovery includes a Proxmox cluster. */
   applySettings(): Promise<Pick<ApplySettings, 'keepSecret' | 'staged'>>
   /** Installs the recovered config file and its secrets on this machine. */
-  install(plan: RecoveryPlan): Result<StepResult, Failure>
+  install(plan: RecoveryPlan): ResultAsync<StepResult, Failure>
 }
 
 interface Target {

@@ -1,5 +1,7 @@
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
+import {shellLine} from '../../../domain/text/shell-words.js'
 import {until} from '../../../domain/time/until.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {PowerService} from '../../../services/guest/power.js'
@@ -31,6 +33,8 @@ export function startService(work: ServiceWork): ResultAsync<StepResult, Failure
   return safeTry(async function* () {
     if (autopilot.state.step(run, restoreStep(name))?.outcome !== 'ok')
       return fail('refused', 'the service was not started, because it was not restored')
+    if (resultOf(autopilot.state, run, restoreStep(name)).held !== undefined)
+      return ok({message: 'no health check ran'})
     if (guest?.wasRunning === false && planned.discovery !== undefined)
       return ok({message: isKept(work) ? 'no health check ran' : stoppedText(planned.discovery)})
     if (guest?.wasRunning === false)
@@ -60,9 +64,9 @@ export function checkDependencies({autopilot, plan, planned, run}: ServiceWork):
   const needed = new Set(dependsOn(settings, planned.name))
   // Backups of a node's system files do not count as dependencies. A recovery only extracts them to a separate folder,
   // so no service needs them to start.
-  const missing = plan.services.find(
-    ({kind, name}) => kind !== 'system' && needed.has(name) && state.step(run, restoreStep(name))?.outcome !== 'ok',
-  )
+  const isBack = (name: string): boolean =>
+    state.step(run, restoreStep(name))?.outcome === 'ok' && resultOf(state, run, restoreStep(name)).held === undefined
+  const missing = plan.services.find(({kind, name}) => kind !== 'system' && needed.has(name) && !isBack(name))
   if (missing === undefined) return ok()
   return fail('refused', `not started, because its dependency ${missing.name} was not restored`, {
     hint: `Restore ${missing.name}, then run this recovery again`,
@@ -79,7 +83,7 @@ function isExpectedToRun({autopilot, service}: ServiceWork): boolean {
 }
 
 /**
- * True if the recovery skipped a guest because it already existed. This is detected during planning or, if the host was
+ * True if the recovery skipped a service because its data existed. This is detected during planning or, if the host was
  * offline then, during the restore.
  */
 function isKept({autopilot, planned, run}: ServiceWork): boolean {
@@ -123,7 +127,9 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
     const message = checks.checks.length === 0 ? 'running' : 'its health checks pass'
     return problem === undefined ? ok({isHealthy: true, message}) : undefined
   }
-  const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`)
+  const canStart = isKept(work) && planned.kind === 'files' && kindOf(work.service).power !== undefined
+  const hint = canStart ? `If it is stopped: ${shellLine(['homelab', 'autopilot', 'start', planned.name])}` : undefined
+  const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`, defined({hint}))
   // A restored guest needs time to boot, so retry its health checks for a while. A guest that was not restored is
   // checked only once.
   const deadline = timing.now() + (isKept(work) ? 0 : STARTUP_MS)

@@ -1,7 +1,7 @@
 import type {Discovery} from '../bundle/bundle.js'
 import type {GuestPlan, NameMapping, Note} from './cluster/types.js'
 import type {Moves} from './moves.js'
-import type {Backup} from '../../core/state/catalog-records.js'
+import type {Backup, Hold} from '../../core/state/catalog-records.js'
 
 /**
  * Where a recovery starts: a recovery kit file, a Proxmox storage, or a backup destination. The destination can be a
@@ -27,8 +27,8 @@ export interface PlannedService {
    */
   readonly kind: 'files' | 'guest' | 'system'
   /**
-   * What the recovery does with the service. `keep`: leave an existing guest unchanged. `blocked`: it cannot be
-   * restored, and `reason` says why.
+   * What the recovery does with the service. `keep`: leave an existing guest or existing files unchanged. `blocked`:
+   * it cannot be restored, and `reason` says why.
    */
   readonly action: 'blocked' | 'keep' | 'restore'
   readonly reason?: Note
@@ -41,6 +41,8 @@ export interface PlannedService {
   readonly problem?: string
   /** The folders that the restore writes to, as `HOST:PATH` on other hosts. */
   readonly folders?: readonly string[]
+  /** Set if files are kept: the empty folders beside them that are restored, and what the kept files lack. */
+  readonly keptFiles?: {readonly filled: readonly string[]; readonly loss?: Note}
   readonly guest?: GuestPlan & {readonly wasRunning: boolean}
   readonly discovery?: Discovery
   /**
@@ -103,9 +105,13 @@ export interface StepResult {
   readonly restoreRun?: string
   /** The backup that is restored because the planned one could not be read. Saved together with `restoreRun`. */
   readonly substitute?: Attempt
-  /** Set if the guest already existed, so that the recovery does not restore or start it. */
+  /** Set if the guest or the files already existed, so that the recovery does not restore or start the service. */
   readonly isKept?: true
-  /** What is wrong with the restored backup. */
+  /** Set if the kept data was compared with its backup. */
+  readonly isCompared?: true
+  /** The backup that has data which the kept files lack. */
+  readonly held?: Hold
+  /** What is wrong with the restored backup, or with the kept files. */
   readonly problem?: string
   /** The time of the restored backup, in ms since 1970. */
   readonly backupTime?: number

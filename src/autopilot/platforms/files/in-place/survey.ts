@@ -69,7 +69,7 @@ export interface Survey {
  * contents, and symbolic links are not followed. Returns the failures of `runCommand`.
  */
 export function listHost(
-  site: RestoreSite,
+  site: Host & Pick<RestoreSite, 'protectedPaths' | 'service'> & {readonly roots: readonly Pick<Root, 'path'>[]},
   onFile: (file: LiveFile) => void,
   parents: readonly ByteString[] = [],
 ): ResultAsync<void, Failure> {

@@ -1,0 +1,78 @@
+import {expect} from 'chai'
+import fs from 'node:fs'
+import {FolderSite} from '../../helpers/autopilot/folder-site.js'
+import {runCommand} from '../../helpers/cli/run-command.js'
+
+const LAST_YEAR = new Date(Date.now() - 365 * 86_400_000)
+
+describe('a recovery on a machine whose data survived', () => {
+  let site: FolderSite
+  const run = (...argv: string[]) =>
+    runCommand(['autopilot', ...argv], {configDir: site.at('new'), cwd: site.home, env: site.env})
+  const recover = (...flags: string[]) => run('recover', '--kit', 'kit.yaml', ...flags)
+  const count = (folder: string): number => fs.readdirSync(site.at(folder)).length
+  const photo = (index: number): string => `photos/${index}.jpg`
+
+  beforeEach(async () => {
+    site = new FolderSite()
+    for (let index = 0; index < 20; index++) {
+      site.write(photo(index), `photo ${index}`)
+      fs.utimesSync(site.at(photo(index)), LAST_YEAR, LAST_YEAR)
+    }
+
+    for (const name of ['letters/tax', 'music/song']) site.write(name, name)
+    const services = [
+      {name: 'photos', type: 'generic', backup_paths: [site.at('photos'), site.at('letters')]},
+      {name: 'music', type: 'generic', backup_paths: [site.at('music')]},
+    ]
+    site.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: site.at('main')}, services}))
+    for (const line of ['backup run', 'recovery-kit --yes --to kit.yaml'])
+      expect((await site.homelab('autopilot', ...line.split(' '))).exitCode).to.equal(0)
+    fs.rmSync(site.at('homelab-autopilot.yaml'))
+    site.write('photos/today', 'new')
+  })
+  afterEach(() => site.remove())
+
+  it('keeps newer files, restores the empty folders and services, and installs the config file', async () => {
+    for (const name of ['letters/tax', 'music/song', photo(0)]) fs.rmSync(site.at(name))
+    fs.mkdirSync(site.at('music/empty'))
+    const plan = await recover('--dry-run')
+    expect(plan.stdout).to.contain(`${site.at('letters')} is empty, and will be restored`)
+    expect([plan.exitCode, count('letters')]).to.eql([0, 0])
+
+    for (const attempt of ['first', 'second']) {
+      const {exitCode, json, stdout} = await recover('--yes', '--json')
+      expect(exitCode, `${attempt}: ${stdout}`).to.equal(0)
+      const kept = json().services.filter((service: {kept?: true}) => service.kept)
+      expect(kept).to.have.length(1)
+      expect(kept[0]).to.include({service: 'photos'}).and.not.have.property('hint')
+    }
+
+    for (const name of ['letters/tax', 'music/song', 'photos/today'])
+      expect(fs.existsSync(site.at(name))).to.equal(true)
+    expect(fs.existsSync(site.at(photo(0)))).to.equal(false)
+    expect((await run('backup', 'run')).exitCode).to.equal(0)
+  })
+
+  const losses = {
+    deleted: (name: string) => fs.rmSync(site.at(name)),
+    encrypted: (name: string) => site.write(name, 'encrypted'),
+  }
+  for (const [kind, lose] of Object.entries(losses))
+    it(`leaves a folder with ${kind} files alone, holds the backup, and prints a command that repairs it`, async () => {
+      for (let index = 0; index < 15; index++) lose(photo(index))
+      const before = count('photos')
+      expect((await recover('--dry-run')).exitCode).to.equal(10)
+      const {exitCode, stdout} = await recover('--yes')
+      expect([exitCode, count('photos')], stdout).to.eql([9, before])
+      expect(stdout).to.match(/Kept, but data may be missing:\n.*photos: .*15 of 21 files/)
+      expect((await run('backup', 'list', 'photos')).stdout).to.contain('comparison')
+      expect((await recover('--yes')).exitCode).to.equal(9)
+
+      const words = /homelab autopilot (restore .*)/.exec(stdout)![1]!.split(' ')
+      expect((await run(...words, '--yes')).exitCode).to.equal(0)
+      expect(fs.readFileSync(site.at(photo(0)), 'utf8')).to.equal('photo 0')
+      expect(fs.existsSync(site.at('photos/today'))).to.equal(kind === 'deleted')
+      expect((await recover('--yes')).exitCode).to.equal(0)
+    })
+})

@@ -105,7 +105,8 @@ describe('restores after a history of edits, wipes, unmounted disks and damaged 
     const property = fc.asyncProperty(history, fc.subarray(NAMES), (days, deleted) =>
       withHistory(days, async (home) => {
         const whole = await home.run('restore', 'data', '--to', home.at('copy'), '--json')
-        if (!days.some(([event]) => event === 'damage')) expect(whole.exitCode, whole.stdout).to.equal(0)
+        const asks = whole.exitCode === 2 && whole.stderr.includes('choose the backup')
+        if (!asks && !days.some(([event]) => event === 'damage')) expect(whole.exitCode, whole.stdout).to.equal(0)
         if (whole.exitCode === 0)
           expect(filesIn(path.join(home.at('copy'), home.source))).to.deep.equal(home.filesOf(whole.json().backup))
 

@@ -25,7 +25,7 @@ import {ScanBatch, scanTarget} from './scan.js'
 import {recordStored, storeReplica, type StoreOptions} from './store.js'
 import {reviewRestoreAccess} from './restore-access.js'
 import {reviewUncovered} from './uncovered.js'
-import {movedTo} from './changes/moves.js'
+import {succession} from './changes/moves.js'
 import {pathOfSubject} from './changes/wording.js'
 
 export interface BackupOptions extends StoreOptions {
@@ -275,7 +275,7 @@ function makeBackup(
       applyFindings(autopilot, changes, ({code, holds = [], subject}) => {
         const name = pathOfSubject(subject)
         if (code !== 'component-missing' || components.some((component) => component.name === name)) return true
-        return holds.some((hold) => movedTo(name, hold, {components, earlier}) !== undefined)
+        return holds.some((hold) => succession(name, hold, {components, earlier}) !== undefined)
       })
       reviewTarget(autopilot, target)
     })

@@ -3,6 +3,7 @@ import type {Failure} from '../../domain/failure.js'
 import {defined} from '../../domain/defined.js'
 import {isInFuture} from '../../domain/time/clock.js'
 import type {Autopilot} from '../core/autopilot.js'
+import type {Restore} from './changes/context.js'
 import {FileStore} from './changes/file-store.js'
 import {FileTable} from './changes/file-table.js'
 import type {FileQuery, WrittenData} from '../core/drivers/destination.js'
@@ -47,6 +48,8 @@ export const CONTENT_FINDINGS = FINDING_CODES.filter(
  * archive.
  */
 const MAX_ATTEMPTS = 4
+/** How many of the latest restores are checked for one that ends a notice. */
+const MAX_RESTORES = 50
 
 type TableReader = (backup: Backup) => ResultAsync<FileTable, Failure>
 
@@ -83,7 +86,9 @@ export function inspectBackup(
   return safeTry(async function* () {
     const files = written.files === undefined ? undefined : yield* readTable(written.files, new FileStore())
     const readFiles = files && tableReader(autopilot, service, files, written.sameAs)
-    const restored = restoredBackup(autopilot, service, earlier)
+    const restores = recentRestores(autopilot, service, earlier)
+    // The user has chosen to go back to a backup that was restored as a whole, so the new one is compared with it.
+    const restored = restores[0]?.path === '/' ? earlier.filter((backup) => backup.run === restores[0]!.run) : []
     const previous = await previousBackup([...restored, ...earlier], readFiles)
     const isHere = previous?.files !== undefined && previous.receipt.place === undefined
     const diff = isHere && previous.files !== files ? await written.modifiedSince?.(previous.receipt) : undefined
@@ -104,23 +109,24 @@ export function inspectBackup(
       current: {...current, modified, ...defined({files, retired})},
       findings,
       earlier,
-      isRestored: previous !== undefined && restored.includes(previous.receipt),
+      restores,
       ...defined({previous, history, earlierFiles}),
     }
     return Result.fromThrowable(inspect)(input).orElse(() => ok(withoutComparison(input)))
   })
 }
 
-/**
- * Returns the backup whose files were all restored in place after the newest backup, or an empty list. The next backup
- * is compared with it, because the user has chosen to go back to it.
- */
-function restoredBackup({state}: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Backup[] {
-  const {outcome, result, run = ''} = state.lastStep(name, 'restore') ?? {}
-  const {backup, target, undone} = result ?? {}
-  const isWhole = target === '/' && undone === undefined
-  const isLatest = run > (earlier[0]?.run ?? '')
-  return outcome === 'ok' && isWhole && isLatest ? earlier.filter(({id}) => id === backup) : []
+/** Returns the restores in place since the newest backup, latest first. An undone or failed restore ends the list. */
+function recentRestores({state}: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Restore[] {
+  const restores: Restore[] = []
+  for (const {outcome, result, run} of state.stepsOf(name, MAX_RESTORES, ['restore'])) {
+    const {backup: id, path = '/', target, undone} = result ?? {}
+    if (run <= (earlier[0]?.run ?? '') || outcome !== 'ok' || undone !== undefined) break
+    const backup = earlier.find((candidate) => candidate.id === id)
+    if (backup !== undefined && target === path) restores.push({run: backup.run, path})
+  }
+
+  return restores
 }
 
 /**

@@ -111,8 +111,8 @@ export class InspectedService {
     }
   }
 
-  /** @param options `restored` is the run whose backup was restored in place since the last backup */
-  backUp({canReadLists = true, restored = ''} = {}): void {
+  /** @param options `restored` is the run whose backup was restored in place at `path` since the last backup */
+  backUp({canReadLists = true, restored = '', path = '/'} = {}): void {
     const {hasChecksums = true, retention = {last: 1}, pre, isGuest = false} = this.options
     const label = {run: `run${this.#nights}`, time: START + this.#nights * DAY_MS}
     this.#nights++
@@ -120,7 +120,7 @@ export class InspectedService {
 
     const files = [...this.files.values()]
     const listed = (entries: FileEntry[]) => (hasChecksums ? entries : entries.map(({sha256: _, ...entry}) => entry))
-    const previous = this.backups.find(({receipt}) => receipt.run === restored) ?? this.backups.at(-1)
+    const previous = this.backups.find(({receipt}) => receipt.run === restored && path === '/') ?? this.backups.at(-1)
     const isModified = ({path, sha256}: FileEntry) => (this.files.get(path)?.sha256 ?? sha256) !== sha256
     const modifiedOf = (entries: FileEntry[]) => new Set(entries.filter(isModified).map(({path}) => path))
     const wanted = canReadLists ? backupsToCompare(this.history, this.findings) : []
@@ -152,7 +152,7 @@ export class InspectedService {
       earlier: this.backups.map(({receipt}) => receipt).toReversed(),
       earlierFiles: new Map(held.map((backup) => [backup.receipt.run, listed(backup.files)])),
       findings: this.findings,
-      isRestored: restored !== '',
+      restores: restored === '' ? [] : [{run: restored, path}],
     })
     const changes = reconcile(this.findings, {service: 'app'}, findings, label.time)
     this.findings = changes.current

@@ -103,7 +103,7 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
     await backUpDatabase()
     await startDatabase('new')
     load(1100)
-    await expectNotice('was moved to PostgreSQL in')
+    await expectNotice('It had 1000 rows, and PostgreSQL in')
   })
 
   backToOk('component-missing', 'a database is empty, then half loaded, on its new volume', () => site, {
@@ -146,17 +146,17 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
     expect(await stateAfterBackup()).to.equal('problem')
   })
 
-  backToOk('rows-lost', 'the rows are loaded from the restored dump', () => site, {
+  backToOk('rows-lost', 'new rows are added, and then the database is restored in place', () => site, {
     async cause() {
       await backUpDatabase()
       sql('DROP TABLE orders')
       await backUp()
+      load(2000)
+      await backUp()
     },
     async follow(advice) {
       const [, before] = /homelab autopilot restore photos --before (\S+) --to /.exec(advice.text)!
-      await succeed(site, 'autopilot', 'restore', 'photos', '--before', before!, '--to', site.at('back'), '--yes')
-      const loadDump = 'cat $(grep -rl "CREATE TABLE" "$0") | docker exec -i db psql -U postgres'
-      daemon.run('sh', '-c', loadDump, site.at('back/_homelab/databases'))
+      await succeed(site, 'autopilot', 'restore', 'photos', '--before', before!, '--in-place', '--yes')
     },
   })
 

@@ -3,6 +3,14 @@ import type {StoredFinding, Hold, Receipt} from '../../core/state/catalog-record
 import type {Comparison} from './compare.js'
 import type {FileTable} from './file-table.js'
 
+/** A completed restore in place. */
+export interface Restore {
+  /** The run of the restored backup. */
+  readonly run: string
+  /** The restored file or folder, or `/` for the whole service. */
+  readonly path: string
+}
+
 /** What all checks of a new backup know about it and about the earlier backups. */
 export interface InspectionContext {
   readonly service: string
@@ -19,6 +27,8 @@ export interface InspectionContext {
   readonly previous: Receipt | undefined
   /** True if `previous` is a backup that was restored in place after the last backup. */
   readonly isRestored: boolean
+  /** The restores since the last backup, latest first. */
+  readonly restores: readonly Restore[]
   /** All earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
   /** The service's problems, and its notices that are not acknowledged. */

@@ -1,36 +1,45 @@
+import {counted} from '../../../domain/text/lines.js'
 import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {Hold} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
-import {mayReplace, movedTo} from './moves.js'
+import {mayReplace, succession} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {isStoredIn} from './rows.js'
 import {quotedPath} from './wording.js'
 
 /**
- * Explains why a path or database has left the service on purpose, as in `was moved to …`. Undefined if nothing shows
- * that this was intended.
+ * Explains why it is no problem that a path or database has left the service, as in `was removed with …`. Undefined if
+ * it is a problem.
  * @param hold the last backup that contains it
  */
 export function departureOf(name: string, hold: Hold, context: InspectionContext): string | undefined {
   const {comparisonWith, components, earlier, retired} = context
-  const successor = movedTo(name, hold, context)
-  if (successor !== undefined) return `was moved to ${quotedPath(successor)}`
+  const replacement = replacementOf(name, hold, context)
+  if (replacement !== undefined) return replacement
 
   const before = earlier.find(({run}) => run === hold.run)?.components ?? []
   const databases = before.filter((old) => old.database && (old.name === name || isStoredIn(old, [name])))
-  const moved = databases.filter((old) => movedTo(old.name, hold, context) !== undefined)
-  const unmoved = databases.filter((old) => !moved.includes(old))
-  const hasIncompleteSuccessor = unmoved.some((old) => components.some((other) => mayReplace(other, old, context)))
+  const lost = databases.filter((old) => succession(old.name, hold, context) === undefined)
+  const hasIncompleteSuccessor = lost.some((old) => components.some((other) => mayReplace(other, old, context)))
   if (hasIncompleteSuccessor) return undefined
   if (isStoredIn(before.find((old) => old.name === name) ?? {name}, retired))
     return 'was removed with its Compose service, and is no longer backed up'
 
-  if (moved.length === 0 || unmoved.length > 0) return undefined
-  const movedPaths = moved.flatMap((old) => old.paths ?? old.name)
+  if (databases[0] === undefined || lost.length > 0) return undefined
+  const databasePaths = databases.flatMap((old) => old.paths ?? old.name)
   const losses = comparisonWith(hold)?.losses.filter(({file}) => isWithin(file.path, name))
-  const hasLostNothingElse = losses?.every(({file}) => isWithinAny(file.path, movedPaths)) === true
-  return hasLostNothingElse ? 'is no longer backed up, because its database was moved' : undefined
+  const hasLostNothingElse = losses?.every(({file}) => isWithinAny(file.path, databasePaths)) === true
+  return hasLostNothingElse ? replacementOf(databases[0].name, hold, context) : undefined
+}
+
+/** Gives both row counts, because a fresh installation can have almost as many rows as a used one. */
+function replacementOf(name: string, hold: Hold, context: InspectionContext): string | undefined {
+  const found = succession(name, hold, context)
+  if (found === undefined) return undefined
+  const {old, successor} = found
+  const counts = `It had ${counted(old.database.rows, 'row')}, and ${quotedPath(successor.name)} has ${successor.database.rows}`
+  return `is no longer backed up. ${counts}. Check that your data is there`
 }
 
 /**

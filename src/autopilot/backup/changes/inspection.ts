@@ -1,7 +1,7 @@
 import type {Component} from '../../core/settings/component.js'
 import {compare, type Comparison} from './compare.js'
 import {componentOf, inspectComponents, pathsOf, withCounts, withIntention} from './components.js'
-import type {InspectionContext} from './context.js'
+import type {InspectionContext, Restore} from './context.js'
 import {withoutDeparted} from './departures.js'
 import {FileTable} from './file-table.js'
 import {type FileHistory, inspectFiles, uncomparedBaselines} from './files.js'
@@ -47,8 +47,8 @@ export interface InspectionInput {
    * destination.
    */
   readonly previous?: {readonly receipt: Receipt; readonly files?: Iterable<FileEntry>}
-  /** True if `previous` is a backup that was restored in place after the last backup. */
-  readonly isRestored?: boolean
+  /** The restores since the last backup, latest first. */
+  readonly restores?: readonly Restore[]
   /** The metadata of all earlier backups, newest first. */
   readonly earlier: readonly Receipt[]
   /** The file lists of the earlier backups to compare with, by run ID. Lists that could not be read are left out. */
@@ -125,7 +125,7 @@ export function inspect(input: InspectionInput): Inspection {
 }
 
 function contextOf(input: InspectionInput): InspectionContext {
-  const {current, earlier, previous, service} = input
+  const {current, earlier, previous, restores = [], service} = input
   const files = current.files && FileTable.from(current.files)
   const previousFiles = files && previous?.files && FileTable.from(previous.files, files.store)
   const components = current.components
@@ -163,7 +163,8 @@ function contextOf(input: InspectionInput): InspectionContext {
     roots,
     retired: current.retired ?? [],
     previous: previous?.receipt,
-    isRestored: input.isRestored === true,
+    isRestored: restores[0]?.path === '/' && restores[0].run === previous?.receipt.run,
+    restores,
     earlier,
     open: input.findings.filter((finding) => isOpen(finding)),
     comparisonWith,

@@ -25,10 +25,11 @@ function hasRowsOf(before: Totals, {filledTables = 0, rows = 0}: Totals): boolea
 }
 
 /**
- * Returns the name of the database that has taken over the rows of one that is gone. Undefined if there is none.
+ * Returns a database that is gone, and the one that has about as many rows. Undefined if there is none. The counts do
+ * not prove that the rows are the same.
  * @param hold the backup with the rows to look for. If the server was stopped then, an earlier count is used.
  */
-export function movedTo(name: string, hold: Hold, backups: Backups): string | undefined {
+export function succession(name: string, hold: Hold, backups: Backups): {old: Counted; successor: Counted} | undefined {
   const reference = lastCounted(name, hold, backups)
   const {components} = backups
   const gone = countedIn(reference?.components).filter((old) => !components.some((other) => other.name === old.name))
@@ -36,7 +37,7 @@ export function movedTo(name: string, hold: Hold, backups: Backups): string | un
   const unclaimed = new Set(countedIn(components))
   for (const old of gone.toReversed()) {
     const successor = [...unclaimed].find((candidate) => isSuccessor(candidate, old, reference!, backups))
-    if (old.name === name) return successor?.name
+    if (old.name === name) return successor && {old, successor}
     if (successor !== undefined) unclaimed.delete(successor)
   }
 

@@ -1,9 +1,10 @@
 import {counted} from '../../../domain/text/lines.js'
+import {isWithin} from '../../core/programs/paths.js'
 import type {Component} from '../../core/settings/component.js'
 import type {DatabaseSummary, RowTotals} from '../../core/settings/database.js'
 import type {StoredFinding, FindingDraft, Receipt} from '../../core/state/catalog-records.js'
 import type {InspectionContext} from './context.js'
-import {isComplete, movedTo} from './moves.js'
+import {isComplete} from './moves.js'
 import {isWithinAny} from './paths.js'
 import {holdOf, pathOfSubject, quotedPath, restoreCommand, subjectSince} from './wording.js'
 
@@ -37,11 +38,11 @@ export function pathsCheckedByRows(components: readonly Component[], earlier: re
 /**
  * Reports databases that were dropped or emptied, or have lost most of their rows. File sizes do not reveal such a loss.
  * @param reported the paths of the volumes that were replaced as a whole. Their databases need no separate notice.
- * @returns the new notices, and the open ones whose rows are not back
+ * @returns the new notices, and the open ones whose database was not restored
  */
 export function inspectRows(context: InspectionContext, reported: readonly string[]): FindingDraft[] {
   const {components, earlier, isSkipped, previous, service} = context
-  const open = context.open.filter((finding) => finding.code === 'rows-lost' && !areRowsBack(finding, context))
+  const open = context.open.filter((finding) => finding.code === 'rows-lost' && !wasRestored(finding, context))
   const opened = components.flatMap((component): FindingDraft[] => {
     const {database, name} = component
     if (isSkipped(name) || isStoredIn(component, reported)) return []
@@ -56,7 +57,7 @@ export function inspectRows(context: InspectionContext, reported: readonly strin
         subject: subjectSince(name, reference),
         severity: 'notice',
         message: `${quotedPath(name)} ${loss}`,
-        advice: `To restore the lost rows, run: ${restoreCommand(service, reference)}`,
+        advice: `Restore the database in place, or load the lost rows and acknowledge this notice. To get the rows, run: ${restoreCommand(service, reference)}`,
         holds: [holdOf(reference)],
         ...(database?.engine === 'sqlite' && {ignore: {setting: 'volatile', subject: name}}),
       },
@@ -119,16 +120,21 @@ function rowLoss(before: RowTotals, now: RowTotals): string | undefined {
   return undefined
 }
 
-/** True if each database has at least half of the rows again that it has in the notice's held backup. */
-function areRowsBack({holds = [], subject}: StoredFinding, {components, earlier}: InspectionContext): boolean {
+/**
+ * True if a notice's database was restored in place from before the loss, and still has those rows. Totals alone prove
+ * nothing, because new rows can hide lost ones.
+ */
+function wasRestored(
+  {holds = [], subject}: StoredFinding,
+  {components, earlier, restores}: InspectionContext,
+): boolean {
   const name = pathOfSubject(subject)
-  const heldBackup = earlier.find(({run}) => run === holds[0]?.run)
-  if (heldBackup !== undefined && movedTo(name, heldBackup, {components, earlier}) !== undefined) return true
-  const heldComponents = heldBackup?.components
-  const [held, now] = [countsOf(name, heldComponents), countsOf(name, components)]
-  if (held === undefined || now === undefined || lossOf(name, heldComponents, components) !== undefined) return false
-  const rowsOf = (database: string) => now.databases?.find((other) => other.name === database)?.rows ?? 0
-  return now.rows * 2 >= held.rows && (held.databases ?? []).every((was) => rowsOf(was.name) * 2 >= was.rows)
+  const restore = restores.find(({path}) => path === '/' || isWithin(name, path))
+  const backup = earlier.find(({run}) => run === restore?.run)
+  if (backup === undefined || !holds.some(({time}) => backup.time <= time)) return false
+  // A restore loads no dump of a remote server, whose only path is that of its dump.
+  const isLoaded = backup.components?.some((old) => old.name === name && old.paths?.length !== 1) === true
+  return isLoaded && lossOf(name, backup.components, components) === undefined
 }
 
 function countsOf(name: string, components: readonly Component[] = []): (DatabaseSummary & RowTotals) | undefined {

@@ -43,6 +43,14 @@ describe('databases and volumes that leave a service', () => {
     })
   }
 
+  it('the notice about a replaced server gives both row counts', () => {
+    night(old)
+    night(complete)
+    expect(service.open[0]!.message).to.equal(
+      'PostgreSQL in /old is no longer backed up. It had 1020 rows, and PostgreSQL in /new has 970. Check that your data is there',
+    )
+  })
+
   it('the old and the new server may run side by side before the move', () => {
     night(old)
     night(old, complete)

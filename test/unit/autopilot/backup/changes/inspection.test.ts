@@ -557,8 +557,8 @@ describe('inspection of components', () => {
       'PostgreSQL lost data (database wiki has 0 rows, down from 40)',
       'PostgreSQL lost data (database vault is gone, with its 7 rows)',
     ])
-    night({photos: 90_000, wiki: 40, vault: 7})
-    expect(service.open).to.deep.equal([])
+    night({photos: 90_000, wiki: 400, vault: 70})
+    expect(service.open, 'new rows end no notice').to.have.length(2)
   })
 
   it('an unreadable file holds a backup only if that backup has the file', () => {
@@ -572,6 +572,28 @@ describe('inspection of components', () => {
     service.backUp()
     expect(heldRuns(service)).to.deep.equal(['run1'])
   })
+
+  for (const [title, restore, rows, open] of [
+    ['a restore from before the loss ends', {restored: 'run0'}, 1000, 0],
+    ['a restore of the database file ends', {restored: 'run0', path: '/srv/app.db'}, 1000, 0],
+    ['a restore from after the loss does not end', {restored: 'run1'}, 1000, 1],
+    ['a restore of another folder does not end', {restored: 'run0', path: '/srv/www'}, 1000, 1],
+    ['a restore whose rows are lost again does not end', {restored: 'run0', path: '/srv/app.db'}, 10, 1],
+  ] as const) {
+    it(`${title} the notice about lost rows`, () => {
+      const service = new InspectedService()
+      const night = (count: number, options = {}) => {
+        const database = {engine: 'sqlite', method: 'copy', rows: count}
+        service.components = [{name: '/srv'}, {name: '/srv/app.db', mayBeEmpty: true, database}]
+        service.write('/srv/app.db')
+        service.backUp(options)
+      }
+      night(1000)
+      night(10)
+      night(rows, restore)
+      expect(service.open).to.have.length(open)
+    })
+  }
 
   it('not_backed_up ends the problem of a missing, excluded or unreadable component', () => {
     const service = twoDisks()

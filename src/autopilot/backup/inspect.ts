@@ -7,7 +7,8 @@ import type {Restore} from './changes/context.js'
 import {FileStore} from './changes/file-store.js'
 import {FileTable} from './changes/file-table.js'
 import type {FileQuery, WrittenData} from '../core/drivers/destination.js'
-import {backupsToCompare, inspect, type Inspection, type InspectionInput} from './changes/inspection.js'
+import {backupsToCompare, inspect, type Inspection} from './changes/inspection.js'
+import type {InspectionInput} from './changes/input.js'
 import {
   FINDING_CODES,
   type FileEntry,
@@ -117,9 +118,10 @@ export function inspectBackup(
 }
 
 /** Returns the restores in place since the newest backup, latest first. An undone or failed restore ends the list. */
-function recentRestores({state}: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Restore[] {
+function recentRestores({state, timing}: Autopilot, {name}: ServiceSettings, earlier: readonly Backup[]): Restore[] {
   const restores: Restore[] = []
-  for (const {outcome, result, run} of state.stepsOf(name, MAX_RESTORES, ['restore'])) {
+  for (const {outcome, result, run, startedAt = 0} of state.stepsOf(name, MAX_RESTORES, ['restore'])) {
+    if (isInFuture(startedAt, timing.now())) continue
     const {backup: id, path = '/', target, undone} = result ?? {}
     if (run <= (earlier[0]?.run ?? '') || outcome !== 'ok' || undone !== undefined) break
     const backup = earlier.find((candidate) => candidate.id === id)

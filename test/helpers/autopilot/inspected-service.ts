@@ -1,5 +1,6 @@
 import {canAcknowledge, noticeExpiry, reconcile} from '../../../src/autopilot/backup/catalog/findings.js'
-import {backupsToCompare, type History, inspect} from '../../../src/autopilot/backup/changes/inspection.js'
+import type {History} from '../../../src/autopilot/backup/changes/input.js'
+import {backupsToCompare, inspect} from '../../../src/autopilot/backup/changes/inspection.js'
 import {
   toRecord,
   type FileEntry,

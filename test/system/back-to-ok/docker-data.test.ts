@@ -47,10 +47,10 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
     daemon.run('sh', '-c', COMPOSE, site.at('photos'), 'up', '--detach', '--remove-orphans')
   }
 
-  async function startDatabase(volume: string): Promise<void> {
+  async function startDatabase(volume?: string): Promise<void> {
     const db = {...QUIET, image: postgres, container_name: 'db', environment: ['POSTGRES_PASSWORD=secret']}
     docker('rm', '--force', 'db')
-    up({db: {...db, volumes: [`${volume}:${POSTGRES_DATA}`]}})
+    up({db: {...db, volumes: [volume === undefined ? POSTGRES_DATA : `${volume}:${POSTGRES_DATA}`]}})
     await waitInContainer(daemon, 'db', 'pg_isready')
   }
 
@@ -64,6 +64,38 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
     up({web: app(), cache: {...app('cache:/data'), container_name: 'cache'}})
     docker('exec', 'cache', '/busybox', 'sh', '-c', 'for n in $(/busybox seq 20); do echo $n >/data/$n; done')
     await succeed(site, 'autopilot', 'backup', 'run')
+  }
+
+  function replaceAnonymousVolume(): void {
+    docker('rm', '--force', 'web')
+    up({web: {...app('/data'), container_name: 'web'}})
+  }
+
+  function addPhotos(): void {
+    const script = 'for n in $(/busybox seq 20); do echo $n >/data/$n.jpg; done; /busybox touch -d 2020-01-01 /data/*'
+    docker('exec', 'web', '/busybox', 'sh', '-c', script)
+  }
+
+  function photoCount(): number {
+    return docker('exec', 'web', '/busybox', 'ls', '/data').split('.jpg').length - 1
+  }
+
+  /** Loses 20 photos, which are less than half of the service. */
+  async function loseAnonymousVolume(): Promise<void> {
+    for (let index = 0; index < 30; index++) site.write(`photos/notes/${index}`, 'note')
+    replaceAnonymousVolume()
+    addPhotos()
+    await succeed(site, 'autopilot', 'backup', 'run')
+    replaceAnonymousVolume()
+    expect(await heldAfterBackup()).to.deep.equal(['ok', 'files-lost notice'])
+  }
+
+  /** Returns the state, and the findings that hold a backup. */
+  async function heldAfterBackup(): Promise<string[]> {
+    await backUp()
+    const {findings = [], state} = await statusOf(site)
+    const holding = findings.filter(({heldRuns = []}) => heldRuns.length > 0)
+    return [state, ...holding.map(({kind, severity}) => `${kind} ${severity}`)]
   }
 
   async function stateAfterBackup(): Promise<string> {
@@ -117,6 +149,45 @@ describeAsRoot('the way back to ok: Docker volumes and databases', function () {
     },
     follow: () => load(500),
     leavesNotice: 'component-missing',
+  })
+
+  it('a database in a replaced anonymous volume is a problem', async () => {
+    await startDatabase()
+    load(1000)
+    await succeed(site, 'autopilot', 'backup', 'run')
+    await startDatabase()
+    expect(await stateAfterBackup(), 'the old volume still exists').to.equal('problem')
+    docker('volume', 'prune', '--force')
+    expect(await stateAfterBackup()).to.equal('problem')
+  })
+
+  it('photos in a replaced anonymous volume are a notice, and a restore puts them into the new volume', async () => {
+    await loseAnonymousVolume()
+    await succeed(site, 'autopilot', 'restore', 'photos', '--yes')
+    expect(photoCount()).to.equal(20)
+    expect(await heldAfterBackup()).to.deep.equal(['ok'])
+  })
+
+  it('a restore in place brings back a file of a replaced anonymous volume, or all of it', async () => {
+    await loseAnonymousVolume()
+    await succeed(site, 'autopilot', 'restore', 'photos', '--in-place', '--path', '7.jpg', '--yes')
+    expect(photoCount()).to.equal(1)
+    const oldest = (await succeed(site, 'autopilot', 'backup', 'list', 'photos', '--json'))
+      .json<{id: string}[]>()
+      .at(-1)
+    await succeed(site, 'autopilot', 'restore', 'photos', '--in-place', '--backup', oldest!.id, '--yes')
+    expect(photoCount()).to.equal(20)
+    expect(await heldAfterBackup()).to.deep.equal(['ok'])
+  })
+
+  it('one ignore covers the later replacements of an anonymous volume', async () => {
+    await loseAnonymousVolume()
+    const {findings = []} = await statusOf(site)
+    await succeed(site, 'autopilot', 'ignore', findings.find(({kind}) => kind === 'files-lost')!.id, '--yes')
+    addPhotos()
+    await backUp()
+    replaceAnonymousVolume()
+    expect(await heldAfterBackup()).to.deep.equal(['ok'])
   })
 
   it('a service that is removed with its volume is a notice', async () => {

@@ -191,7 +191,7 @@ function checkInPlace(context: Context, request: RestoreRequest): ResultAsync<vo
     const chosen = missing ?? (part === undefined ? [] : [part.path])
     if (chosen.length > 0) {
       const hint = `To restore all of ${service.name}, use --in-place without --path`
-      const current = yield* rootsOf(context).mapErr((failed) => ({...failed, hint}))
+      const current = yield* rootsOf(context, backup).mapErr((failed) => ({...failed, hint}))
       for (const file of chosen) {
         if (file === '/') continue
         yield* checkPart(context, file, [...current.keys()])

@@ -6,6 +6,7 @@ import {isWithin, query} from '../../core/programs/paths.js'
 import type {Programs} from '../../core/programs/program.js'
 import type {Component} from '../../core/settings/component.js'
 import type {ServiceSettings} from '../../core/settings/settings.js'
+import {isVolumePath} from '../../core/settings/volumes.js'
 import {disksOf} from './mounts.js'
 import type {Selection} from './selection.js'
 import {locateMounts} from './usual-disk.js'
@@ -23,8 +24,6 @@ printf '%s\\0' "$(readlink -f -- "$path")" "$([ -d "$path" ] && stat -L -c '%i:%
 printf '%s\\0' "$(case $path in */volumes/*/_data) find "$path" ! -type d -print -quit ;; esac)"
 printf '%s\\0' "$([ -d "$path" ] && stat -L -c '%d %w' -- "$path")"
 done 2>/dev/null`
-
-const VOLUME = /\/volumes\/[^/]+\/_data$/
 
 interface Description {
   readonly realPath: string
@@ -163,7 +162,7 @@ function describe(
       const [realPath = '', identity = '', anyFile = '', origin = ''] = records.slice(4 * index, 4 * index + 4)
       const description = {
         realPath: realPath === '' ? name : realPath,
-        isEmptyVolume: VOLUME.test(name) && anyFile === '',
+        isEmptyVolume: isVolumePath(name) && anyFile === '',
         origin,
       }
       return [name, identity === '' ? description : {...description, identity}]

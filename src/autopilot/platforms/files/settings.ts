@@ -66,7 +66,7 @@ export const fileSettings = {
   ),
   volatile: optional(
     z.array(text),
-    'Folders whose contents routinely come and go, as name patterns such as `inbox` or as absolute paths. The autopilot backs up these folders, but does not report files that disappear from them.',
+    'Folders whose contents routinely come and go, as name patterns such as `inbox`, as absolute paths, or as a Compose service and mount point such as `redis:/data`. The autopilot backs up these folders, but does not report files that disappear from them.',
   ),
 }
 

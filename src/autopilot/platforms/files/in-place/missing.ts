@@ -147,7 +147,7 @@ function fillGaps(
 
 function findGaps(context: Context, request: Request, contents: Tree): ResultAsync<Gaps, Failure> {
   return safeTry(async function* () {
-    const roots = yield* rootsOf(context)
+    const roots = yield* rootsOf(context, request.backup)
     const allowed = new Map([...roots].map(([stored, current]) => [toBytes(stored), toBytes(current)]))
     const read = {allowed, contents, dataDirectories: [], kept: [], metadataFolder: undefined}
     const {placement, site, skipped} = yield* siteOf(context, request, read)

@@ -24,7 +24,7 @@ export function withPreview(
   const {backup, inPlace, part, undo} = request
   if (!inPlace || undo !== undefined) return okAsync(plan)
   if (files.previewRestore === undefined || part !== undefined)
-    return withChangedFiles(plan, context, request, () => rootsOf(context))
+    return withChangedFiles(plan, context, request, () => rootsOf(context, backup))
   const storedPaths = (backup.components ?? []).filter(({leftOut}) => leftOut === undefined).map(({name}) => name)
   // Skip dumps of remote database servers. They have no data directory, and a restore does not load them.
   const dumps = (backup.components ?? []).filter(

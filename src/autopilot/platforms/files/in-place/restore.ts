@@ -56,7 +56,7 @@ function restore(
     const storedPaths = (backup.components ?? [])
       .filter((component) => isIncluded(component))
       .map(({name: path}) => path)
-    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths})
+    const steps = yield* stepsOf(context, metadata && {metadata, storedPaths}, backup)
     const allowed = new Map([...steps.roots].map(([stored, present]) => [toBytes(stored), toBytes(present)]))
     removeKept(contents, steps)
 

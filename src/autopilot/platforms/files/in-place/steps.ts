@@ -3,9 +3,12 @@ import type {Failure} from '../../../../domain/failure.js'
 import type {Autopilot} from '../../../core/autopilot.js'
 import type {RestoreFailure} from '../../../core/drivers/restorer.js'
 import {checkNotInUse} from '../../databases/in-use.js'
+import {isWithin} from '../../../core/programs/paths.js'
 import {inPhase} from '../../../core/programs/progress.js'
 import {toText, type ByteString} from '../../../core/programs/tar-format.js'
 import type {ServiceSettings} from '../../../core/settings/settings.js'
+import {includedMounts, replacedVolumes} from '../../../core/settings/volumes.js'
+import type {Receipt} from '../../../core/state/catalog-records.js'
 import type {RestoreSteps, ServiceFiles} from '../kind.js'
 import type {RestoreSite} from './survey.js'
 
@@ -33,11 +36,20 @@ export function restorableOf({
   return new ResultAsync(files.restorable?.(service, programs) ?? files.paths(service, programs))
 }
 
-/** Maps the paths in a service's backups to its current folders, which may have moved. Fails like `restorableOf`. */
-export function rootsOf(context: Context): ResultAsync<ReadonlyMap<string, string>, Failure> {
-  return restorableOf(context).map((paths) => {
-    const moved = Object.entries(context.service.movedPaths ?? {}).filter(([, current]) => paths.includes(current))
-    return new Map([...moved, ...paths.map((path) => [path, path] as const)])
+/**
+ * Maps the paths in a service's backups to its current folders, which may have moved. Fails like `restorableOf` and
+ * `ServiceFiles.usage`.
+ * @param backup its Docker volumes are mapped to those that have replaced them
+ */
+export function rootsOf(context: Context, backup?: Receipt): ResultAsync<ReadonlyMap<string, string>, Failure> {
+  const {autopilot, files, service} = context
+  return safeTry(async function* () {
+    const paths = yield* restorableOf(context)
+    const moved = Object.entries(service.movedPaths ?? {}).filter(([, current]) => paths.includes(current))
+    const stored = includedMounts(backup?.components)
+    const usage = stored.length > 0 && files.usage ? yield* files.usage(service, [], autopilot.programs) : undefined
+    const mounts = (usage?.mounts ?? []).filter(({path}) => paths.some((root) => isWithin(path, root)))
+    return ok(new Map([...moved, ...replacedVolumes(stored, mounts), ...paths.map((path) => [path, path] as const)]))
   })
 }
 
@@ -45,8 +57,13 @@ export function rootsOf(context: Context): ResultAsync<ReadonlyMap<string, strin
  * Returns the steps that stop a service before a restore and start it afterwards. Passes on the failures of
  * `ServiceFiles.prepareRestore` and `restorableOf`.
  * @param backup pass undefined to keep the service running, as when restoring a single file or folder
+ * @param receipt see `rootsOf`
  */
-export function stepsOf(context: Context, backup: StoredBackup | undefined): ResultAsync<Steps, Failure> {
+export function stepsOf(
+  context: Context,
+  backup: StoredBackup | undefined,
+  receipt?: Receipt,
+): ResultAsync<Steps, Failure> {
   const {autopilot, files, service} = context
   const {programs} = autopilot
   if (backup !== undefined && files.prepareRestore !== undefined)
@@ -65,7 +82,7 @@ export function stepsOf(context: Context, backup: StoredBackup | undefined): Res
       if (stopsService) start = yield* await files.stop!(service, programs)
       return ok()
     })
-  return rootsOf(context).map((roots) => ({
+  return rootsOf(context, receipt).map((roots) => ({
     roots,
     stopsService,
     stop,

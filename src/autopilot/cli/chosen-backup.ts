@@ -130,8 +130,8 @@ export async function decide(
   // A hint is printed as one line, so the message has the commands.
   const lines = [
     `choose the backup of ${service.name} to restore: ${older.reason}`,
-    `Backup ${texts.newer}. To restore it: ${command.hints.inText(commandFor(newer))}`,
-    `Backup ${texts.older}. To restore it: ${command.hints.inText(commandFor(older.backup, olderPath))}`,
+    command.withFile(`Backup ${texts.newer}. To restore it: ${commandFor(newer)}`),
+    command.withFile(`Backup ${texts.older}. To restore it: ${commandFor(older.backup, olderPath)}`),
   ]
   return command.fail('usage', lines.join('\n'), {
     hint: 'Run one of these two commands',

@@ -241,7 +241,7 @@ export abstract class AutopilotCommand extends BaseCommand {
   }
 
   /** Adds the user's `--context`, `--file` and `--local` flags to the commands that a hint suggests. */
-  protected withFile(text: string): string {
+  withFile(text: string): string {
     if (!this.#isParsed) return text
     const {local = false} = this.globals as {readonly local?: boolean}
     return this.hints.inText(withConfigFile(local ? withLocalFlag(text) : text, this.file))

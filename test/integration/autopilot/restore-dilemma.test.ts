@@ -38,6 +38,11 @@ describe('a restore ten days after a major loss that nobody has acknowledged', (
     expect(restored).to.eql(['newest', 'held'])
   })
 
+  it('keeps --file in both commands', async () => {
+    const {stderr} = await run('restore', 'photos', '--in-place', '--yes', '--file', site.at('homelab-autopilot.yaml'))
+    expect(commandsIn(stderr).map((words) => words.includes('--file'))).to.eql([true, true])
+  })
+
   it('asks on a terminal, and does not take Enter for an answer', async () => {
     const cluster = await startCluster()
     const options = {configDir: site.home, runtime: {now: () => Date.now() + site.days * DAY_MS}}

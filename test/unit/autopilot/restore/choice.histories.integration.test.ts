@@ -116,6 +116,7 @@ async function restore(home: Home, flags: object, run: (context: RestoreCommand)
     unwrap: async (result: PromiseLike<Result<unknown, unknown>>) => (await result)._unsafeUnwrap(),
     present: (value: object) => value,
     hints: {inFields: (value: object) => value, inText: String},
+    withFile: String,
     warning: async () => {},
     endWith: () => {},
     fail(kind: string) {

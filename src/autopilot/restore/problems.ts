@@ -5,6 +5,7 @@ import {isNewer} from '../backup/catalog/selection.js'
 import {pathOfSubject} from '../backup/changes/wording.js'
 import {isWithin} from '../core/programs/paths.js'
 import type {Component} from '../core/settings/component.js'
+import {isAnonymousVolumePath} from '../core/settings/volumes.js'
 import type {Backup, Hold, StoredFinding} from '../core/state/catalog-records.js'
 
 export interface Problem {
@@ -68,14 +69,15 @@ export function findingText({id, message}: StoredFinding): string {
 
 /**
  * True for a notice about half of the service, or about a source folder or database as a whole. After a loss in a
- * subfolder, an old backup would probably lack more than it brings back.
+ * subfolder or in an anonymous volume, an old backup would probably lack more than it brings back.
  * @param backups at least one from before the loss, which names the folders and databases
  */
 export function isMajorLoss({code, isCritical, subject}: StoredFinding, backups: readonly Backup[]): boolean {
   if (isCritical === true) return true
   const components = backups.flatMap((backup) => backup.components ?? [])
   const names = components.flatMap((component) => [component.name, ...pathsOf(component)])
-  return isDataLoss({kind: code}) && names.includes(pathOfSubject(subject))
+  const path = pathOfSubject(subject)
+  return isDataLoss({kind: code}) && names.includes(path) && !isAnonymousVolumePath(path)
 }
 
 /** True if a problem affects a path, or something in it. */

@@ -53,7 +53,8 @@ interface Candidate {
 
 /**
  * Plans a recovery. It lists the destinations and queries the hosts and the cluster, but changes nothing. Of the
- * backups, it reads only the file lists to compare with surviving files. Fails with `not-found` if `--only` names an unknown service. Also returns the failures of `planWithGuests`.
+ * backups, it reads only the file lists to compare with surviving files. Fails with `not-found` if `--only` names an
+ * unknown service. Also returns the failures of `planWithGuests`.
  */
 export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Failure> {
   const {autopilot, bundle, request} = planning

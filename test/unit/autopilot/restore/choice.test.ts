@@ -124,6 +124,13 @@ describe('the choice of a backup to restore', () => {
     expect(await choose(backups, undefined, [purge!, attack(60)])).to.include({id: 'day60', dilemma: 'day1'})
   })
 
+  it('the loss of a whole folder selects the held backup, but not that of an anonymous volume', async () => {
+    const cache = `/var/lib/docker/volumes/${'a'.repeat(64)}/_data`
+    const backups = [backup(2, [PHOTOS]), backup(1, [PHOTOS, {name: cache}])]
+    const after = (path: string) => choose(backups, undefined, [...finding('files-lost', path, 'notice', 1).findings!])
+    expect([(await after('/photos')).id, (await after(cache)).id]).to.eql(['day1', 'day2'])
+  })
+
   it('after an attack on two nights, only the backup from before both needs no choice', async () => {
     const first = backup(2, [PHOTOS], {findings: [attack(1)]})
     const second = backup(3, [PHOTOS], {findings: [attack(1), attack(2)]})

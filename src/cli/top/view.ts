@@ -61,7 +61,7 @@ const STORAGES: readonly Column<NodeStorage>[] = [
 const TASKS: readonly Column<TaskSummary>[] = [
   {key: 'startedAt', header: 'TASK STARTED', format: asTime},
   {key: 'type', whole: true},
-  {key: 'id', header: 'ID', whole: true},
+  {key: 'id', header: 'ID'},
   {key: 'state'},
   {key: 'node'},
   {key: 'user'},

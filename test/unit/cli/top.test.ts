@@ -65,6 +65,12 @@ const after = (...keys: string[]): TopState =>
   keys.reduce((state, key) => press(state, key) as TopState, firstState(sample(0)))
 
 describe('top', () => {
+  it('shortens a long task ID, so that the states of all tasks fit 80 columns', () => {
+    const tasks = TASKS.map((entry) => ({...entry, type: 'download', id: `${'debian-'.repeat(10)}.qcow2`}))
+    const screen = topLines(firstState({...sample(0), tasks}), {columns: 80, rows: 40}).join('\n')
+    for (const {state} of TASKS) expect(screen).to.match(new RegExp(`download +debian.* ${state}`))
+  })
+
   it('sorts by memory, CPU, disk and network, without templates', () => {
     expect(names(after())).to.deep.equal(['old', 'db', 'web'])
     expect(names(after('P'))).to.deep.equal(['web', 'db', 'old'])

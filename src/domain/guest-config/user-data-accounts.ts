@@ -8,19 +8,24 @@ import type {UserData} from './user-data.js'
 interface Accounts {
   /** The entries of `users`, each as a mapping with a `name`. */
   readonly listed: readonly Settings[]
-  /** The key `user` as a mapping. It changes the image's default account. */
+  /** The keys `user` and `system_info.default_user` as one mapping. It changes the image's default account. */
   readonly defaultUser: Settings | undefined
   /** True if cloud-init creates the default account, which usually has sudo without a password. */
   readonly hasDefault: boolean
 }
 
 /** Returns undefined if only the guest can tell which accounts the file defines. */
-export function accountsOf({user, users}: Settings): Accounts | undefined {
-  if (user === UNKNOWN || users === UNKNOWN) return undefined
+export function accountsOf({system_info: systemInfo, user, users}: Settings): Accounts | undefined {
+  if (user === UNKNOWN || users === UNKNOWN || systemInfo === UNKNOWN) return undefined
   const entries = isRecord(users) ? entriesOfMapping(users) : itemsOf(users ?? 'default')
   const listed = entries.flat().flatMap((entry) => accountsIn(entry))
-  const [defaultUser] = accountsIn(user)
-  return {listed, defaultUser, hasDefault: defaultUser !== undefined || listed.some(({name}) => name === 'default')}
+  const [ofUser] = accountsIn(user)
+  const hasDefault = ofUser !== undefined || listed.some(({name}) => name === 'default')
+  const [ofSystem] = isRecord(systemInfo) ? accountsIn(systemInfo['default_user']) : []
+  // Unlike `user`, `system_info` only describes the default account, and does not create it.
+  const systemName = hasDefault ? nameOf(ofSystem) : undefined
+  const defaultUser = systemName === undefined ? ofUser : {...ofSystem, ...ofUser, name: nameOf(ofUser) ?? systemName}
+  return {listed, defaultUser, hasDefault}
 }
 
 function entriesOfMapping(users: Settings): Settings[] {
@@ -43,7 +48,9 @@ export function withLoginUser(file: UserData, requested: string | undefined): Re
   const accounts = file.format === 'other' ? undefined : accountsOf(file.settings())
   const defaultName = nameOf(accounts?.defaultUser)
   if (requested !== undefined && defaultName !== undefined && requested !== defaultName)
-    return fail('usage', '--user differs from the key "user" of --user-data', {hint: 'Omit one of them'})
+    return fail('usage', '--user differs from the name in "user" or "system_info" of --user-data', {
+      hint: 'Omit one of them',
+    })
   const listedName = accounts && nameOf(listedLogin(accounts, file.text.reveal()))
   return ok({...file, loginUser: requested ?? defaultName ?? listedName})
 }

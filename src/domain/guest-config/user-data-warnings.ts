@@ -30,10 +30,11 @@ function accountWarnings({loginUser, settings}: UserData): string[] {
 }
 
 function rebootWarnings(file: UserData): string[] {
-  const {bootcmd, fqdn, manage_etc_hosts: managesHosts = true} = file.settings()
+  const {bootcmd, fqdn, hostname, manage_etc_hosts: managesHosts = true} = file.settings()
   const text = file.text.reveal()
   const hostsChanges = [
     ...(fqdn ? ['fqdn'] : []),
+    ...(typeof hostname === 'string' && hostname.includes('.') ? ['the domain in hostname'] : []),
     ...(managesHosts === true || managesHosts === 'template' ? [] : ['manage_etc_hosts']),
     ...(EDITS_HOSTS.test(text) ? ['changes to /etc/hosts'] : []),
   ]

@@ -51,6 +51,10 @@ describe('merging user data with the data of Proxmox VE', () => {
     [config('user:\n  name: ops'), 'ops'],
     [jinja('users: [ops]\n{% if a %}\nhostname: {{ b }}\n{% endif %}'), 'ops'],
     [mime('users: [ops]'), 'ops'],
+    [config('system_info: {default_user: {name: ops}}'), 'ops'],
+    [config('system_info: {default_user: {name: ops}}\nuser: {shell: /bin/sh}'), 'ops'],
+    [config('system_info: {default_user: {name: ann}}\nuser: ops'), 'ops'],
+    [config('system_info: {default_user: {name: ann}}\nusers: [ops]'), 'ops'],
     [config('users: [default, ops]'), undefined],
     [jinja('{% if a %}\nusers: [ops]\n{% endif %}'), undefined],
   ] as const) {
@@ -113,6 +117,8 @@ describe('merging user data with the data of Proxmox VE', () => {
 
   for (const [text, warning] of [
     [config('fqdn: a.example'), /fqdn will not last/],
+    [config('hostname: a.example'), /domain in hostname will not last/],
+    [jinja('system_info: {{ a }}'), /which users/],
     [config('manage_etc_hosts: false'), /manage_etc_hosts will not last/],
     [config('write_files: [{path: /etc/hosts}]'), /hosts will not last/],
     ['#!/bin/sh\necho a | tee -a /etc/hosts', /hosts will not last/],

@@ -106,7 +106,7 @@ export function settingDifferences(requested: RequestedSettings, guest: Guest, c
     wanted === undefined || wanted === actual ? [] : [{key, requested: wanted, ...defined({actual})}],
   )
   for (const [key, value] of Object.entries(plainOptions(options, creation))) {
-    const wanted = readConfigValue(type, key, value)
+    const wanted = readConfigValue(type, key, key === 'boot' ? withBootDevices(String(value), config) : value)
     const actual = readConfigValue(type, key, config[key] ?? DEFAULTS[type][key])
     if (wanted !== undefined && !satisfies(type, key, wanted, actual))
       differences.push({key, requested: wanted, ...defined({actual})})
@@ -127,6 +127,17 @@ export function differenceText({actual, key, requested}: SettingDifference): str
   return actual === undefined
     ? `${key} ${shown(requested)} is missing`
     : `${key} is ${shown(actual)}, not ${shown(requested)}`
+}
+
+/** Replaces `disk`, `cdrom` and `net` in a requested boot order with the first such device that the VM boots from. */
+function withBootDevices(requested: string, config: Config): string {
+  const order =
+    parsePropertyString(String(config['boot'] ?? ''))
+      .get('order')
+      ?.split(';') ?? []
+  const kindOf = (key: string): string =>
+    isDiskKey('qemu', key) ? readDisk('qemu', key, String(config[key])).kind : key.replace(/\d+$/, '')
+  return requested.replaceAll(/\b(?:disk|cdrom|net)\b/g, (kind) => order.find((key) => kindOf(key) === kind) ?? kind)
 }
 
 function satisfies(type: GuestType, key: string, wanted: ConfigValue, actual: ConfigValue | undefined): boolean {

@@ -198,7 +198,7 @@ export function saveNodeDefaults(
   environment: AppEnvironment,
   {file, name}: {readonly file: string; readonly name: string},
   node: string,
-  defaults: Readonly<Record<string, number | string>>,
+  defaults: Readonly<Record<string, string>>,
 ): ResultAsync<void, Failure> {
   return editConfiguration(file, environment, (document) => {
     for (const [key, value] of Object.entries(defaults)) document.setIn(['contexts', name, 'nodes', node, key], value)

@@ -1,14 +1,15 @@
 import {ok} from 'neverthrow'
-import {numberedNames} from '../../domain/create/names.js'
 import {defined} from '../../domain/defined.js'
 import {nameOf, guestNoun, topicOf} from '../../domain/guest.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 import {accessTo} from '../../services/create/access.js'
+import {singleGuests} from '../../services/create/batch.js'
 import type {CreatedGuest, GuestPreview} from '../../services/create/report.js'
 import type {GuestBatch, GuestCreateRequest} from '../../services/create/request.js'
 import {planGuests, type GuestCreatePlan} from '../../services/create/create.js'
 import type {GuestKind} from '../../services/create/kind.js'
 import {ExistingGuests, expectedBy, type ExistingGuest, type ExistingPlan} from '../../services/create/existing.js'
+import {Inventory} from '../../services/lookup/inventory.js'
 import type {ApplyOptions, Plan} from '../../services/operation/plan.js'
 import {BaseCommand} from '../base-command.js'
 import {runChanges, applyOptions, plannedTogether, type ChangeOutput} from '../change.js'
@@ -71,7 +72,8 @@ export abstract class GuestCreateCommand extends BaseCommand {
     if (node === undefined || file === undefined) return
     const {savedDefaults} = await import('./questions.js')
     const {saveNodeDefaults} = await import('../../config/contexts.js')
-    await this.unwrap(saveNodeDefaults(this.environment, {file, name}, node, savedDefaults(answers)))
+    const resources = await this.unwrap((await this.pve()).repository(Inventory).resources(undefined, 'all'))
+    await this.unwrap(saveNodeDefaults(this.environment, {file, name}, node, savedDefaults(resources, answers)))
     this.note(`defaults of ${node} saved in ${file}`)
   }
 
@@ -87,7 +89,10 @@ export abstract class GuestCreateCommand extends BaseCommand {
     {provideSource}: CreateOptions<R, SourcePreview> = {},
   ): Promise<GuestCreateOutput | NoInfer<SourcePreview>> {
     const requested = await this.completeRequests(orders, flags)
-    const batches = flags['if-not-exists'] ? requested.flatMap((batch) => this.singleGuests(batch)) : requested
+    // Some guests of a batch may exist and others not.
+    const batches = flags['if-not-exists']
+      ? requested.flatMap((batch) => this.unwrap(singleGuests(kind, batch)))
+      : requested
     let attempt = await this.planBatches(kind, batches, flags)
     // A guest file can need several missing sources.
     while (provideSource !== undefined && attempt.checked.isErr() && attempt.checked.error.kind === 'not-found') {
@@ -208,15 +213,6 @@ export abstract class GuestCreateCommand extends BaseCommand {
     const [reason, ...storages] = 'placement' in preview ? placementLines(preview.placement) : []
     if (reason !== undefined) this.detail(prefix + reason)
     for (const line of [...storages, ...(preview.notes ?? [])]) this.note(prefix + line)
-  }
-
-  /** Splits a batch, because some of its guests may exist and others not. */
-  private singleGuests<R extends GuestCreateRequest>({count, request}: GuestBatch<R>): GuestBatch<R>[] {
-    if (count === undefined) return [{request}]
-    const {vmid} = request
-    return this.unwrap(numberedNames(request.name, count)).map((name, index) => ({
-      request: {...request, name, hasSiblings: count > 1, ...(vmid !== undefined && {vmid: vmid + index})},
-    }))
   }
 
   /** Plans to complete or start guests that already exist, if necessary. */

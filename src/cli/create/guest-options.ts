@@ -20,7 +20,10 @@ export const guestOptions = {
     'STORAGE',
   ),
   vmid: count('VMID of the new guest. Default: a free VMID.', {min: 0}),
-  count: count('Create this many guests, named NAME-1, NAME-2 and so on.', {max: 100}),
+  count: count(
+    'Create this many guests, named NAME-1, NAME-2 and so on. Static IP addresses count up from the given one.',
+    {max: 100},
+  ),
   pool: text('Add the guest to this resource pool.', 'POOL'),
   tag: list('Add a tag to the guest', 'TAG', {key: 'tags', api: 'tags'}),
   description: text('Description, shown as notes in the Proxmox VE web UI.', 'TEXT', {send: asIs}),

@@ -19,14 +19,8 @@ const NIC_MODELS = {
   vmxnet3: 'for guests from VMware',
 }
 
-/**
- * The optional hardware step of the `vm create` wizard. Each default answer adds no flag.
- * @param usualStorage returns the storage that is used unless another one was chosen
- */
-export function hardwareQuestions(
-  {resources}: WizardContext,
-  usualStorage: (answers: Answers) => string | undefined,
-): readonly Question[] {
+/** The optional hardware step of the `vm create` wizard. Each default answer adds no flag. */
+export function hardwareQuestions({resources}: WizardContext): readonly Question[] {
   const when = (answers: Answers): boolean => answers['?hardware']?.[0] === 'yes'
   const isFrom = (source: string, answers: Answers): boolean => answers['?source']?.[0] === source
   const usual = (answers: Answers): Choice => ({
@@ -38,7 +32,7 @@ export function hardwareQuestions(
     ...Object.entries(values).map(([value, details]) => ({value, text: value, details})),
   ]
   function storesFiles(answers: Answers): boolean {
-    const chosen = answers['--storage']?.[0] ?? usualStorage(answers)
+    const chosen = answers['--storage']?.[0]
     return defaultDiskFormat(resources.storages.find(({storage}) => storage === chosen)?.type) !== undefined
   }
 

@@ -1,16 +1,14 @@
 import {isIPv4} from 'node:net'
 
 import {nodeObstacle} from '../../domain/node/node.js'
-import {creationOn, type CreationDefaults} from '../../domain/create/defaults.js'
-import {checkNewNames} from '../../domain/create/names.js'
-import {isDriverDisc, DEFAULT_CORES, DEFAULT_OS, flavourOf} from '../../domain/create/vm-hardware.js'
-import {WINDOWS_RELEASES, windowsOn} from '../../domain/create/windows.js'
-import {guestLabel, guestNoun, topicOf, type Guest, type GuestType} from '../../domain/guest.js'
-import {checkVmid, freeVmid} from '../../domain/guest/vmid.js'
+import {checkNewNames, vmidTaken} from '../../domain/create/names.js'
+import {isDriverDisc, DEFAULT_OS} from '../../domain/create/vm-hardware.js'
+import {WINDOWS_RELEASES} from '../../domain/create/windows.js'
+import {defined} from '../../domain/defined.js'
+import {guestNoun, topicOf} from '../../domain/guest.js'
+import {checkVmid} from '../../domain/guest/vmid.js'
 import {checkGuestName} from '../../domain/guest/name.js'
-import {placeGuest} from '../../domain/placement/new-guest.js'
-import {placementReason} from '../../domain/placement/placement.js'
-import {holdsDisksOf} from '../../domain/storage/storage.js'
+import {holdsDisksOf, type NodeStorage} from '../../domain/storage/storage.js'
 import {formatSize, parseSize, type SizeUnit} from '../../domain/text/size.js'
 import {asPercent} from '../output/human.js'
 
@@ -20,15 +18,11 @@ import {hardwareQuestions} from './hardware-questions.js'
 import type {WizardContext} from './wizard-context.js'
 import {naturalOrder} from '../../domain/text/natural-order.js'
 
-const MIB = 1024 ** 2
-const GIB = 1024 ** 3
-/** Values that `create` uses without flags and defaults. */
-type Usual = Required<Pick<CreationDefaults, 'bridge' | 'cores' | 'diskBytes' | 'memoryBytes'>>
-const usualFor = (type: GuestType, ostype: string): Usual => {
-  if (type === 'lxc') return {cores: 1, memoryBytes: 512 * MIB, diskBytes: 8 * GIB, bridge: 'vmbr0'}
-  const {diskBytes, memoryBytes} = flavourOf({options: {ostype}})
-  return {cores: DEFAULT_CORES, memoryBytes, diskBytes, bridge: 'vmbr0'}
-}
+/** The default of typed answers. Like `DEFAULT_CHOICE`, it adds no flag. */
+const DEFAULT = 'default'
+const DEFAULT_CHOICE: Choice = {value: '', text: 'Default'}
+const NO_KEY = 'none'
+const KEY_FLAGS = ['--ssh-key', '--ssh-key-agent', '--ssh-key-url', '--no-ssh-key']
 
 const isNetworkAddress = (text: string): boolean => {
   const [address = '', prefix = ''] = text.split('/')
@@ -46,38 +40,34 @@ const yesNo = (key: string, ask: string): Question => ({
   ],
 })
 
-const templateIn = ({guests}: ClusterResources, type: GuestType, answers: Answers): Guest | undefined =>
-  guests.find((guest) => guest.template && guest.type === type && guest.name === first(answers, 'template'))
+/** Lets a typed question be answered with `DEFAULT`. */
+const optional = (question: Question): Question => ({
+  ...question,
+  usual: () => DEFAULT,
+  check: (text, answers) => (text === DEFAULT ? undefined : question.check?.(text, answers)),
+})
+const sizeCheck = (unit: SizeUnit) => (text: string) =>
+  parseSize(text, {unit}).match(
+    () => undefined,
+    ({message}) => message,
+  )
+const distinct = (choices: readonly Choice[]): Choice[] =>
+  choices.filter(({value}, at) => choices.findIndex((other) => other.value === value) === at)
+
+/** The node that was chosen, or the only one; undefined if the command will choose it. */
+function nodeOf({nodes}: ClusterResources, answers: Answers): string | undefined {
+  return first(answers, '--node') ?? (nodes.length === 1 ? nodes[0]?.node : undefined)
+}
 
 /**
- * Questions about node, name, source and size of a new guest.
+ * Questions about node, name, source and size of a new guest. They only collect arguments: a default answer adds no
+ * flag and predicts no value, because only the command knows the result of its template, defaults and placement.
  * @param isNamed true if the command line contains the name
  */
 export function creationQuestions(wizard: WizardContext, isNamed: boolean): readonly Question[] {
   const {resources, settings, type} = wizard
   const noun = guestNoun(type)
   const nodes = resources.nodes.toSorted((a, b) => naturalOrder(a.node, b.node))
-  const {memoryBytes} = usualFor(type, DEFAULT_OS)
-  const best = placeGuest({memoryBytes, refused: new Map(), storagesOn: () => []}, resources)
-  const files = new FileChoices(wizard)
-  const nodeOf = (answers: Answers): string => {
-    const named = first(answers, '--node') ?? (nodes.length === 1 ? nodes[0]?.node : undefined)
-    const able = best.candidates.find(({node}) => files.isOn(node, answers)) ?? best.candidates[0]
-    return named ?? able?.node ?? ''
-  }
-
-  const usual = (answers: Answers): CreationDefaults & Usual => ({
-    ...usualFor(type, first(answers, '--os-type') ?? osOf(answers)),
-    ...creationOn(nodeOf(answers), {requested: {}, nodeDefaults: settings.nodes, defaults: settings.defaults}),
-  })
-  const used = new Map(resources.guests.map((guest) => [guest.vmid, guest]))
-  /** The chosen template, whose values are the defaults of the next questions. */
-  const templateOf = (answers: Answers) => templateIn(resources, type, answers)
-  const size = (unit: SizeUnit) => (text: string) =>
-    parseSize(text, {unit}).match(
-      () => undefined,
-      ({message}) => message,
-    )
 
   return [
     {
@@ -85,7 +75,7 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
       ask: `Which node should the ${noun} run on?`,
       when: () => nodes.length > 1,
       choices: () => [
-        {value: '', text: `Best node: ${nodeOf({})}`, details: placementReason(best)},
+        {value: '', text: 'Automatic', details: `the best node for the source and size of the ${noun}`},
         ...nodes.map((node): Choice => {
           const free = (node.memoryBytes ?? 0) - (node.memoryUsedBytes ?? 0)
           const cpu = asPercent(node.cpuUsage ?? 0)
@@ -110,152 +100,114 @@ export function creationQuestions(wizard: WizardContext, isNamed: boolean): read
             ({message}) => message,
           ),
     },
-    {
+    optional({
       key: '--vmid',
       ask: 'VMID:',
-      when: () => wizard.nextVmid !== undefined,
-      usual(answers) {
-        const {vmids} = usual(answers)
-        return String((vmids && freeVmid(vmids, new Set(used.keys()))) ?? wizard.nextVmid)
-      },
       check(text) {
-        const owner = used.get(Number(text))
-        if (owner !== undefined) return `${guestLabel(owner)} has this VMID`
+        const taken = vmidTaken(Number(text), resources.guests)
+        if (taken !== undefined) return taken.message
         return checkVmid(Number(text), 'VMID').match(
           () => undefined,
           ({message}) => message,
         )
       },
-    },
-    ...sourceQuestions(wizard, files),
-    {
+    }),
+    ...sourceQuestions(wizard),
+    optional({
       key: '--cores',
       ask: 'CPU cores:',
-      usual: (answers) => String(templateOf(answers)?.cpus ?? usual(answers).cores),
       check: (text) =>
         /^\d+$/.test(text) && Number(text) >= 1 && Number(text) <= 128 ? undefined : 'enter a number from 1 to 128',
-    },
-    {
-      key: '--memory',
-      ask: 'Memory:',
-      usual: (answers) => plainSize(templateOf(answers)?.memoryBytes ?? usual(answers).memoryBytes),
-      check: size('MiB'),
-    },
-    {
-      key: '--disk-size',
-      ask: 'Size of the disk:',
-      usual: (answers) => plainSize(templateOf(answers)?.diskBytes ?? usual(answers).diskBytes),
-      check: size('GiB'),
-    },
+    }),
+    optional({key: '--memory', ask: 'Memory:', check: sizeCheck('MiB')}),
+    optional({key: '--disk-size', ask: 'Size of the disk:', check: sizeCheck('GiB')}),
     {
       key: '--storage',
       ask: 'Which storage?',
-      usual: (answers) => usual(answers).storage,
-      choices: (answers) => storageChoices(wizard, nodeOf(answers), templateOf(answers) !== undefined),
+      choices: (answers) => [DEFAULT_CHOICE, ...storageChoices(wizard, nodeOf(resources, answers))],
     },
     {
       key: '--bridge',
       ask: 'Which network (bridge)?',
-      when: (answers) => templateOf(answers) === undefined,
-      usual: (answers) => usual(answers).bridge,
-      choices: async (answers) =>
-        (await wizard.bridges(nodeOf(answers))).map((bridge) => ({value: bridge, text: bridge})),
+      async choices(answers) {
+        const bridges = await wizard.bridges(nodeOf(resources, answers))
+        return distinct([DEFAULT_CHOICE, ...bridges.map((bridge) => ({value: bridge, text: bridge}))])
+      },
     },
-    ...(type === 'qemu' ? hardwareQuestions(wizard, (answers) => usual(answers).storage) : []),
+    ...(type === 'qemu' ? hardwareQuestions(wizard) : []),
     ...accessQuestions(wizard),
     yesNo('--start', `Start the ${noun} when it is ready?`),
     {
       key: '?end',
       ask(answers) {
-        // Only the template's configuration shows which nodes it can be cloned to.
-        const isOpen = nodes.length > 1 && first(answers, '--node') === undefined && templateOf(answers) !== undefined
-        return `Create ${first(answers, 'name') ?? `the ${noun}`} on ${isOpen ? 'the best node for its template' : nodeOf(answers)}?`
+        const node = nodeOf(resources, answers)
+        return `Create ${first(answers, 'name') ?? `the ${noun}`}${node === undefined ? '' : ` on ${node}`}?`
       },
-      choices: (answers) => [
-        {value: 'create', text: 'Create'},
-        ...(settings.file === undefined || Object.keys(savedDefaults(answers)).length === 0
-          ? []
-          : [
-              {
-                value: `save:${nodeOf(answers)}`,
-                text: `Create, and save as defaults for ${nodeOf(answers)}`,
-                details: savedText(answers),
-              },
-            ]),
-        {value: 'cancel', text: 'Cancel', details: `later: homelab proxmox ${topicOf(type)} create --help`},
-      ],
+      choices(answers) {
+        const node = nodeOf(resources, answers)
+        const saved = Object.entries(savedDefaults(resources, answers)).map(([key, value]) => `${key}: ${value}`)
+        const save = {
+          value: `save:${node}`,
+          text: `Create, and save as defaults for ${node}`,
+          details: saved.join(', '),
+        }
+        return [
+          {value: 'create', text: 'Create'},
+          ...(settings.file === undefined || saved.length === 0 ? [] : [save]),
+          {value: 'cancel', text: 'Cancel', details: `later: homelab proxmox ${topicOf(type)} create --help`},
+        ]
+      },
     },
   ]
 }
 
-/** Guest OS type that `vm create` derives from the ISO image. */
-const osOf = (answers: Answers): string => windowsOn(first(answers, '--iso') ?? '') ?? DEFAULT_OS
-
-/** The available ISO images or template files, and their nodes. */
-class FileChoices {
-  readonly #nodes = new Map<string, readonly string[]>()
-
-  constructor(private readonly wizard: WizardContext) {}
-
-  /** The files that a node can use, without duplicates and without ISO images that only contain drivers. */
-  async on(node: string | undefined): Promise<readonly Choice[]> {
-    const files = await this.wizard.files()
-    for (const {nodes, value} of files) this.#nodes.set(value, nodes)
-    return files.filter(({nodes, text}) => (node === undefined || nodes.includes(node)) && !isDriverDisc(text))
-  }
-
-  /** False if the chosen file is on other nodes. */
-  isOn(node: string, answers: Answers): boolean {
-    const nodes = this.#nodes.get(first(answers, '--iso') ?? first(answers, 'template') ?? '')
-    return nodes === undefined || nodes.includes(node)
-  }
+function templateChoices({resources, type}: WizardContext): Choice[] {
+  return resources.guests
+    .filter((guest) => guest.template && guest.type === type && guest.name !== undefined)
+    .map(({name = '', node}) => ({value: name, text: name, details: `template on ${node}`}))
 }
 
-function sourceQuestions({catalogue, images, resources, type}: WizardContext, files: FileChoices): readonly Question[] {
-  const templates = resources.guests
-    .filter((guest) => guest.template && guest.type === type && guest.name !== undefined)
-    .map(({name = '', node}): Choice => ({value: name, text: name, details: `template on ${node}`}))
-    .filter(({value}, at, all) => all.findIndex((other) => other.value === value) === at)
-  const toDownload = new Set<string>()
-  if (type === 'lxc')
-    return [
-      {
-        key: 'template',
-        ask: 'From which template?',
-        async choices(answers) {
-          const all = [...templates, ...(await files.on(first(answers, '--node')))]
-          const downloaded = all.filter(({value}, at) => all.findIndex((other) => other.value === value) === at)
-          const others = (await catalogue()).filter(({value}) => !downloaded.some((choice) => choice.value === value))
-          for (const {value} of others) toDownload.add(value)
-          return [...downloaded, ...others.map((choice) => ({...choice, text: `${choice.text} (download)`}))]
-        },
-      },
-      {key: '--download', follows: (answers) => (toDownload.has(first(answers, 'template') ?? '') ? ['yes'] : [])},
-    ]
+/** The ISO images or template files that the chosen node can use, except ISO images that only contain drivers. */
+async function fileChoices(wizard: WizardContext, answers: Answers): Promise<readonly Choice[]> {
+  const node = first(answers, '--node')
+  const files = await wizard.files()
+  return files.filter(({nodes, text}) => (node === undefined || nodes.includes(node)) && !isDriverDisc(text))
+}
+
+/** The first choice is the default, and must have an SSH server. Many container templates, such as Alpine's, have none. */
+function debianFirst(catalogue: readonly Choice[]): Choice[] {
+  const debian = catalogue.filter(({value}) => /^debian-\d+(?:$|-standard)/.test(value))
+  return distinct([...debian.toSorted((a, b) => naturalOrder(b.value, a.value)), ...catalogue])
+}
+
+function sourceQuestions(wizard: WizardContext): readonly Question[] {
+  async function templates(answers: Answers): Promise<Choice[]> {
+    const files = wizard.type === 'lxc' ? await fileChoices(wizard, answers) : []
+    const catalogue = debianFirst(await wizard.catalogue()).map((choice) => ({
+      ...choice,
+      text: `${choice.text} (download)`,
+    }))
+    return distinct([...templateChoices(wizard), ...files, ...catalogue])
+  }
+
+  if (wizard.type === 'lxc') return [{key: 'template', ask: 'From which template?', choices: templates}]
   const isFrom = (kind: string) => (answers: Answers) => first(answers, '?source') === kind
   return [
     {
       key: '?source',
       ask: 'What should the VM be created from?',
       choices: () => [
-        {
-          value: 'template',
-          text: 'Template',
-          details: 'ready in a minute',
-          ...(templates.length === 0 && {obstacle: 'no templates found'}),
-        },
-        {value: 'image', text: 'Cloud image', details: 'downloaded from the Internet; Proxmox VE 8.4 and later'},
+        {value: 'template', text: 'Template or cloud image', details: 'no installation needed'},
         {value: 'iso', text: 'ISO image', details: 'manual installation'},
         {value: 'empty', text: 'Empty disk'},
       ],
     },
-    {key: 'template', ask: 'Which template?', when: isFrom('template'), choices: () => templates},
-    {key: '--image', ask: 'Which image?', when: isFrom('image'), choices: images},
+    {key: 'template', ask: 'Which template?', when: isFrom('template'), choices: templates},
     {
       key: '--iso',
       ask: 'Which ISO image?',
       when: isFrom('iso'),
-      choices: (answers) => files.on(first(answers, '--node')),
+      choices: (answers) => fileChoices(wizard, answers),
       none: () => 'no ISO images: homelab proxmox iso download --help',
     },
     {key: '--empty', follows: (answers) => (isFrom('empty')(answers) ? ['yes'] : [])},
@@ -263,49 +215,53 @@ function sourceQuestions({catalogue, images, resources, type}: WizardContext, fi
       key: '--os-type',
       ask: 'Which guest OS?',
       when: (answers) => isFrom('iso')(answers) || isFrom('empty')(answers),
-      usual: osOf,
-      choices: () =>
-        Object.entries({[DEFAULT_OS]: 'Linux', ...WINDOWS_RELEASES, other: 'Other'}).map(([value, text]) => ({
-          value,
-          text,
-        })),
+      choices: () => [
+        {...DEFAULT_CHOICE, details: 'Linux, unless the name of the ISO image indicates Windows'},
+        {value: DEFAULT_OS, text: 'Linux'},
+        ...Object.entries(WINDOWS_RELEASES).map(([value, text]) => ({value, text})),
+        {value: 'other', text: 'Other'},
+      ],
     },
   ]
 }
 
 /** Questions about user, keys and password: cloud-init for VMs, root for containers. */
-function accessQuestions({keys, resources, type}: WizardContext): readonly Question[] {
-  const isOffered = (answers: Answers): boolean =>
-    type === 'lxc' || first(answers, '?source') === 'template' || first(answers, '?source') === 'image'
+function accessQuestions(wizard: WizardContext): readonly Question[] {
+  const {defaultKey, keys, type} = wizard
   const isWanted = (answers: Answers): boolean => type === 'lxc' || isYes(answers, '?cloud-init')
   // Clones of containers inherit the accounts of their template.
-  const hasAccess = (answers: Answers): boolean =>
-    isWanted(answers) && !(type === 'lxc' && templateIn(resources, type, answers) !== undefined)
+  const isContainerClone = (answers: Answers): boolean =>
+    type === 'lxc' && templateChoices(wizard).some(({value}) => value === first(answers, 'template'))
+  const withoutKey = (answers: Answers): string[] => (first(answers, '?key') === NO_KEY ? ['yes'] : [])
   return [
     {
       ...yesNo('?cloud-init', 'Set up a user with cloud-init?'),
-      when: (answers) => type === 'qemu' && isOffered(answers),
+      when: (answers) => first(answers, '?source') === 'template',
     },
-    {key: '--user', ask: 'User name:', when: (answers) => type === 'qemu' && isWanted(answers)},
+    optional({key: '--user', ask: 'User name:', when: (answers) => type === 'qemu' && isWanted(answers)}),
     {
-      key: '--ssh-key',
+      key: '?key',
       ask: 'Which SSH key should be authorized?',
-      when: (answers) => hasAccess(answers) && keys.length > 0,
-      choices: () => [...keys.map((key) => ({value: key, text: key})), {value: '', text: 'None, use a password'}],
+      when: (answers) => isWanted(answers) && !isContainerClone(answers) && !KEY_FLAGS.some((flag) => flag in answers),
+      choices: () => [
+        ...(defaultKey === undefined
+          ? []
+          : [{...DEFAULT_CHOICE, details: `${defaultKey}, unless the template has a key`}]),
+        ...keys.map((key) => ({value: key, text: key})),
+        {value: NO_KEY, text: 'None, use a password', details: 'any keys of the template stay authorized'},
+      ],
     },
-    {
-      // The command itself prompts for the password, because other users can read command lines.
-      key: '--password-stdin',
-      follows: (answers) => (hasAccess(answers) && first(answers, '--ssh-key') === undefined ? ['yes'] : []),
-    },
-    {
+    {key: '--ssh-key', follows: (answers) => (answers['?key'] ?? []).filter((key) => key !== NO_KEY)},
+    {key: '--no-ssh-key', follows: withoutKey},
+    // The command itself prompts for the password, because other users can read command lines.
+    {key: '--password-stdin', follows: withoutKey},
+    optional({
       key: '--ip',
       ask: 'IP address, e.g. 192.0.2.10/24, or dhcp:',
       when: isWanted,
-      ...(type === 'lxc' ? {usual: () => 'dhcp'} : {suggested: 'dhcp'}),
       check: (text) =>
         text === 'dhcp' || isNetworkAddress(text) ? undefined : 'enter an address with prefix, or dhcp',
-    },
+    }),
     {
       key: '--gateway',
       ask: 'Gateway:',
@@ -315,48 +271,38 @@ function accessQuestions({keys, resources, type}: WizardContext): readonly Quest
   ]
 }
 
-function storageChoices({resources, type}: WizardContext, node: string, isClone: boolean): Choice[] {
-  const nodeStorages = resources.storages.filter((storage) => storage.node === node)
-  const suitable = (storage: (typeof nodeStorages)[number]): string | undefined =>
+/** The storages of a node, or else of all nodes. Unsuitable ones come last. */
+function storageChoices({resources, type}: WizardContext, node: string | undefined): Choice[] {
+  const storages = resources.storages.filter((storage) => node === undefined || storage.node === node)
+  const obstacleOf = (storage: NodeStorage): string | undefined =>
     !storage.available ? 'not active' : holdsDisksOf(storage, type) ? undefined : `cannot hold ${guestNoun(type)} disks`
-  return [
-    ...(isClone ? [{value: '', text: 'Same as the template'}] : []),
-    ...nodeStorages
-      .toSorted((a, b) => Number(suitable(a) !== undefined) - Number(suitable(b) !== undefined))
-      .map((storage): Choice => {
-        const free = (storage.totalBytes ?? 0) - (storage.usedBytes ?? 0)
-        const nodes = resources.storages.filter((other) => other.storage === storage.storage).map((other) => other.node)
-        return {
-          value: storage.storage,
-          text: `${storage.storage.padEnd(widest(nodeStorages.map((entry) => entry.storage)))}  ${formatSize(free)} free, ${storage.shared ? 'shared' : 'local'}`,
-          details: `${storage.type ?? 'unknown type'} on ${nodes.join(', ')}`,
-          obstacle: suitable(storage),
-        }
-      }),
-  ]
+  const choices = storages
+    .toSorted((a, b) => Number(obstacleOf(a) !== undefined) - Number(obstacleOf(b) !== undefined))
+    .map((storage): Choice => {
+      const free = `${formatSize((storage.totalBytes ?? 0) - (storage.usedBytes ?? 0))} free, `
+      // A local storage has different free space on each node.
+      const space = node !== undefined || storage.shared ? free : ''
+      const nodes = resources.storages.filter((other) => other.storage === storage.storage).map((other) => other.node)
+      return {
+        value: storage.storage,
+        text: `${storage.storage.padEnd(widest(storages.map((entry) => entry.storage)))}  ${space}${storage.shared ? 'shared' : 'local'}`,
+        details: `${storage.type ?? 'unknown type'} on ${nodes.join(', ')}`,
+        obstacle: obstacleOf(storage),
+      }
+    })
+  return distinct(choices)
 }
 
-/** The answers that can be saved as defaults, by their keys in the configuration. */
-export function savedDefaults(answers: Answers): Readonly<Record<string, number | string>> {
-  const kept: Record<string, number | string> = {}
-  for (const [flag, key] of [
-    ['--cores', 'cores'],
-    ['--memory', 'memory'],
-    ['--disk-size', 'diskSize'],
-    ['--storage', 'storage'],
-    ['--bridge', 'bridge'],
-  ] as const) {
-    const value = first(answers, flag)
-    if (value !== undefined) kept[key] = key === 'cores' ? Number(value) : value
-  }
-
-  return kept
+/**
+ * The answers that can be saved as defaults of the guest's node; none if the node is not known yet. Defaults apply to
+ * both VMs and containers, so this leaves out sizes, and a storage that holds only one kind.
+ */
+export function savedDefaults(resources: ClusterResources, answers: Answers): Readonly<Record<string, string>> {
+  const node = nodeOf(resources, answers)
+  if (node === undefined) return {}
+  const chosen = resources.storages.find(
+    (storage) => storage.node === node && storage.storage === first(answers, '--storage'),
+  )
+  const suitsBoth = chosen !== undefined && holdsDisksOf(chosen, 'qemu') && holdsDisksOf(chosen, 'lxc')
+  return defined({storage: suitsBoth ? chosen.storage : undefined, bridge: first(answers, '--bridge')})
 }
-
-const savedText = (answers: Answers): string =>
-  Object.entries(savedDefaults(answers))
-    .map(([key, value]) => `${key}: ${value}`)
-    .join(', ')
-
-/** Formats a size like on the command line: `2GiB`. */
-const plainSize = (bytes: number): string => formatSize(bytes).replace(' ', '')

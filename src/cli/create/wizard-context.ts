@@ -1,6 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
-import {okAsync, ResultAsync} from 'neverthrow'
+import {okAsync, type ResultAsync} from 'neverthrow'
 
 import type {ContextSettings} from '../../config/configuration.js'
 import {loadConfiguration} from '../../config/load-configuration.js'
@@ -12,12 +12,12 @@ import type {GuestType} from '../../domain/guest.js'
 import {imageCatalogue} from '../../domain/template/image-catalogue.js'
 import {counted} from '../../domain/text/lines.js'
 import {formatSize} from '../../domain/text/size.js'
-import {ClusterRepository} from '../../repositories/cluster/cluster.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import type {Pve} from '../../repositories/pve.js'
 import {TemplateCatalogueService} from '../../services/file/appliances.js'
 import {VolumeFileService} from '../../services/file/files.js'
 import {Inventory} from '../../services/lookup/inventory.js'
+import {readDefaultKey} from '../process/ssh-keys.js'
 import type {Choice} from '../terminal/questions.js'
 
 interface FileChoice extends Choice {
@@ -32,14 +32,14 @@ export interface WizardContext {
   readonly settings: ContextSettings
   /** Public SSH keys of the user. */
   readonly keys: readonly string[]
-  /** A free VMID; undefined if the server does not report one. */
-  readonly nextVmid: number | undefined
-  bridges(node: string): Promise<readonly string[]>
+  /** The file of the key that the command uses without a flag. */
+  readonly defaultKey: string | undefined
+  /** The bridges of a node, or else of all nodes that are online. */
+  bridges(node: string | undefined): Promise<readonly string[]>
   /** ISO images, or template files of containers, on the storages. */
   files(): Promise<readonly FileChoice[]>
-  /** Container templates that can be downloaded. */
+  /** Cloud images or container templates that the command downloads, by their names for TEMPLATE. */
   catalogue(): Promise<readonly Choice[]>
-  images(): Promise<readonly Choice[]>
 }
 
 /** Loads the choices for the create wizard. Fails with the API failure if the cluster's resources cannot be read. */
@@ -52,47 +52,53 @@ export function loadWizardContext(
   const folder = path.join(environment.home, '.ssh')
   const keys = fs.existsSync(folder) ? fs.readdirSync(folder).filter((file) => file.endsWith('.pub')) : []
   const content = type === 'qemu' ? 'iso' : 'vztmpl'
-  const next = pve
-    .repository(ClusterRepository)
-    .nextId()
-    .orElse(() => okAsync(undefined))
-  return ResultAsync.combine([pve.repository(Inventory).resources(undefined, 'all'), next]).map(
-    ([resources, nextVmid]): WizardContext => ({
-      type,
-      resources,
-      nextVmid,
-      settings,
-      keys: keys.map((file) => path.join(folder, file)),
-      bridges: (node) => listOf(pve.repository(NodeRepository).bridges(node)),
-      async files() {
-        const found = await listOf(
-          pve
-            .service(VolumeFileService)
-            .list(content, {})
-            .map(({files}) => [...files]),
-        )
-        const files = found.map((file) => ({...file, value: type === 'qemu' ? file.volume : file.name}))
-        // Several nodes can have the same file on their local storages.
-        return [...new Set(files.map(({value}) => value))].map((value): FileChoice => {
-          const same = files.filter((file) => file.value === value)
-          const storages = new Set(same.map(({storage}) => storage))
-          const nodes = [...new Set(same.flatMap((file) => file.nodes))]
-          const details = `${[...storages].join(', ')} on ${nodes.join(', ')}`
-          return {value, text: same[0]?.name ?? value, details, nodes}
-        })
-      },
-      async catalogue() {
-        const offered = (await pve.service(TemplateCatalogueService).catalogue(undefined)).unwrapOr([])
-        return offered
-          .filter(({name}) => resources.nodes.some((node) => runsOn({file: name}, node)))
-          .map(({headline, name}) => ({value: name, text: name, details: headline}))
-      },
-      async images() {
-        const known = await listOf(loadConfiguration(environment).map(({images = {}}) => imageCatalogue(images)))
-        return known.map(({name, title, url}) => ({value: url, text: title ?? name, details: url}))
-      },
-    }),
-  )
+  return pve
+    .repository(Inventory)
+    .resources(undefined, 'all')
+    .map(async (resources): Promise<WizardContext> => {
+      const defaultKey = await readDefaultKey(environment.home)
+      return {
+        type,
+        resources,
+        settings,
+        keys: keys.map((file) => path.join(folder, file)),
+        defaultKey: typeof defaultKey === 'string' ? undefined : defaultKey.file,
+        async bridges(chosen) {
+          const online = resources.nodes.filter(({status}) => status === 'online').map(({node}) => node)
+          const nodes = chosen === undefined ? online : [chosen]
+          const lists = await Promise.all(nodes.map((node) => listOf(pve.repository(NodeRepository).bridges(node))))
+          return lists.flat()
+        },
+        async files() {
+          const found = await listOf(
+            pve
+              .service(VolumeFileService)
+              .list(content, {})
+              .map(({files}) => [...files]),
+          )
+          const files = found.map((file) => ({...file, value: type === 'qemu' ? file.volume : file.name}))
+          // Several nodes can have the same file on their local storages.
+          return [...new Set(files.map(({value}) => value))].map((value): FileChoice => {
+            const same = files.filter((file) => file.value === value)
+            const storages = new Set(same.map(({storage}) => storage))
+            const nodes = [...new Set(same.flatMap((file) => file.nodes))]
+            const details = `${[...storages].join(', ')} on ${nodes.join(', ')}`
+            return {value, text: same[0]?.name ?? value, details, nodes}
+          })
+        },
+        async catalogue() {
+          if (type === 'qemu') {
+            const known = await listOf(loadConfiguration(environment).map(({images = {}}) => imageCatalogue(images)))
+            return known.map(({name, title}) => ({value: name, text: name, details: title}))
+          }
+
+          const offered = (await pve.service(TemplateCatalogueService).catalogue(undefined)).unwrapOr([])
+          return offered
+            .filter(({name}) => resources.nodes.some((node) => runsOn({file: name}, node)))
+            .map(({headline, name}) => ({value: name, text: name, details: headline}))
+        },
+      }
+    })
 }
 
 async function listOf<T>(read: ResultAsync<T[], Failure>): Promise<T[]> {

@@ -40,6 +40,19 @@ export function contains(network: Cidr, {family, value}: IpAddress): boolean {
   return family === network.family && value.match(network.value, network.prefixLength)
 }
 
+/** Returns the address that comes `offset` places later. The last address of a family is followed by the first. */
+export function addToIp({family, value}: IpAddress, offset: number): IpAddress {
+  const bytes = value.toByteArray()
+  let carry = offset
+  for (let index = bytes.length - 1; index >= 0; index--) {
+    const sum = bytes[index]! + carry
+    bytes[index] = sum % 256
+    carry = Math.floor(sum / 256)
+  }
+
+  return {family, value: ipaddr.fromByteArray(bytes)}
+}
+
 /** Returns the first address of a network in its shortest form: `10.1.0.0` for `10.1.0.5/24`. */
 export function networkAddress({family, prefixLength, value}: Cidr): string {
   const type = family === 4 ? ipaddr.IPv4 : ipaddr.IPv6

@@ -15,6 +15,7 @@ import {PoolRepository} from '../../repositories/cluster/pools.js'
 import type {Pve} from '../../repositories/pve.js'
 import {Inventory} from '../lookup/inventory.js'
 import type {ApplyOptions} from '../operation/plan.js'
+import {singleGuests} from './batch.js'
 import type {GuestKind, NumberedGuest, PlacedGuest} from './kind.js'
 import {OptionCheck} from '../guest-config/option-check.js'
 import {laterSteps} from './report.js'
@@ -37,8 +38,12 @@ export function checkRequests<R extends GuestCreateRequest>(
   requested: readonly GuestBatch<R>[],
 ): ResultAsync<{batches: NamedBatch<R>[]; resources: ClusterResources}, Failure> {
   return safeTry(async function* () {
+    // The guests of a batch share all options, so those with static addresses each need their own.
+    const split = yield* Result.combine(
+      requested.map((batch) => (kind.addresses(batch.request).length > 0 ? singleGuests(kind, batch) : ok([batch]))),
+    ).map((lists) => lists.flat())
     const batches = yield* Result.combine(
-      requested.map((batch) => checkBatch(kind, batch).mapErr((failed) => withGuestName(failed, batch, requested))),
+      split.map((batch) => checkBatch(kind, batch).mapErr((failed) => withGuestName(failed, batch, split))),
     )
     yield* checkTogether(batches)
     yield* ResultAsync.combine(batches.flatMap(({request}) => kind.checkRelease?.(pve, request) ?? []))
@@ -70,7 +75,6 @@ function checkBatch<R extends GuestCreateRequest>(
 
     if (kind.check !== undefined) yield* kind.check(request)
     const addresses = kind.addresses(request)
-    if (count !== undefined && count > 1) yield* checkNoStaticAddress(addresses)
     const names = count === undefined ? [yield* checkGuestName(name)] : yield* numberedNames(name, count)
     return ok({...batch, request: {hasSiblings: names.length > 1, ...request}, names, addresses})
   })
@@ -186,7 +190,7 @@ export function withGuestName(
     : {...failed, message: `${request.name}: ${failed.message}`, details: {...failed.details, guest: request.name}}
 }
 
-/** Refuses names, addresses and VMIDs that several guests of the same file would have. */
+/** Refuses names, addresses and VMIDs that several guests of the same command would have. */
 function checkTogether(batches: readonly NamedBatch<GuestCreateRequest>[]): Result<void, Failure> {
   const alone = batches.filter(({request}) => request.allowDuplicate !== true)
   const vmids = batches.flatMap(({names: all, request: {vmid}}) =>
@@ -207,13 +211,4 @@ function checkTogether(batches: readonly NamedBatch<GuestCreateRequest>[]): Resu
   }
 
   return ok(undefined)
-}
-
-/** Refuses a static address for several guests. */
-function checkNoStaticAddress([address]: readonly string[]): Result<void, Failure> {
-  if (address === undefined) return ok(undefined)
-  return fail('usage', `cannot combine the static address ${address} with --count`, {
-    hint: 'Use DHCP, or create the guests one by one',
-    details: {field: 'count', address},
-  })
 }

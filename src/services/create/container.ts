@@ -1,5 +1,7 @@
+import {Result} from 'neverthrow'
 import type {ClusterResources} from '../../domain/cluster/resources.js'
 import {checkContainerClone, containerCloneOptions} from '../../domain/create/container-clone.js'
+import {countUpNic} from '../../domain/create/counted-addresses.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {containerSettings} from '../../domain/create/differences.js'
 import {checkMemory} from '../../domain/create/memory.js'
@@ -20,6 +22,14 @@ export const CONTAINERS: GuestKind<ContainerCreateRequest> = {
     [setup.net, ...setup.nets].flatMap((net) =>
       ['ip', 'ip6', 'hwaddr'].flatMap((key) => net.get(key) ?? []).filter((address) => /[/:]/.test(address)),
     ),
+  countUp(request, offset) {
+    const {setup} = request
+    const others = Result.combine(setup.nets.map((nic) => countUpNic(nic, offset)))
+    return Result.combine([countUpNic(setup.net, offset), others]).map(([net, nets]) => ({
+      ...request,
+      setup: {...setup, net, nets},
+    }))
+  },
   storages: ({fetch: {templateStorage}, setup: {mounts, rootDisk}}) => {
     const disks = [...(rootDisk === undefined ? [] : [rootDisk]), ...mounts]
     return [

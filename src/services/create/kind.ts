@@ -24,6 +24,8 @@ export interface GuestKind<R extends GuestCreateRequest> {
   readonly checkRelease?: (pve: Pve, request: R) => ResultAsync<void, Failure>
   /** Static IP and MAC addresses, which only one guest can have. */
   readonly addresses: (request: R) => readonly string[]
+  /** Moves the static IP addresses of a request up, for a later guest of a count. */
+  readonly countUp?: (request: R, offset: number) => Result<R, Failure>
   /** All storages that the request names. */
   readonly storages: (request: R) => readonly string[]
   /** The template to clone; undefined if the guests are created from files. */

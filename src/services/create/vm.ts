@@ -1,4 +1,5 @@
 import {ok, okAsync, type Result} from 'neverthrow'
+import {countUpCloudInit} from '../../domain/create/counted-addresses.js'
 import {creationOn} from '../../domain/create/defaults.js'
 import {vmSettings} from '../../domain/create/differences.js'
 import {needsStorage} from '../../domain/create/new-vm.js'
@@ -29,6 +30,8 @@ export const VMS: GuestKind<VmCreateRequest> = {
     ...staticAddresses(cloudInit),
     ...[hardware.firstNic, ...hardware.nets].flatMap((net) => net?.get('macaddr') ?? []),
   ],
+  countUp: (request, offset) =>
+    countUpCloudInit(request.cloudInit, offset).map((cloudInit) => ({...request, cloudInit})),
   storages: ({hardware, source}) => [
     ...hardware.disks.flatMap((disk) => (disk.source.kind === 'volume' ? [] : (disk.storage ?? []))),
     ...(source.kind === 'image' && source.imageStorage !== undefined ? [source.imageStorage] : []),

@@ -41,6 +41,29 @@ describe('--if-not-exists', () => {
     return repeated
   }
 
+  it('compares the kinds of devices in --boot with the devices that the VM boots from', async () => {
+    const line = 'vm create pc --iso local:iso/debian-12.7.0-amd64-netinst.iso --storage local-lvm --boot'
+    expect(await twice(`${line} disk,cdrom,net`)).not.to.have.property('differences')
+    expect((await ensure(`${line} cdrom,disk`)).differences).to.deep.equal([
+      {key: 'boot', requested: 'order=ide2;scsi0', actual: 'order=scsi0;ide2;net0'},
+    ])
+  })
+
+  for (const [topic, source, key] of [
+    ['vm', 'ubuntu-22.04', 'ipconfig0'],
+    ['lxc', 'debian-12', 'net0'],
+  ] as const) {
+    it(`${topic} create --count counts --ip up, also when it adds guests later`, async () => {
+      const create = `${topic} create k3s ${source} --storage nas`
+      expect((await run(`${create} --ip 192.0.2.11/24 --count 2`)).exitCode).to.equal(0)
+      expect(JSON.stringify(await ensure(`${create} --ip 192.0.2.11/24 --count 3`))).not.to.contain('differences')
+      for (const number of [1, 2, 3])
+        expect((await run(`${topic} show k3s-${number}`)).json().config[key]).to.contain(`ip=192.0.2.1${number}/24`)
+      const overlapping = await run(`${topic} create other ${source} --storage nas --ip 192.0.2.10/24 --count 2`)
+      expect(overlapping.json().error.message).to.match(/k3s-1 .* already has the address 192.0.2.11/)
+    })
+  }
+
   it('builds a template once, with its VMID, firmware and login', async () => {
     const line = `template build lab-1 --vmid 8200 --firmware uefi --user alice --ssh-key ${local('key.pub', KEY)}`
     expect((await twice(line)).vmid).to.equal(8200)

@@ -71,9 +71,9 @@ for (const pveVersion of RELEASES) {
       const taken = await create('other', 'debian-12', ...ON_LVM, '--count', '3', '--vmid', '199')
       expect(taken.exitCode).to.equal(6)
       expect(taken.result.error.message).to.contain('VMID 200 is taken')
-      const address = await create('other', 'debian-12', ...ON_LVM, '--count', '2', '--ip', '192.0.2.7/24')
+      const address = await create('other', 'debian-12', ...ON_LVM, '--count', '2', '--ip', '192.0.2.254/24')
       expect(address.exitCode).to.equal(2)
-      expect(address.result.error.message).to.contain('192.0.2.7/24')
+      expect(address.result.error.message).to.contain('broadcast address')
       expect(writes()).to.deep.equal([])
     })
 

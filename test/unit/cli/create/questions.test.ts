@@ -45,7 +45,7 @@ const around = (more: Partial<WizardContext> = {}): WizardContext => ({
       storage('local', 'pve2', ['iso']),
       storage('fast', 'pve2', ['images']),
       storage('nas', 'pve2', ['images', 'rootdir'], false),
-      storage('fast', 'pve1', ['images']),
+      storage('fast', 'pve1', ['images', 'rootdir']),
     ],
   },
   settings: {
@@ -57,14 +57,13 @@ const around = (more: Partial<WizardContext> = {}): WizardContext => ({
     nodes: {pve1: {bridge: 'vmbr9'}},
   },
   keys: ['/home/me/.ssh/id.pub'],
+  defaultKey: undefined,
   bridges: async (name) => [`vmbr0`, `of-${name}`],
-  nextVmid: 102,
   files: async () => [
     {value: 'local:iso/debian.iso', text: 'debian.iso', nodes: ['pve1', 'pve2']},
     {value: 'fast:iso/Win11_24H2_English_x64.iso', text: 'Win11_24H2_English_x64.iso', nodes: ['pve1']},
   ],
   catalogue: async () => [{value: 'alpine.tar.xz', text: 'alpine.tar.xz'}],
-  images: async () => [{value: 'https://example.org/a.qcow2', text: 'Debian'}],
   ...more,
 })
 
@@ -79,9 +78,9 @@ const choicesOf = async (question: Question, answers: Answers = {}): Promise<rea
 describe('the prompts for a new guest', () => {
   const all = creationQuestions(around(), false)
 
-  it('the prompts start with the node, list the best one first, and explain unavailable ones', async () => {
+  it('the prompts start with the node, predict no placement, and explain unavailable ones', async () => {
     const [best, ...nodes] = await choicesOf(questionFor(all, '--node'))
-    expect(best).to.include({value: '', text: 'Best node: pve2', details: 'most free memory among 2 eligible nodes'})
+    expect(best).to.include({value: '', text: 'Automatic'})
     expect(nodes.map(({obstacle, value}) => [value, obstacle])).to.deep.equal([
       ['pve1', undefined],
       ['pve2', undefined],
@@ -97,7 +96,7 @@ describe('the prompts for a new guest', () => {
   })
 
   it('the prompts ask only for settings that the source lacks', () => {
-    const common = ['--cores', '--memory', '--disk-size', '--storage']
+    const common = ['--cores', '--memory', '--disk-size', '--storage', '--bridge']
     const start = ['--node', 'name', '--vmid', '?source']
     expect(keysFor(all, {'?source': ['template'], template: ['debian']})).to.deep.equal([
       ...start,
@@ -112,23 +111,21 @@ describe('the prompts for a new guest', () => {
       ...start,
       '--os-type',
       ...common,
-      '--bridge',
       '?hardware',
       '--start',
       '?end',
     ])
     expect(questionFor(all, '--empty').follows?.({'?source': ['empty']})).to.deep.equal(['yes'])
     expect(questionFor(all, '--empty').follows?.({'?source': ['iso']})).to.deep.equal([])
-    const image = {'?source': ['image'], '?cloud-init': ['yes'], '--ip': ['192.0.2.7/24']}
+    const image = {'?source': ['template'], '?cloud-init': ['yes'], '--ip': ['192.0.2.7/24']}
     expect(keysFor(all, image)).to.deep.equal([
       ...start,
-      '--image',
+      'template',
       ...common,
-      '--bridge',
       '?hardware',
       '?cloud-init',
       '--user',
-      '--ssh-key',
+      '?key',
       '--ip',
       '--gateway',
       '--start',
@@ -153,9 +150,9 @@ describe('the prompts for a new guest', () => {
     expect(questionFor(all, '--mac').check?.('01:00:00:00:00:01', {})).to.contain('unicast')
   })
 
-  it('the last question names no node for a clone whose node is chosen later', () => {
+  it('the last question names no node unless one was chosen', () => {
     const ask = questionFor(all, '?end').ask as (answers: Answers) => string
-    expect(ask({template: ['debian']})).to.equal('Create the VM on the best node for its template?')
+    expect(ask({template: ['debian']})).to.equal('Create the VM?')
     expect(ask({template: ['debian'], '--node': ['pve1']})).to.equal('Create the VM on pve1?')
   })
 
@@ -166,51 +163,37 @@ describe('the prompts for a new guest', () => {
     expect(check?.('db', {})).to.equal(undefined)
   })
 
-  it("the VMID prompt offers the next free VMID, from the node's range if it has one", () => {
-    const {check, usual} = questionFor(all, '--vmid')
-    expect(usual?.({})).to.equal('102')
-    expect(check?.('100', {})).to.equal('web (VM 100) has this VMID')
+  it('the VMID prompt rejects taken and invalid VMIDs', () => {
+    const {check} = questionFor(all, '--vmid')
+    expect(check?.('100', {})).to.contain('taken by web (VM 100)')
     expect(check?.('7', {})).to.contain('not a valid VMID')
     expect(check?.('101', {})).to.equal(undefined)
-    const {settings} = around()
-    const nodes = {pve2: {vmids: {first: 100, last: 199}}}
-    expect(
-      questionFor(creationQuestions(around({settings: {...settings, nodes}}), true), '--vmid').usual?.({}),
-    ).to.equal('101')
-    expect(keysFor(creationQuestions(around({nextVmid: undefined}), true), {})).to.not.include('--vmid')
   })
 
-  it('the ISO prompt lists each image of the chosen node once, and detects Windows by name', async () => {
+  it('the ISO prompt lists each image of the chosen node once', async () => {
     const isos = async (answers: Answers) => (await choicesOf(questionFor(all, '--iso'), answers)).map(({text}) => text)
     expect(await isos({'--node': ['pve2']})).to.deep.equal(['debian.iso'])
     expect(await isos({})).to.deep.equal(['debian.iso', 'Win11_24H2_English_x64.iso'])
-    const windows = {'?source': ['iso'], '--iso': ['fast:iso/Win11_24H2_English_x64.iso']}
-    const usual = (key: string, answers: Answers) => questionFor(all, key).usual?.(answers)
-    expect(['--os-type', '--memory', '--disk-size'].map((key) => usual(key, windows))).to.deep.equal([
-      'win11',
-      '4GiB',
-      '64GiB',
-    ])
-    expect(usual('--memory', {...windows, '--os-type': ['l26']})).to.equal('2GiB')
-    // The best node of those that have it.
-    expect(questionFor(all, '?end').ask).to.satisfy((ask: (answers: Answers) => string) =>
-      ask(windows).endsWith('on pve1?'),
-    )
   })
 
-  it('the prompts require a password if there is no SSH key', () => {
-    const container = creationQuestions(around({type: 'lxc'}), true)
-    const asks = (answers: Answers, questions = container) =>
-      questionFor(questions, '--password-stdin').follows?.(answers)
-    expect(asks({template: ['alpine.tar.xz']})).to.deep.equal(['yes'])
-    expect(asks({'--ssh-key': ['id.pub']})).to.deep.equal([])
-    expect(asks({'?cloud-init': ['yes']}, all)).to.deep.equal(['yes'])
-    expect(asks({}, all)).to.deep.equal([])
+  it('the choice of a password declines the default key, and a key replaces the password', async () => {
+    const flagsFor = (key: string[]) =>
+      ['--ssh-key', '--no-ssh-key', '--password-stdin'].filter(
+        (flag) => questionFor(all, flag).follows?.({'?key': key}).length,
+      )
+    const [key, none] = await choicesOf(questionFor(all, '?key'))
+    expect(flagsFor([none!.value])).to.deep.equal(['--no-ssh-key', '--password-stdin'])
+    expect(flagsFor([key!.value])).to.deep.equal(['--ssh-key'])
+    expect(flagsFor([])).to.deep.equal([])
+  })
+
+  it('the key prompt is skipped for a key on the command line, and for the clone of a container', () => {
     const {resources} = around()
     const guests = [{...template, type: 'lxc' as const}]
     const clone = creationQuestions(around({type: 'lxc', resources: {...resources, guests}}), true)
-    expect(asks({template: ['debian']}, clone)).to.deep.equal([])
-    expect(keysFor(clone, {template: ['debian']})).to.not.include('--ssh-key')
+    expect(keysFor(clone, {template: ['alpine']})).to.include('?key')
+    expect(keysFor(clone, {template: ['alpine'], '--ssh-key-url': ['gh:ann']})).to.not.include('?key')
+    expect(keysFor(clone, {template: ['debian']})).to.not.include('?key')
   })
 
   const checks: readonly [key: string, good: readonly string[], bad: readonly string[], message: string][] = [
@@ -236,63 +219,51 @@ describe('the prompts for a new guest', () => {
       ['pve2  28 GiB free, CPU 25%', 'online, memory 28 GiB of 32 GiB free, 4 CPUs, 0 guests'],
       ['pve3  32 GiB free, CPU 25%', 'offline, memory 32 GiB of 32 GiB free, 4 CPUs, 0 guests'],
     ])
-    expect(await details('--storage')).to.deep.equal([
-      ['fast   100 GiB free, local', 'dir on pve2, pve1'],
-      ['local  100 GiB free, local', 'dir on pve2'],
+    expect((await details('--storage')).slice(1)).to.deep.equal([
+      ['fast   local', 'dir on pve2, pve1'],
+      ['local  local', 'dir on pve2'],
       ['nas    100 GiB free, shared', 'dir on pve2'],
     ])
-    expect(await details('template')).to.deep.equal([['debian', 'template on pve1']])
-    const sources = async (from: readonly Question[]) => (await choicesOf(questionFor(from, '?source')))[0]
-    expect(await sources(all)).to.deep.equal({value: 'template', text: 'Template', details: 'ready in a minute'})
-    const {resources} = around()
-    const bare = creationQuestions(around({resources: {...resources, guests: []}}), false)
-    expect(await sources(bare)).to.include({obstacle: 'no templates found'})
-  })
-
-  it("the prompts suggest the template's values, or else the defaults of the node and the context", () => {
-    const usual = (key: string, answers: Answers) => questionFor(all, key).usual?.(answers)
-    expect(['--cores', '--memory', '--disk-size'].map((key) => usual(key, {template: ['debian']}))).to.deep.equal([
-      '3',
-      '1GiB',
-      '5GiB',
-    ])
-    expect(['--cores', '--memory', '--disk-size'].map((key) => usual(key, {}))).to.deep.equal(['6', '2GiB', '32GiB'])
-    expect([usual('--bridge', {}), usual('--bridge', {'--node': ['pve1']})]).to.deep.equal(['vmbr0', 'vmbr9'])
   })
 
   it("the storage prompt lists the node's storages, with unsuitable ones last and the reason", async () => {
-    const storages = async (answers: Answers) =>
-      (await choicesOf(questionFor(all, '--storage'), answers)).map(({obstacle, value}) => [value, obstacle])
-    expect(await storages({})).to.deep.equal([
+    const storages = async (name: string) =>
+      (await choicesOf(questionFor(all, '--storage'), {'--node': [name]})).map(({obstacle, value}) => [value, obstacle])
+    expect(await storages('pve2')).to.deep.equal([
+      ['', undefined],
       ['fast', undefined],
       ['local', 'cannot hold VM disks'],
       ['nas', 'not active'],
     ])
-    expect(await storages({'--node': ['pve1'], template: ['debian']})).to.deep.equal([
-      ['', undefined],
-      ['fast', undefined],
+    expect(await storages('pve1')).to.have.length(2)
+    const bridges = await choicesOf(questionFor(all, '--bridge'), {'--node': ['pve1']})
+    expect(bridges.map(({value}) => value)).to.deep.equal(['', 'vmbr0', 'of-pve1'])
+  })
+
+  it('the template prompt lists existing templates, then the rest of the catalogue with the newest Debian first', async () => {
+    const catalogue = async () => ['alma-9', 'debian', 'debian-9', 'debian-13'].map((value) => ({value, text: value}))
+    const choices = await choicesOf(questionFor(creationQuestions(around({catalogue}), true), 'template'))
+    expect(choices.map(({text}) => text)).to.deep.equal([
+      'debian',
+      'debian-13 (download)',
+      'debian-9 (download)',
+      'alma-9 (download)',
     ])
-    expect((await choicesOf(questionFor(all, '--bridge'), {'--node': ['pve1']})).map(({value}) => value)).to.deep.equal(
-      ['vmbr0', 'of-pve1'],
-    )
   })
 
-  it('the prompts download a container template that is on no storage yet', async () => {
-    const container = creationQuestions(around({type: 'lxc'}), true)
-    const values = (await choicesOf(questionFor(container, 'template'))).map(({text}) => text)
-    expect(values).to.deep.equal(['debian.iso', 'Win11_24H2_English_x64.iso', 'alpine.tar.xz (download)'])
-    const download = questionFor(container, '--download')
-    expect(download.follows?.({template: ['alpine.tar.xz']})).to.deep.equal(['yes'])
-    expect(download.follows?.({template: ['local:iso/debian.iso']})).to.deep.equal([])
+  it('only answers that suit both VMs and containers are saved as defaults', () => {
+    const answers = {'--cores': ['8'], '--memory': ['256MiB'], '--storage': ['fast'], '--bridge': ['vmbr1']}
+    const savedOn = (name: string) => savedDefaults(around().resources, {...answers, '--node': [name]})
+    expect(savedOn('pve1')).to.deep.equal({storage: 'fast', bridge: 'vmbr1'})
+    expect(savedOn('pve2')).to.deep.equal({bridge: 'vmbr1'})
   })
 
-  it('the answers can be saved as node defaults if there is a config file', async () => {
-    const answers = {'--node': ['pve1'], '--cores': ['8'], '--memory': ['4GiB'], '--storage': ['fast'], name: ['db']}
-    expect(savedDefaults(answers)).to.deep.equal({cores: 8, memory: '4GiB', storage: 'fast'})
+  it('saving defaults needs a node and a config file', async () => {
+    const answers = {'--node': ['pve1'], '--bridge': ['vmbr1']}
     const ends = async (questions: readonly Question[], given: Answers) =>
       (await choicesOf(questionFor(questions, '?end'), given)).map(({value}) => value)
     expect(await ends(all, answers)).to.deep.equal(['create', 'save:pve1', 'cancel'])
-    expect(await ends(all, {})).to.deep.equal(['create', 'cancel'])
+    expect(await ends(all, {'--bridge': ['vmbr1']})).to.deep.equal(['create', 'cancel'])
     const {file: _, ...settings} = around().settings
     expect(await ends(creationQuestions(around({settings}), false), answers)).to.deep.equal(['create', 'cancel'])
   })

@@ -2,6 +2,7 @@ import {stripVTControlCharacters} from 'node:util'
 import {ok, type Result} from 'neverthrow'
 import {dictionary} from '../../domain/dictionary.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {SCRIPT_ENVIRONMENT} from '../../domain/shell/container-environment.js'
 import {trimmedLines} from '../../domain/text/lines.js'
 import type {Applied} from '../core/settings/update.js'
 
@@ -13,11 +14,9 @@ export const HELPER_COMMAND = '/usr/bin/update'
 
 /**
  * Shell script that runs the update command of the Proxmox community scripts unattended. `PHS_SILENT` skips the menus.
- * The command also needs `TERM` (for `clear`), `HOME` (to record versions) and /usr/local in `PATH`. Neither `pct exec`
- * nor `systemd-run` sets these reliably.
+ * The command records versions in `HOME`, which `systemd-run` does not set.
  */
-export const HELPER_SCRIPT = `export PHS_SILENT=1 TERM=xterm HOME=/root DEBIAN_FRONTEND=noninteractive
-export PATH="/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+export const HELPER_SCRIPT = `export PHS_SILENT=1 HOME=/root ${SCRIPT_ENVIRONMENT.join(' ')}
 ${HELPER_COMMAND}`
 
 /** The exit codes with which the community scripts refuse an unattended update, taken from their `update-apps.sh`. */

@@ -2,12 +2,21 @@ import {errAsync, okAsync, type ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {containerNotRunning} from '../../domain/shell/container-not-running.js'
-import {containerLine, nodeSshHint, SSH_FAILED, sshLabel, type SshTarget} from '../../domain/shell/ssh-command.js'
+import {
+  containerLine,
+  containerLineWithEnvironment,
+  nodeSshHint,
+  SSH_FAILED,
+  sshLabel,
+  type SshTarget,
+} from '../../domain/shell/ssh-command.js'
 import type {ProcessEnd, ProcessPlan} from '../process/run.js'
 import type {Ssh} from './ssh.js'
 
 export interface ContainerRun extends Pick<ProcessPlan, 'signal' | 'stderr' | 'stdin' | 'stdout'> {
   readonly command: readonly string[]
+  /** Give the command `CONTAINER_ENVIRONMENT`, at the cost of a second `pct exec`. */
+  readonly setsEnvironment?: boolean
   /** Request a terminal in the container. */
   readonly tty: boolean
   /** Never prompt for passwords or host keys. */
@@ -25,10 +34,11 @@ export function runInContainer(
   ssh: Ssh,
   container: Guest,
   target: SshTarget & {readonly user: string},
-  {command, ...options}: ContainerRun,
+  {command, setsEnvironment = false, ...options}: ContainerRun,
 ): ResultAsync<ProcessEnd, Failure> {
   if (container.status !== 'running' && container.status !== 'unknown') return errAsync(containerNotRunning(container))
-  const line = containerLine(container.vmid, command, target.user)
+  const lineFor = setsEnvironment ? containerLineWithEnvironment : containerLine
+  const line = lineFor(container.vmid, command, target.user)
   return ssh
     .run(target, {line, ...options})
     .andThen((end) => (end.exitCode === SSH_FAILED ? errAsync(sshFailed(container, target, end)) : okAsync(end)))

@@ -1,4 +1,5 @@
 import {shellLine} from '../text/shell-words.js'
+import {CONTAINER_ENVIRONMENT} from './container-environment.js'
 
 /** SSH settings. Absent values come from OpenSSH's configuration; the default user is root. */
 export interface SshSettings {
@@ -122,6 +123,19 @@ export function nodeSshHint(node: string, target: SshTarget): string {
  */
 export function containerLine(vmid: number, words: readonly string[], user = 'root'): string {
   return rootLine({user}, ['pct', 'exec', String(vmid), '--', ...words])
+}
+
+/**
+ * Like `containerLine`, but the command gets `CONTAINER_ENVIRONMENT` if the container has `env`, which an OCI image may
+ * lack. The node tests that first, because exit code 127 would not tell whether the command has run.
+ */
+export function containerLineWithEnvironment(vmid: number, words: readonly string[], user = 'root'): string {
+  // `env` would take such a program for a variable.
+  if (words[0]?.includes('=') === true) return containerLine(vmid, words, user)
+  const enter = containerLine(vmid, [], user)
+  const hasEnv = `${enter} /usr/bin/env </dev/null >/dev/null 2>&1`
+  const prependEnv = `set -- /usr/bin/env ${CONTAINER_ENVIRONMENT.join(' ')} "$@"`
+  return shellLine(['sh', '-c', `${hasEnv} && ${prependEnv}; ${enter} "$@"`, 'sh', ...words])
 }
 
 /** Returns the line for the shell of a node that runs a command as root. */

@@ -27,6 +27,9 @@ type Programs = Readonly<Record<string, Program>>
 const OS_RELEASE = 'PRETTY_NAME="Debian GNU/Linux 12 (bookworm)"\nID=debian\nVERSION_ID="12"\n'
 /** Exit code of `pct` for its own errors. */
 const PCT_FAILED = 255
+const NOT_FOUND = 127
+/** Folders of programs that are not in the PATH of `pct exec`, which is /sbin:/bin:/usr/sbin:/usr/bin. */
+const LOCAL_FOLDERS = ['/usr/local/sbin', '/usr/local/bin']
 
 export function hostNameOf({config, type, vmid}: GuestRecord): string {
   return String(type === 'lxc' ? (config['hostname'] ?? `CT${vmid}`) : (config['name'] ?? `vm${vmid}`))
@@ -41,6 +44,8 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
     run(words, input) {
       const header = parseScriptHeader(scriptOf(words)?.script ?? '')
       if (header?.name === 'run-user-data') return runUserScript(machine, input())
+      const installed = machine.readFile(words[0] ?? '')
+      if (installed?.startsWith('#!') === true) return runScript(machine, installed.replace(/.*/, ''), words, input)
       return runNamedScript(world, vmid, words) ?? runProgram(machine, programs, words, input)
     },
     readFile(path) {
@@ -54,6 +59,14 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
   }
   const programs: Programs = {
     cat: (args, input) => cat(machine, args, input),
+    env(args, input) {
+      const start = args.findIndex((arg) => !arg.includes('='))
+      if (start === -1) return success(args.map((variable) => `${variable}\n`).join(''))
+      const [program = '', ...rest] = args.slice(start)
+      const path = args.slice(0, start).find((variable) => variable.startsWith('PATH='))
+      const folders = path?.slice('PATH='.length).split(':') ?? []
+      return machine.run([findProgram(machine, folders, program) ?? program, ...rest], input)
+    },
     // Folders and permissions are not simulated.
     mkdir: (args) => (args[0] === '-p' ? success() : unsupported(['mkdir', ...args], name)),
     chmod(args) {
@@ -118,7 +131,11 @@ export function nodeMachine(world: World, node: string, tools?: GuestTools): Mac
       if (guest?.type !== 'lxc' || guest.node !== node)
         return failed(`Configuration file 'nodes/${node}/lxc/${vmid}.conf' does not exist`, PCT_FAILED)
       if (!guest.run) return failed(`container '${vmid}' not running!`, PCT_FAILED)
-      return guestMachine(world, guest).run(words, input)
+      const container = guestMachine(world, guest)
+      const [program = ''] = words
+      if (findProgram(container, LOCAL_FOLDERS, program) !== undefined)
+        return failed(`lxc-attach: ${vmid}: No such file or directory - Failed to exec "${program}"`, NOT_FOUND)
+      return container.run(words, input)
     },
     'ha-manager'(args) {
       if (args.join(' ') === 'status') return success('quorum OK\n')
@@ -154,6 +171,11 @@ function runProgram(machine: Machine, own: Programs, words: readonly string[], i
   const program = path.replace(/^(?:\/usr)?\/s?bin\//, '')
   if (Object.hasOwn(programs, program)) return programs[program]!(args, input)
   throw new NotSimulated(`run ${program} on ${name}; it only has ${Object.keys(programs).sort().join(', ')}`)
+}
+
+/** The path of a program that was written to one of these folders. */
+function findProgram(machine: Machine, folders: readonly string[], name: string): string | undefined {
+  return folders.map((folder) => `${folder}/${name}`).find((path) => machine.readFile(path) !== undefined)
 }
 
 function unsupported(words: readonly string[], name: string): never {

@@ -38,7 +38,7 @@ const KEYWORD = /^(?:if|for|while|until|case)$/
 export interface Shell {
   readonly machine: Machine
   /** `$0`, `$1` and so on. */
-  readonly args: readonly string[]
+  args: readonly string[]
   /** Values by name, including `?`. */
   readonly variables: Map<string, string>
   /** True after `set -e`. */
@@ -120,6 +120,11 @@ function runCommand(shell: Shell, words: readonly string[], input: Input): Comma
 
   if (/^set -eu?$/.test(words.join(' '))) {
     shell.stopsAtError = true
+    return success()
+  }
+
+  if (command === 'set' && args[0] === '--') {
+    shell.args = [shell.args[0] ?? 'sh', ...args.slice(1)]
     return success()
   }
 

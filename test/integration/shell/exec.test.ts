@@ -4,6 +4,8 @@ import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
 import type {Json} from '../../../src/simulator/kernel/pve-error.js'
+import {CONTAINER_ENVIRONMENT} from '../../../src/domain/shell/container-environment.js'
+import {containerLineWithEnvironment} from '../../../src/domain/shell/ssh-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ALLOW_SSH, fakeSsh, type FakeSsh} from '../../helpers/network/fake-ssh.js'
 import {thisMachine} from '../../helpers/guests/guest-system.js'
@@ -227,7 +229,10 @@ for (const pveVersion of RELEASES) {
       expect(done).to.include({stdout: 'out\n', stderr: 'err\n', exitCode: 41})
       const [call] = ssh.calls()
       expect(call?.slice(0, -1)).to.deep.equal(['-T', '-o', 'ConnectTimeout=10', '-l', 'root', '--', '127.0.0.1'])
-      expect(ssh.pctCalls()).to.deep.equal([['exec', '200', '--', 'sh', '-c', 'echo out; echo err >&2; exit 41']])
+      expect(ssh.pctCalls()).to.deep.equal([
+        ['exec', '200', '--', '/usr/bin/env'],
+        ['exec', '200', '--', '/usr/bin/env', ...CONTAINER_ENVIRONMENT, 'sh', '-c', 'echo out; echo err >&2; exit 41'],
+      ])
     })
 
     it('lxc exec labels the output of several guests, and fails if a command does', async () => {
@@ -298,8 +303,14 @@ for (const pveVersion of RELEASES) {
       expect(done).to.include({stdout: 'hi\n', exitCode: 0})
       expect(ssh.calls()[0]).to.deep.equal([
         ...'-T -o BatchMode=yes -o ConnectTimeout=10 -l admin -p 2222 -i /keys/lab -- pve1.lan'.split(' '),
-        'sudo pct exec 200 -- echo hi',
+        containerLineWithEnvironment(200, ['echo', 'hi'], 'admin'),
       ])
+      expect(
+        ssh
+          .calls()[0]
+          ?.at(-1)
+          ?.match(/sudo pct exec 200/g),
+      ).to.have.length(2)
       fs.rmSync(configDir, {recursive: true, maxRetries: 10})
     })
 

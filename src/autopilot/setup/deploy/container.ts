@@ -4,15 +4,11 @@ import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer} from '../../../cli/shell/container-shell.js'
 import {failure, type Failure} from '../../../domain/failure.js'
 import {guestLabel} from '../../../domain/guest.js'
+import {SCRIPT_ENVIRONMENT} from '../../../domain/shell/container-environment.js'
 import {FOLDER, type DeployedFile} from './files.js'
 
-/** Environment for commands in the container, because `pct exec` sets almost no variables. */
-export const ENVIRONMENT = [
-  'HOME=/root',
-  'PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
-  'LANG=C.UTF-8',
-  'DEBIAN_FRONTEND=noninteractive',
-]
+/** The deployed autopilot finds its files through HOME. */
+export const ENVIRONMENT = ['HOME=/root', ...SCRIPT_ENVIRONMENT]
 
 export const PROGRAM = '/usr/local/bin/homelab'
 /** Debian packages that the autopilot needs. The Docker image installs the same ones. */

@@ -3,7 +3,6 @@
 #   homelab proxmox lxc create www debian-13 --user-data install-nginx.sh
 set -eu
 
-export DEBIAN_FRONTEND=noninteractive
 apt-get update
 apt-get install -y nginx
 

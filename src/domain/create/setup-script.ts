@@ -1,32 +1,64 @@
+import {readOrigin} from '../guest-config/origin.js'
+import type {GuestOnNode} from '../guest.js'
 import type {WaitCondition} from '../guest/wait-condition.js'
+import {SCRIPT_ENVIRONMENT} from '../shell/container-environment.js'
 import {namedScript} from '../shell/script-name.js'
 
-/** How much of the end of a failed script's output leaves the container. */
-export const OUTPUT_TAIL_BYTES = 4096
+/** The script's stdout and stderr, in the container. */
+export const SCRIPT_LOG = '/var/log/homelab-user-data.log'
+/** Exists in the container when the script has ended, and contains `EXIT_CODE RUN_ID`. */
+export const SCRIPT_EXIT_FILE = '/var/log/homelab-user-data.exit'
 
 /**
- * Both files are unlinked while they are still empty, so not even a crash leaves secrets behind. The output goes to a
- * file, because a daemon that inherits a pipe would keep SSH open. Exit code 255 would look like a failure of SSH.
+ * - The script's file is unlinked while it is still empty, so not even a crash leaves it behind.
+ * - Only `tail` writes to the connection. The script therefore survives its loss, and a daemon cannot keep it open.
+ * - The output passes through a pipe, because `echo > /dev/stderr` would truncate a file.
+ * - Exit code 255 would look like a failure of SSH.
  */
 const RUN_FROM_STDIN = namedScript(
   'run-user-data',
-  `folder=$(mktemp -d) || exit
-exec 3> "$folder/script" 4< "$folder/script" 5>> "$folder/output" 6< "$folder/output"
+  `export ${SCRIPT_ENVIRONMENT.join(' ')}
+log=${SCRIPT_LOG} result=${SCRIPT_EXIT_FILE}
+mkdir -p "\${log%/*}" && rm -f "$log" "$result" && (umask 077; set -C; : > "$log") || exit
+folder=$(mktemp -d) && mkfifo "$folder/output" || exit
+cat "$folder/output" >> "$log" 2>&1 &
+exec 5> "$folder/output" 3> "$folder/script" 4< "$folder/script"
 chmod 700 "$folder/script" && rm -r "$folder" && cat >&3 || exit
 exec 3>&-
 script=/proc/$$/fd/4
-[ "$(wc -c < "$script")" -eq "$1" ] || { echo 'the script did not arrive completely'; exit 1; }
-export PATH="/usr/local/sbin:/usr/local/bin:$PATH"
-(exec "$script" < /dev/null >&5 2>&5 4<&- 5>&- 6<&-)
+[ "$(wc -c < "$script")" -eq "$1" ] || { echo 'the script did not arrive completely' >&2; exit 1; }
+tail -f "$log" 2> /dev/null &
+(exec "$script" < /dev/null >&5 2>&5 4<&- 5>&-)
 status=$?
-[ "$status" -eq 0 ] || tail -c ${OUTPUT_TAIL_BYTES} <&6
+umask 077
+echo "$status $2" > "$result"
+kill $! 2> /dev/null
 [ "$status" -ne 255 ] || status=1
 exit "$status"`,
 )
 
-/** The command for a container that reads a script from stdin, and runs it only if all of its bytes have arrived. */
-export function setupCommand(scriptBytes: number): string[] {
-  return ['/bin/sh', '-c', RUN_FROM_STDIN, 'sh', String(scriptBytes)]
+/**
+ * The command for a container that reads a script from stdin, and runs it only if all of its bytes have arrived. It
+ * prints the script's output as it appears, possibly without its end.
+ */
+export function setupCommand(scriptBytes: number, runId: string): string[] {
+  return ['/bin/sh', '-c', RUN_FROM_STDIN, 'sh', String(scriptBytes), runId]
+}
+
+/** Tells a container's own exit code from one that it has inherited from its template. */
+export function scriptRunId({vmid}: GuestOnNode, notes: unknown): string {
+  return `${vmid}-${readOrigin(notes, vmid)?.createdMs ?? 0}`
+}
+
+/** Parses `SCRIPT_EXIT_FILE`. Undefined if this run has recorded no exit code. */
+export function recordedExitCode(content: string, runId: string): number | undefined {
+  const [, exitCode, id] = /^(\d+) (\S+)\n$/.exec(content) ?? []
+  return id === runId ? Number(exitCode) : undefined
+}
+
+/** Tells the user how to read the script's log. */
+export function scriptLogHint({vmid}: GuestOnNode): string {
+  return `See the script's log: homelab proxmox lxc exec ${vmid} -- cat ${SCRIPT_LOG}`
 }
 
 /** The address that shows that a container's network is up, preferably IPv4. Empty if no NIC is configured to get one. */

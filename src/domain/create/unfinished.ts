@@ -6,6 +6,7 @@ import {isDiskKey} from '../guest-config/keys.js'
 import type {GuestOptions} from '../guest-config/options.js'
 import type {Unfinished} from '../guest-config/origin.js'
 import {guestLabel, topicOf, type Guest, type GuestOnNode, type GuestType} from '../guest.js'
+import {scriptLogHint} from './setup-script.js'
 
 type Config = Readonly<Record<string, unknown>>
 
@@ -81,11 +82,9 @@ export function checkUserDataResumable(
       hint,
       details: {reason: 'unfinished', vmid: guest.vmid, node: guest.node},
     })
-  const problem =
-    guest.type === 'lxc'
-      ? 'its script failed, was interrupted or is still running'
-      : 'cloud-init failed at its first boot'
-  if (firstBoot === 'failed') return refuse(problem, recreateHint(guest))
+  if (firstBoot === 'failed' && guest.type === 'lxc')
+    return refuse('its script failed', `${scriptLogHint(guest)}. ${recreateHint(guest)}`)
+  if (firstBoot === 'failed') return refuse('cloud-init failed at its first boot', recreateHint(guest))
   if (firstBoot === undefined && hasUserData) return refuse('it was created without --user-data', recreateHint(guest))
   if (firstBoot !== undefined && !hasUserData)
     return refuse('it was created with --user-data', 'Add the same --user-data')

@@ -22,7 +22,7 @@ export interface Unfinished {
   readonly bootDisk?: string
   /** True if `apply --empty-disks` has created the guest. */
   readonly isBlank?: boolean
-  /** The state of a VM's boot from a seed image, or of a container's script, which is `failed` while it runs. */
+  /** The state of a VM's boot from a seed image, or of a container's script, which is `started` until its end is seen. */
   readonly firstBoot?: (typeof FIRST_BOOT_STATES)[number] | undefined
   /** Present if the VM is being made into a template. */
   readonly build?: BuildLease | undefined
@@ -37,7 +37,7 @@ export interface CloneMigration {
   readonly storage?: string | undefined
 }
 
-const FIRST_BOOT_STATES = ['pending', 'done', 'failed'] as const
+const FIRST_BOOT_STATES = ['started', 'pending', 'done', 'failed'] as const
 
 /** Tells other clients whether a template is still being built. */
 export interface BuildLease {

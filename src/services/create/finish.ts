@@ -28,7 +28,7 @@ import {migrateClone} from './migrate-clone.js'
 import {rootOptionsIn, withoutRootOptions} from '../../domain/guest-config/root-options.js'
 import {setAsRoot} from '../guest-config/as-root.js'
 import type {NodeShell} from '../node/node-shell.js'
-import {runSetupScript, type SetupScript} from './setup-script.js'
+import {runSetupScript, withSavedLog, type SetupScript} from './setup-script.js'
 
 /** A new guest that already exists on the server. */
 export interface FreshGuest extends GuestOnNode {
@@ -403,8 +403,17 @@ export class GuestFinishService extends Service {
     const {made = 'clone'} = guest
     const done = [made, ...steps.map(({step}) => step)]
     const isRejected = at === 'configure' && cause.kind === 'invalid-parameter'
-    if (finish.removeOnFailure || (isRejected && finish.removeIfRejected === true))
-      return this.undo(guest, {at, done, cause}, options)
+    if (finish.removeOnFailure || (isRejected && finish.removeIfRejected === true)) {
+      const {setupScript} = finish
+      const hasLog =
+        setupScript !== undefined && (done.includes('user-data') || cause.details?.['logFile'] !== undefined)
+      return this.undo(
+        guest,
+        {at, done, cause: hasLog ? await withSavedLog(guest, setupScript, cause) : cause},
+        options,
+      )
+    }
+
     const hasSeed = at === 'cloud-init' && isTaskStillRunning(cause)
     const seedNote = hasSeed
       ? 'Its seed image, with your user data, stays on the storage until you finish or remove the VM'

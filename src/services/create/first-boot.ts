@@ -131,7 +131,11 @@ export function stateOf({vmid}: GuestOnNode, {description}: Config): Unfinished[
 }
 
 /** The option that records a state in the guest's marker. Empty without a marker. */
-export function notesWithState({vmid}: GuestOnNode, {description}: Config, firstBoot: 'done' | 'failed'): GuestOptions {
+export function notesWithState(
+  {vmid}: GuestOnNode,
+  {description}: Config,
+  firstBoot: Unfinished['firstBoot'],
+): GuestOptions {
   const origin = readOrigin(description, vmid)
   if (origin?.unfinished === undefined) return {}
   return {description: withOrigin(description, vmid, {...origin, unfinished: {...origin.unfinished, firstBoot}})}

@@ -1,10 +1,17 @@
-import {stripVTControlCharacters} from 'node:util'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
-import {networkConditions, OUTPUT_TAIL_BYTES, setupCommand} from '../../domain/create/setup-script.js'
+import {lastLines, maskScriptLine} from '../../domain/create/script-output.js'
+import {
+  networkConditions,
+  recordedExitCode,
+  SCRIPT_EXIT_FILE,
+  SCRIPT_LOG,
+  scriptLogHint,
+  scriptRunId,
+  setupCommand,
+} from '../../domain/create/setup-script.js'
 import {fail, failure, type Failure} from '../../domain/failure.js'
-import {redactUserData, type UserData} from '../../domain/guest-config/user-data.js'
+import type {UserData} from '../../domain/guest-config/user-data.js'
 import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
-import {trimmedLines} from '../../domain/text/lines.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -15,12 +22,22 @@ import {retryIfLocked, retryIfLost} from '../operation/repeat.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {CANNOT_RESUME, notesWithState, stateOf} from './first-boot.js'
 
-const SHOWN_LINES = 10
+/** A script that loops can fill its disk with output, so only the end of a larger log is read. */
+const MAX_LOG_BYTES = 64 * 1024 ** 2
+const READ_TIMEOUT_MS = 120_000
+const MAX_PROGRESS_LENGTH = 80
 
 interface ScriptEnd {
   readonly exitCode: number
   readonly stdout: Uint8Array
   readonly stderr: Uint8Array
+}
+
+interface ScriptStreams {
+  readonly signal: AbortSignal
+  readonly input?: Uint8Array
+  /** Receives stdout in pieces, instead of the result. */
+  readonly onOutput?: (bytes: Uint8Array) => Promise<void>
 }
 
 /** The script of `lxc create --user-data`, and the route into its container. */
@@ -32,9 +49,10 @@ export interface SetupScript {
   readonly exec: (
     container: GuestOnNode,
     command: readonly string[],
-    input: Uint8Array,
-    signal: AbortSignal,
+    streams: ScriptStreams,
   ) => ResultAsync<ScriptEnd, Failure>
+  /** Writes a new file on this machine that only the user can read, and returns its path. */
+  readonly saveLog: (container: GuestOnNode, log: Uint8Array) => ResultAsync<string, Failure>
 }
 
 /** Fails with `refused` if there is a script, and SSH gives no root shell on the node. */
@@ -51,8 +69,9 @@ export function checkScriptRoute(script: SetupScript | undefined, node: string):
 }
 
 /**
- * Waits for the network of a started container, and runs its script at most once. Fails with `check-failed` if the
- * script does, with `conflict` if another command has started it, and with `timeout`, `interrupted` or `unreachable`.
+ * Waits for the network of a started container, and runs its script at most once. If another command has started the
+ * script, its recorded exit code counts. Fails with `check-failed` if the script does, with `conflict` if it was started
+ * and has no exit code, and with `timeout`, `interrupted` or `unreachable`.
  */
 export function runSetupScript(
   pve: Pve,
@@ -62,28 +81,73 @@ export function runSetupScript(
 ): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
     const config = yield* pve.repository(GuestRepository).config(container)
-    if (stateOf(container, config) === 'done') return ok()
-    const conditions = networkConditions(config)
-    if (conditions.length > 0)
-      yield* await pve.service(WaitService).wait(container, {conditions, any: false, startedByUs: true}, options)
-    // The container may be on another node than planned.
-    yield* checkScriptRoute(script, container.node)
-    const late = checkDeadline(options, pve.clock, guestLabel(container))
-    if (late !== undefined) return err(late)
+    const state = stateOf(container, config)
+    const runId = scriptRunId(container, config['description'])
+    if (state === 'started') {
+      yield* recordEnd(pve, container, script, readEnd(container, script, runId, options))
+    } else if (state !== 'done') {
+      const conditions = networkConditions(config)
+      if (conditions.length > 0)
+        yield* await pve.service(WaitService).wait(container, {conditions, any: false, startedByUs: true}, options)
+      // The container may be on another node than planned.
+      yield* checkScriptRoute(script, container.node)
+      const late = checkDeadline(options, pve.clock, guestLabel(container))
+      if (late !== undefined) return err(late)
+      yield* retryIfLocked(() => recordState(pve, container, 'started'))
+      yield* recordEnd(pve, container, script, new ResultAsync(execute(pve, container, script, runId, options)))
+    }
 
-    // The script counts as failed until it has succeeded, because this process may be killed while it runs.
-    yield* retryIfLocked(() => recordState(pve, container, 'failed'))
-    const outcome = await execute(pve, container, script, options)
-    yield* outcome.mapErr((failed) => ({...failed, details: {...failed.details, ...CANNOT_RESUME}}))
-    return retryIfLocked(() => retryIfLost(() => recordState(pve, container, 'done')))
+    options.onNote?.(scriptLogHint(container))
+    return ok()
   })
 }
 
+/** Copies the log of a container that is about to be removed to this machine, and adds the outcome to `cause`. */
+export function withSavedLog(container: GuestOnNode, script: SetupScript, cause: Failure): Promise<Failure> {
+  return readLog(container, script)
+    .andThen((log) => script.saveLog(container, log))
+    .match(
+      (savedLog) => ({
+        ...cause,
+        message: `${cause.message}; the script's log is saved in ${savedLog}`,
+        details: {...cause.details, savedLog},
+      }),
+      (failed) => ({...cause, message: `${cause.message}; the script's log could not be saved: ${failed.message}`}),
+    )
+}
+
+/** Records how the script has ended. If that is unknown, the state stays `started`. */
+function recordEnd(
+  pve: Pve,
+  container: GuestOnNode,
+  script: SetupScript,
+  pending: ResultAsync<ScriptEnd, Failure>,
+): ResultAsync<unknown, Failure> {
+  const record = (state: 'done' | 'failed') =>
+    retryIfLocked(() => retryIfLost(() => recordState(pve, container, state)))
+  return safeTry(async function* () {
+    const end = yield* pending
+    if (end.exitCode === 0) return record('done')
+    // If this fails, the next command reads the exit code in the container.
+    await record('failed')
+    const log = await readLog(container, script).unwrapOr(new Uint8Array())
+    return err(scriptFailure(end, log, script.userData))
+  }).mapErr((failed) => ({
+    ...failed,
+    hint: [failed.hint, scriptLogHint(container)].filter(Boolean).join('. '),
+    details: {...failed.details, logFile: SCRIPT_LOG},
+  }))
+}
+
 /** The digest lets only one of several simultaneous commands start the script. */
-function recordState(pve: Pve, container: GuestOnNode, state: 'done' | 'failed'): ResultAsync<unknown, Failure> {
+function recordState(
+  pve: Pve,
+  container: GuestOnNode,
+  state: 'done' | 'failed' | 'started',
+): ResultAsync<unknown, Failure> {
   return safeTry(async function* () {
     const config = yield* pve.repository(GuestRepository).config(container)
-    if (state === 'failed' && stateOf(container, config) !== 'pending')
+    if (state === 'started' && stateOf(container, config) !== 'pending')
       return fail('conflict', 'another command has already started the script')
     const notes = notesWithState(container, config, state)
     if (Object.keys(notes).length === 0) return ok()
@@ -97,31 +161,67 @@ async function execute(
   pve: Pve,
   container: GuestOnNode,
   {exec, userData}: SetupScript,
+  runId: string,
   {deadline, onStep, signal}: WaitOptions,
-): Promise<Result<void, Failure>> {
-  onStep?.({text: `running the script in ${guestLabel(container)}`})
+): Promise<Result<ScriptEnd, Failure>> {
+  const text = `running the script in ${guestLabel(container)}`
+  onStep?.({text})
+  // The line is not masked, so it must be a `detail`, which only a terminal shows.
+  const onOutput = async (bytes: Uint8Array): Promise<void> => {
+    const line = lastLines(Buffer.from(bytes).toString()).at(-1)
+    if (line !== undefined) onStep?.({text, detail: line.slice(0, MAX_PROGRESS_LENGTH)})
+  }
+
   const input = Buffer.from(userData.content.reveal())
+  const command = setupCommand(input.length, runId)
   const run = async (stop: AbortSignal) => {
-    const ended = stop.aborted ? undefined : await exec(container, setupCommand(input.length), input, stop)
+    const ended = stop.aborted ? undefined : await exec(container, command, {input, onOutput, signal: stop})
     return stop.aborted ? undefined : ended
   }
 
   const end = await withTimeLimit(Math.max(0, deadline - pve.clock.now()), run, signal)
+  onStep?.({text})
   if (signal?.aborted === true) return fail('interrupted', 'interrupted; the script may still be running')
-  if (end === undefined)
-    return fail('timeout', 'timed out; the script may still be running', {hint: 'Use a longer --timeout next time'})
-  return end.andThen((ended) => (ended.exitCode === 0 ? ok() : err(scriptFailure(ended, userData))))
+  return (
+    end ?? fail('timeout', 'timed out; the script may still be running', {hint: 'Use a longer --timeout next time'})
+  )
 }
 
-function scriptFailure({exitCode, stderr, stdout}: ScriptEnd, userData: UserData): Failure {
-  const tail = Buffer.from(stdout).toString()
-  // A secret that was cut in two would not be recognized.
-  const wholeWords = stdout.length < OUTPUT_TAIL_BYTES ? tail : tail.replace(/^\S+/, '')
-  const text = stripVTControlCharacters(`${Buffer.from(stderr).toString()}\n${wholeWords}`)
-  const lines = trimmedLines(text.replaceAll(/[^\P{Cc}\n]/gu, ' ')).slice(-SHOWN_LINES)
-  const output = trimmedLines(redactUserData(lines.join('\n'), userData))
+/** Reads the exit code of a script that another command has started. */
+function readEnd(
+  container: GuestOnNode,
+  script: SetupScript,
+  runId: string,
+  {signal}: WaitOptions,
+): ResultAsync<ScriptEnd, Failure> {
+  return read(container, script, ['cat', SCRIPT_EXIT_FILE], signal).andThen((end) => {
+    const exitCode = recordedExitCode(Buffer.from(end.stdout).toString(), runId)
+    if (exitCode !== undefined) return ok({...end, exitCode})
+    return fail('conflict', 'the script has no exit code: it is still running, or it was stopped')
+  })
+}
+
+/** Also works after an interruption, so that the log can still be saved. */
+function readLog(container: GuestOnNode, script: SetupScript): ResultAsync<Uint8Array, Failure> {
+  return read(container, script, ['tail', '-c', String(MAX_LOG_BYTES), SCRIPT_LOG]).andThen(({exitCode, stdout}) =>
+    exitCode === 0 ? ok(stdout) : fail('not-found', `cannot read ${SCRIPT_LOG}`),
+  )
+}
+
+function read(
+  container: GuestOnNode,
+  {exec}: SetupScript,
+  command: readonly string[],
+  signal?: AbortSignal,
+): ResultAsync<ScriptEnd, Failure> {
+  return new ResultAsync(withTimeLimit(READ_TIMEOUT_MS, (stop) => exec(container, command, {signal: stop}), signal))
+}
+
+function scriptFailure({exitCode, stderr}: ScriptEnd, log: Uint8Array, userData: UserData): Failure {
+  const lines = lastLines(`${Buffer.from(stderr).toString()}\n${Buffer.from(log).toString()}`)
+  const output = lines.map((line) => maskScriptLine(line, userData))
   const shown = output.length === 0 ? '' : `: ${output.join('; ')}`
   return failure('check-failed', `the script failed with exit code ${exitCode}${shown}`, {
-    details: {scriptExitCode: exitCode, output},
+    details: {...CANNOT_RESUME, scriptExitCode: exitCode, output},
   })
 }

@@ -42,8 +42,8 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
   const machine: Machine = {
     name,
     run(words, input) {
-      const header = parseScriptHeader(scriptOf(words)?.script ?? '')
-      if (header?.name === 'run-user-data') return runUserScript(machine, input())
+      const {args = [], script = ''} = scriptOf(words) ?? {}
+      if (parseScriptHeader(script)?.name === 'run-user-data') return runUserScript(machine, input(), args[2] ?? '')
       const installed = machine.readFile(words[0] ?? '')
       if (installed?.startsWith('#!') === true) return runScript(machine, installed.replace(/.*/, ''), words, input)
       return runNamedScript(world, vmid, words) ?? runProgram(machine, programs, words, input)
@@ -74,6 +74,12 @@ export function guestMachine(world: World, guest: GuestRecord): Machine {
       if (mode !== '+x') return unsupported(['chmod', ...args], name)
       const exists = machine.readFile(path) !== undefined
       return exists ? success() : failed(`chmod: cannot access '${path}': No such file or directory`, 1)
+    },
+    tail(args, input) {
+      const [flag, bytes, ...paths] = args
+      if (flag !== '-c') return unsupported(['tail', ...args], name)
+      const whole = cat(machine, paths, input)
+      return {...whole, stdout: whole.stdout.slice(-Number(bytes))}
     },
     test(args) {
       const [flag, path = ''] = args

@@ -1,4 +1,7 @@
 import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 
@@ -30,6 +33,30 @@ describe('lxc create --user-data', () => {
     expect(await lxc(0, `${CREATE} --dry-run --json`, 'echo hunter2'))
       .to.contain('run the script')
       .and.not.contain('hunter2')
+  })
+
+  it('prints the command that shows the log, but not the log', async () => {
+    const printed = await lxc(0, `${CREATE} --verbose --json`, 'echo hunter2')
+    expect(printed).not.to.contain('hunter2')
+    expect(await lxc(0, /log: homelab proxmox lxc (.*)/.exec(printed)![1]!)).to.equal('hunter2\n')
+  })
+
+  it('saves the log in a private file before it removes the container', async () => {
+    const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-logs-'))
+    try {
+      const printed = await lxc(11, `${CREATE} --rm-on-failure`, 'echo hunter2\nfalse', {HOMELAB_STATE_DIR: folder})
+      expect(printed).not.to.match(/hunter2|lxc exec/)
+      const file = /saved in (\S+)/.exec(printed)![1]!
+      expect(fs.readFileSync(file, 'utf8')).to.equal('hunter2\n')
+      expect(fs.statSync(file).mode & 0o777).to.equal(0o600)
+    } finally {
+      fs.rmSync(folder, {recursive: true})
+    }
+  })
+
+  it('lets lxc exec find a program that the script has put in /usr/local', async () => {
+    await lxc(0, CREATE, "echo '#!/bin/sh\necho blocking' > /usr/local/bin/pihole")
+    expect(await lxc(0, 'exec app -- pihole status')).to.equal('blocking\n')
   })
 
   it('keeps a failed container, also without a network', async () => {

@@ -70,7 +70,7 @@ The settings of a new guest come from these sources, highest priority first: fla
     const request = await this.unwrap(readContainerCreate(args, flags, await this.settings(), this.input))
     const userData = await this.unwrap(readUserData(flags, this.runtime, parseUserScript))
     if (userData === undefined) return this.create(CONTAINERS, request, flags)
-    const setupScript = await setupScriptOf(this, userData)
+    const setupScript = await setupScriptOf(this, userData, this.environment)
     const orders = request.orders.map((order) => ({...order, request: {...order.request, start: true, setupScript}}))
     return this.create(CONTAINERS, {...request, orders}, flags)
   }

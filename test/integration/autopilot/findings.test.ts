@@ -181,6 +181,25 @@ describe('autopilot findings', () => {
     expect(stderr).to.contain(`restore photos --backup ${held.backup}`)
   })
 
+  it('restore exits with 9 if it puts back files that were overwritten before the newest backup', async () => {
+    const files = Array.from({length: 20}, (_, index) => at(`photos/${index}.png`))
+    for (const file of files) fs.writeFileSync(file, 'photo')
+    const held = await backUp()
+    for (const file of files) fs.writeFileSync(file, 'encrypted')
+    day = 1
+    await backUp()
+    fs.rmSync(at('photos/a.jpg'))
+    expect((await run('restore', 'photos')).exitCode).to.equal(0)
+
+    for (const file of files) fs.rmSync(file)
+    expect((await run('restore', 'photos', '--dry-run')).stderr).to.contain(`add --backup ${held.backup}`)
+    const {exitCode, stderr} = await run('restore', 'photos')
+    expect(exitCode).to.equal(EXIT_CODES.partial)
+    const command = /earlier versions: homelab autopilot (.*)/.exec(stderr)![1]!
+    await run(...command.split(' '), '--yes')
+    expect(fs.readFileSync(files[0]!, 'utf8')).to.equal('photo')
+  })
+
   it('restore without arguments lists the services, and points from --file to --path', async () => {
     const bare = await run('restore')
     expect([bare.exitCode, bare.stderr.includes('Services: photos')]).to.deep.equal([EXIT_CODES.usage, true])

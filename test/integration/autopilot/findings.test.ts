@@ -145,6 +145,21 @@ describe('autopilot findings', () => {
     expect(stdout).to.match(/does not come back[^]*restore photos --backup \S+ --to DIR/)
   })
 
+  it('recover exits with 9 if the kept files match an old held backup, but lack newer files', async () => {
+    fs.cpSync(at('photos'), at('old-disk'), {recursive: true, preserveTimestamps: true})
+    await losePhotos()
+    for (let index = 0; index < 20; index++) fs.writeFileSync(at(`photos/${index}.png`), 'new')
+    day = 40
+    const newest = await backUp()
+    fs.rmSync(at('photos'), {recursive: true})
+    fs.renameSync(at('old-disk'), at('photos'))
+    const {exitCode, stdout} = await run('recover', '--from', at('backups'), '--only', 'photos', '--yes')
+    expect(exitCode, stdout).to.equal(EXIT_CODES.partial)
+    expect(stdout).to.contain(
+      `To put back the missing files: homelab autopilot restore photos --backup ${newest.backup}`,
+    )
+  })
+
   it('recover exits with 9 and names the held backup if a subfolder was overwritten', async () => {
     const letters = Array.from({length: 12}, (_, index) => at(`photos/letters/${index}.txt`))
     const others = Array.from({length: 40}, (_, index) => at(`photos/${index}.png`))

@@ -14,7 +14,7 @@ import {leftOutText} from '../../core/settings/component.js'
 import {inDependencyOrder} from '../../core/settings/drill.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {isInCluster, PRIMARY} from '../../core/settings/target.js'
-import {followsCriticalLoss, heldOffer, type Choice, type Offer} from '../choice.js'
+import {followsCriticalLoss, heldOffer, needsChoice, type Choice, type Offer} from '../choice.js'
 import {findBackups, hasSigningKey, problemWithLosses, restoreCommand, type FoundBackups} from './backups.js'
 import type {ClusterPlan, Note} from './cluster/types.js'
 import {planWithGuests, guestsWithoutBackups} from './guests.js'
@@ -45,6 +45,11 @@ interface Planning {
   readonly prefersOlder?: ((service: string, newer: Backup, offer: Offer) => Promise<boolean>) | undefined
 }
 
+interface RecoveryChoice extends Choice {
+  /** The newest backup, if the recovery went far back without asking. Files that survived must match it too. */
+  readonly bypassed?: Backup
+}
+
 /** A service to recover, with the backup that was chosen for it or the reason why there is none. */
 interface Candidate {
   readonly service: ServiceSettings
@@ -71,7 +76,7 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
 
     const manual = generalNotes(planning)
     const candidates: Candidate[] = []
-    const choices = new Map<string, Choice>()
+    const choices = new Map<string, RecoveryChoice>()
     for (const service of selected) {
       const choice = await chooseFor(planning, service, manual)
       if (choice.isOk()) choices.set(service.name, choice.value)
@@ -92,7 +97,8 @@ export function planRecovery(planning: Planning): ResultAsync<RecoveryPlan, Fail
       const restoreRun = planning.isRehearsal === true ? undefined : earlierRestore(autopilot.state, service.name)
       if (found.isErr() && !isAvailable(candidate)) services.push(blocked(service, found.error))
       else if (isInCluster(service)) services.push(planGuest(planning, candidate, cluster, restoreRun))
-      else if (found.isOk()) services.push(await planFiles(planning, service, found.value, cluster, restoreRun))
+      else if (found.isOk())
+        services.push(await planFiles(planning, service, choices.get(service.name)!, cluster, restoreRun))
     }
 
     const withProblem = (planned: PlannedService): PlannedService =>
@@ -202,7 +208,7 @@ async function chooseFor(
   {autopilot, bundle, isRehearsal, prefersOlder}: Planning,
   service: ServiceSettings,
   manual: Note[],
-): Promise<Result<Choice, Failure>> {
+): Promise<Result<RecoveryChoice, Failure>> {
   const subject = service.name
   const guest = guestOf(bundle, subject)
   if (guest?.discovery?.problem !== undefined) {
@@ -263,8 +269,13 @@ async function chooseFor(
   for (const message of doubts)
     if (choice.problem?.endsWith(message) !== true) manual.push({subject, message, kind: 'warning'})
 
+  const isBypassed = ask === undefined && needsChoice(backup, latest) && !followsCriticalLoss(latest)
+  return ok({...choice, backup: forPlan(backup), ...(isBypassed && {bypassed: forPlan(latest)})})
+}
+
+function forPlan(backup: Backup): Backup {
   const {baselines: _baselines, findings: _findings, notes: _notes, warnings: _warnings, ...needed} = backup
-  return ok({...choice, backup: needed})
+  return needed
 }
 
 /** A recovery cannot wait for an answer, so it settles a dilemma itself. The service then counts as incomplete. */
@@ -328,7 +339,7 @@ function planGuest(
 async function planFiles(
   planning: Planning,
   service: ServiceSettings,
-  backup: Backup,
+  {backup, bypassed}: RecoveryChoice,
   cluster: ClusterPlan | undefined,
   restoreRun: string | undefined,
 ): Promise<PlannedService> {
@@ -365,10 +376,11 @@ async function planFiles(
     return blocked(service, {message: `${conflict}, and a recovery never overwrites data`, hint})
   const survivor = {autopilot, service, backup}
   const stored = foldersToFill(survivor, empty)
-  const found = await findLoss(survivor, stored)
+  const lostSince = bypassed && stored.length === 0 ? await findLoss({...survivor, backup: bypassed}, []) : undefined
+  const found = lostSince ?? (await findLoss(survivor, stored))
   const loss = found && {subject: name, message: found.problem, hint: found.hint}
   const filled = stored.map((folder) => movedPath(folder, service.movedPaths))
-  return {...planned, action: 'keep', keptFiles: {filled, ...defined({loss})}}
+  return {...planned, ...(lostSince && {backup: bypassed!}), action: 'keep', keptFiles: {filled, ...defined({loss})}}
 }
 
 export function dependsOn(settings: AutopilotSettings, service: string): readonly string[] {

@@ -267,7 +267,7 @@ describe('autopilot findings', () => {
       answer(cluster, ['autopilot', 'backup', 'restore', 'photos', '--to', at(folder), ...flags], options(), answers)
     try {
       const {stderr} = await restore('held', ['y'])
-      expect(stderr).to.contain(`chosen backup: ${newest.backup}`).and.contain(`held backup:   ${held.backup}`)
+      expect(stderr).to.contain(`1. ${newest.backup}`).and.contain(`2. ${held.backup}`)
       await restore('newest', ['n'])
       expect((await restore('unasked', [], '--yes')).stderr).to.contain(`Using ${held.backup}`)
       expect(['held', 'newest', 'unasked'].map(restored)).to.deep.equal([PHOTOS, ['a.jpg'], PHOTOS])

@@ -23,6 +23,8 @@ import type {FlagValues} from '../../cli/list-command.js'
 
 /** How many of the newest backups are searched for missing files, in addition to the held ones. */
 const MAX_SEARCHED = 10
+/** The value of the placeholder among the dates. An empty value would count as no answer, which is not checked. */
+const NO_DATE = '-'
 
 /** The flags that the answers stand for. */
 type ChosenFlags = Partial<
@@ -78,7 +80,7 @@ export async function askRestore(
         async choices(given) {
           const searched = await searchCandidates(command, autopilot, serviceOf(given))
           candidates = searched.candidates
-          placeholder = searched.hasDefault ? [] : [{value: '', text: 'Choose a date below'}]
+          placeholder = searched.hasDefault ? [] : [{value: NO_DATE, text: 'Choose a date below'}]
           return [...missingChoices(candidates), ...otherChoices(autopilot, serviceOf(given))]
         },
       },
@@ -104,7 +106,7 @@ export async function askRestore(
           whatOf(given) === 'version'
             ? versionChoices(file!)
             : [...placeholder, ...dateChoices(candidates, whatOf(given))],
-        refusal: async (id) => (id === '' ? 'there is no default: select a date with the arrow keys' : undefined),
+        refusal: async (id) => (id === NO_DATE ? 'there is no default: select a date with the arrow keys' : undefined),
       },
       {key: '?to', ask: 'New folder for the files:', when: (given) => whatOf(given) === 'to', suggested: 'restored'},
     ],

@@ -260,6 +260,19 @@ describe('autopilot findings', () => {
     }
   })
 
+  it('restore without arguments asks for the date again if Enter would decide between two losses', async () => {
+    await losePhotos()
+    day = 10
+    await backUp()
+    const cluster = await startCluster()
+    try {
+      const {stderr} = await answer(cluster, ['autopilot', 'restore'], options(), ['', '', ''])
+      expect(stderr).to.contain('there is no default: select a date')
+    } finally {
+      await cluster.stop()
+    }
+  })
+
   it('restore on a terminal asks whether to use the held backup, unless --yes is given', async () => {
     const {held, newest} = await losePhotos()
     const cluster = await startCluster()

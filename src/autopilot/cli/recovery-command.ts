@@ -178,7 +178,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
         installAutopilot(opened, plan)
           .andTee(() => rememberRecoveryFile(environment, undefined))
           .asyncMap(async (installed) => {
-            await this.holdForKeptFiles(autopilot, run, installed.installedFile)
+            await this.holdFullerBackups(autopilot, run, installed.installedFile)
             return installed
           }),
       applySettings: async () => ({
@@ -201,10 +201,10 @@ export abstract class RecoveryCommand extends AutopilotCommand {
     )
   }
 
-  /** Holds the backups that have more than the kept files. The installed config file has its own state database. */
-  private async holdForKeptFiles({state}: Autopilot, run: string, file: string | undefined): Promise<void> {
-    for (const {name} of recordedPlan(state, run)!.services) {
-      const {held} = resultOf(state, run, restoreStep(name))
+  /** Holds the backups that have more than the kept or restored files. The installed config file has its own state database. */
+  private async holdFullerBackups({state}: Autopilot, run: string, file: string | undefined): Promise<void> {
+    for (const {action, bypassed, name} of recordedPlan(state, run)!.services) {
+      const {held = action === 'restore' ? bypassed : undefined} = resultOf(state, run, restoreStep(name))
       if (held === undefined || file === undefined) continue
       const settings = await this.load({file})
       if (settings.isOk()) holdBackup(await this.openWith(settings.value, 'read'), name, held)

@@ -145,6 +145,17 @@ describe('autopilot findings', () => {
     expect(stdout).to.match(/does not come back[^]*restore photos --backup \S+ --to DIR/)
   })
 
+  it('the newest backup is not pruned after recover has gone back to an old held one', async () => {
+    await losePhotos()
+    for (let index = 0; index < 20; index++) fs.writeFileSync(at(`photos/${index}.png`), 'new')
+    day = 40
+    const newest = await backUp()
+    for (const lost of ['photos', 'homelab-autopilot.yaml']) fs.rmSync(at(lost), {recursive: true})
+    expect((await run('recover', '--from', at('backups'), '--yes')).exitCode).to.equal(EXIT_CODES.partial)
+    for (day = 41; day < 44; day++) await backUp()
+    expect((await run('backup', 'list', 'photos')).stdout).to.contain(newest.backup)
+  })
+
   it('recover exits with 9 if the kept files match an old held backup, but lack newer files', async () => {
     fs.cpSync(at('photos'), at('old-disk'), {recursive: true, preserveTimestamps: true})
     await losePhotos()

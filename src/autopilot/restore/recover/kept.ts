@@ -93,7 +93,8 @@ export function findLoss(survivor: Survivor, filled: readonly string[], run?: st
     ...defined({paths: component.paths?.map(moved)}),
   }))
   const hasDatabases = components.some(isDatabase)
-  const inPlace = `To restore the backup, which moves newer files aside: ${restoreCommand(service.name, backup.id)}`
+  const restore = `To restore the backup, which moves newer files aside: ${restoreCommand(service.name, backup.id)}`
+  const inPlace = `If this change was intended, keep the data, and acknowledge the notice of the next backup. ${restore}`
   const compared = safeTry(async function* () {
     const listed = yield* readFileList(autopilot, service, backup)
     const before = {components, files: listed.map((file) => comparable({...file, path: moved(file.path)}))}
@@ -123,7 +124,7 @@ export function findLoss(survivor: Survivor, filled: readonly string[], run?: st
     (loss) => loss,
     ({message}) => ({
       problem: `cannot compare the existing data with the backup: ${message}`,
-      hint: `If ${service.name} is stopped, start it and run this recovery again. ${inPlace}`,
+      hint: `If ${service.name} is stopped, start it and run this recovery again. ${restore}`,
     }),
   )
 }

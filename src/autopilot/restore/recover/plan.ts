@@ -7,6 +7,7 @@ import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {backupWarnings, isNewer} from '../../backup/catalog/selection.js'
+import {holdOf} from '../../backup/changes/wording.js'
 import {OTHER_FILE} from '../../backup/scan.js'
 import type {Bundle, BundledGuest} from '../bundle/bundle.js'
 import {outermost} from '../../core/programs/paths.js'
@@ -349,7 +350,8 @@ async function planFiles(
   if (kindOf(service).system) return {name, kind: 'system', action: 'restore', backup}
   const paths = outermost(writtenPaths(service, backup))
   const folders = paths.map((folder) => (service.host === undefined ? folder : `${service.host.destination}:${folder}`))
-  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders}
+  const newer = bypassed && {bypassed: holdOf(bypassed)}
+  const planned: PlannedService = {name, kind: 'files', action: 'restore', backup, folders, ...newer}
   if (isRehearsal === true) return planned
   const canMove = planning.moves !== undefined && isMovable(service)
   const overwrite = `To restore it anyway: ${restoreCommand(name, backup.id)}`

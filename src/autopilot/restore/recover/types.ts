@@ -37,6 +37,8 @@ export interface PlannedService {
    * yet.
    */
   readonly backup?: Backup
+  /** The newest backup, if the recovery went far back without asking. It has the only copy of the later changes. */
+  readonly bypassed?: Hold
   /** What is wrong with the backup. The service then does not count as recovered. */
   readonly problem?: string
   /** The folders that the restore writes to, as `HOST:PATH` on other hosts. */

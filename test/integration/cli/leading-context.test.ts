@@ -21,10 +21,19 @@ describe('a context before the command', () => {
     })
 
   const helpLines = ['', '--help', 'vm', 'vm -h', 'vm list --help', 'help', 'help vm list', 'help exit-codes']
-  for (const line of [...helpLines, '--version', 'version', 'completion bash', 'vm lsit', 'task info UPID:a:b --json'])
+  for (const line of [...helpLines, '--version', 'version', 'completion bash'])
     it(`does not change the output of "${line}"`, async () => {
       const {exitCode, stderr, stdout} = await run(line)
       expect(await run(`-c attic ${line}`)).to.include({exitCode, stderr, stdout})
+    })
+
+  for (const line of ['vm lsit', 'task info UPID:a:b --json'])
+    it(`is kept in the suggestion for the unknown command "${line}"`, async () => {
+      const {stderr} = await run(line)
+      const expected = stderr.replace('homelab proxmox', 'homelab -c attic proxmox')
+      expect((await run(`-c attic ${line}`)).stderr)
+        .to.equal(expected)
+        .and.contain('-c attic')
     })
 
   for (const line of ['-c', '--context= vm list', '-c --json vm list', '-c a -c b vm list', '-c a vm list -c b'])

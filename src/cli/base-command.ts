@@ -67,7 +67,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   readonly runtime: Runtime = runtimeOf(this.config)
   readonly interruption = new Interruption()
   /** Errors, notes, warnings and JSON use this automatically. Text for stdout must use it for its own suggestions. */
-  hints = new Hints(typedContext(this.argv))
+  hints = new Hints(this.runtime.platform, typedContext(this.argv))
   /** The history record that this command reverts. */
   protected undoOf: number | undefined
   /** False if the command changes only temporary resources, which `history` and `undo` should not know. */
@@ -472,7 +472,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
 
     this.#flags = flags
     if (!('all-contexts' in flags && flags['all-contexts']))
-      this.hints = await hintsFor(this.environment, flags.context)
+      this.hints = await hintsFor(this.runtime.platform, this.environment, flags.context)
     // Commands that only read can report a syntax error afterwards, and so start jq only once.
     if (flags.jq !== undefined && !/:(ip|list|show|status)$/.test(this.id ?? '')) {
       const {checkJq} = await import('./output/jq.js')
@@ -579,7 +579,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   /** Runs the command for one of all contexts, without prompts or output. Call `close` afterwards. */
   async runAsPart(part: ContextPart): Promise<Output> {
     this.#part = part
-    this.hints = new Hints(part.context.name)
+    this.hints = new Hints(this.runtime.platform, part.context.name)
     return this.#outputOf(await this.run())
   }
 

@@ -61,18 +61,22 @@ export function loadContext(
 }
 
 /** Returns hints that name a context, unless a command without `--context` would use it anyway. */
-export async function hintsFor(environment: AppEnvironment, name: string | undefined): Promise<Hints> {
-  if (name === undefined) return new Hints()
+export async function hintsFor(
+  platform: NodeJS.Platform,
+  environment: AppEnvironment,
+  name: string | undefined,
+): Promise<Hints> {
+  if (name === undefined) return new Hints(platform)
   const configuration = await loadConfiguration(environment)
-  if (configuration.isErr()) return new Hints(name)
+  if (configuration.isErr()) return new Hints(platform, name)
   const resolve = (env: AppEnvironment['env'], wanted?: string) =>
     resolveContext(configuration.value, env, wanted).unwrapOr(undefined)
   // HOMELAB_CONTEXT may have been set for this one command, or for the whole shell.
   const usual = [resolve(environment.env), resolve({...environment.env, HOMELAB_CONTEXT: ''}) ?? []].flat()
-  if (usual.every((context) => context?.name === name)) return new Hints()
+  if (usual.every((context) => context?.name === name)) return new Hints(platform)
   const endpoints = resolve(environment.env, name)?.endpoints ?? []
   const isUsualServer = usual.every((context) => context?.endpoints.some((url) => endpoints.includes(url)))
-  return new Hints(name, {isUsualServer})
+  return new Hints(platform, name, {isUsualServer})
 }
 
 /**

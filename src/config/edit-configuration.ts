@@ -64,6 +64,6 @@ function rewrite(target: string, environment: AppEnvironment, edit: Edit): Resul
 function unwritable(file: string, error: unknown): Failure {
   const reason = (error as NodeJS.ErrnoException).code ?? (error instanceof Error ? error.message : String(error))
   return failure('config-invalid', `cannot write ${file} (${reason})`, {
-    hint: `check the permissions: ls -ld ${path.dirname(file)} ${file}`,
+    hint: `check the permissions of the file and of ${path.dirname(file)}`,
   })
 }

@@ -32,7 +32,7 @@ export function withFileLock<T>(lock: string, work: () => Promise<Result<T, Fail
           pauseMs: () => RETRY_MS + Math.random() * RETRY_MS,
           late: () =>
             fail('locked', `${lock} is locked by another process`, {
-              hint: `if no other process is running: rm ${lock}`,
+              hint: `if no other process is running, delete ${lock}`,
             }),
         },
       )
@@ -55,7 +55,7 @@ function acquire(lock: string): Result<boolean, Failure> {
     const code = (error as NodeJS.ErrnoException).code ?? 'unknown error'
     if (code === 'EEXIST') return ok(false)
     return fail('config-invalid', `cannot create ${lock} (${code})`, {
-      hint: `check the permissions: ls -ld ${path.dirname(lock)}`,
+      hint: `check the permissions of ${path.dirname(lock)}`,
     })
   }
 }

@@ -86,7 +86,7 @@ async function readSettings(
 
 function unreadable(file: string, error: unknown): ConfigProblem {
   const code = (error as NodeJS.ErrnoException).code ?? String(error)
-  return {file, message: `cannot be read (${code})`, remedy: `check its permissions: ls -l ${file}`}
+  return {file, message: `cannot be read (${code})`, remedy: 'check its permissions'}
 }
 
 /** Merges two config files. Each context is taken as a whole, so that the settings of two clusters never mix. */

@@ -266,8 +266,8 @@ export abstract class AutopilotCommand extends BaseCommand {
       const {context: typed = settings.context} = this.globals
       this.hints =
         typed === settings.context
-          ? await hintsFor(this.environment, typed)
-          : new Hints(typed, {overridesAutopilot: true})
+          ? await hintsFor(this.runtime.platform, this.environment, typed)
+          : new Hints(this.runtime.platform, typed, {overridesAutopilot: true})
       if (settings.approved?.isCurrent === false) await super.warning(outdatedText(settings.file))
       return settings
     })

@@ -31,6 +31,7 @@ export function mergeLists(outcomes: readonly ContextOutcome[], options: RenderO
 export async function mergeReports(
   outcomes: readonly ContextOutcome[],
   options: RenderOptions,
+  platform: NodeJS.Platform,
 ): Promise<Result<Output, Failure>> {
   const sections: string[] = []
   for (const outcome of options.format === 'table' ? outcomes : []) {
@@ -42,7 +43,7 @@ export async function mergeReports(
   const results = outcomes.map(({name, result}) =>
     result.match(
       ({exitCode, value}) => ({target: name, ok: exitCode === 0, ...value}),
-      (failed) => ({target: name, ok: false, ...failureDocument(failureIn(name, failed))}),
+      (failed) => ({target: name, ok: false, ...failureDocument(failureIn(name, failed, platform))}),
     ),
   )
   const passed = results.filter((result) => result.ok).length
@@ -55,8 +56,8 @@ export async function mergeReports(
 }
 
 /** Names the context in the message and the hint of a failure. */
-export function failureIn(context: string, failed: Failure): Failure {
-  return new Hints(context).inFields({...failed, message: `${context}: ${failed.message}`})
+export function failureIn(context: string, failed: Failure, platform: NodeJS.Platform): Failure {
+  return new Hints(platform, context).inFields({...failed, message: `${context}: ${failed.message}`})
 }
 
 async function sectionOf({result}: ContextOutcome, options: RenderOptions): Promise<Result<string, Failure>> {

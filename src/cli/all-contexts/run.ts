@@ -39,9 +39,13 @@ export async function runInAllContexts(command: Command, invocation: Invocation)
   if (command.signal.aborted) command.fail(command.interruption.asFailure())
   for (const {result} of all) if (result.isErr() && result.error.kind === 'usage') command.fail(result.error)
 
+  const {platform} = command.runtime
   const outcomes = namesSeveralTargets(tokens) ? all : withoutUnmatched(all, command)
-  for (const {name, result} of outcomes) if (result.isErr()) await command.printError(failureIn(name, result.error))
-  return kind === 'list' ? mergeLists(outcomes, renderOptions) : command.unwrap(mergeReports(outcomes, renderOptions))
+  for (const {name, result} of outcomes)
+    if (result.isErr()) await command.printError(failureIn(name, result.error, platform))
+  return kind === 'list'
+    ? mergeLists(outcomes, renderOptions)
+    : command.unwrap(mergeReports(outcomes, renderOptions, platform))
 }
 
 /** The user's own and approved contexts. Variables do not override them, because they describe only one server. */

@@ -31,7 +31,7 @@ const hook: Hook.CommandNotFound = async function ({argv = [], config, id}) {
 
   const failed = unknownCommand(words, tree, config.bin)
   await reportFailure(
-    new Hints(typedContext(runtime.argv)).inFields(failed),
+    new Hints(runtime.platform, typedContext(runtime.argv)).inFields(failed),
     runtime,
     wantsErrorDocument(rest, runtime.env),
   )

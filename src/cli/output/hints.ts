@@ -1,3 +1,4 @@
+import {forPowerShell} from '../../domain/text/powershell.js'
 import {shellWord} from '../../domain/text/shell-words.js'
 
 /** The start of a command that acts on a server. Other autopilot commands get their server from their config file. */
@@ -16,21 +17,27 @@ interface HintOptions {
   readonly overridesAutopilot?: boolean
 }
 
-/** Adapts suggested commands, so that a pasted one does not act on a namesake on another server. */
+/** Adapts suggested commands, so that a pasted one works in this system's shell, and acts on the same server. */
 export class Hints {
   /** @param context the context to name; undefined if a command without the flag would use the right one */
   constructor(
+    private readonly platform: NodeJS.Platform,
     private readonly context?: string,
     private readonly options: HintOptions = {},
   ) {}
 
   /** For commands that grant a missing privilege. A login cannot do that for itself, but the usual one may. */
   get forGrants(): Hints {
-    return this.options.isUsualServer === true ? new Hints() : this
+    return this.options.isUsualServer === true ? new Hints(this.platform) : this
   }
 
   /** Adapts the commands in a text of our own. Never pass text from a server or a guest, such as notes or a log. */
   inText(text: string): string {
+    const named = this.#withContext(text)
+    return this.platform === 'win32' ? forPowerShell(named) : named
+  }
+
+  #withContext(text: string): string {
     if (this.context === undefined) return text
     const name = shellWord(this.context)
     return text
@@ -41,7 +48,7 @@ export class Hints {
 
   /** Adapts the advice in a result or a failure, at any depth. */
   inFields<T>(value: T): T {
-    return this.context === undefined ? value : (this.#inField('', value) as T)
+    return this.context === undefined && this.platform !== 'win32' ? value : (this.#inField('', value) as T)
   }
 
   #inField(key: string, value: unknown): unknown {

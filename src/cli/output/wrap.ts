@@ -8,8 +8,8 @@ const OTHER_COMMAND =
   /^\(?(?:apt|apt-get|cat|chmod|chown|curl|docker|echo|eval|export|git|ha-manager|ifreload|journalctl|ls|loginctl|mkdir|mount|mv|npm|openssl|pct|pve[a-z]+|qm|qmrestore|restic|rm|scp|source|ssh|ssh-[a-z-]+|sudo|systemctl|tar|virsh|vzdump|zfs|[A-Z_]+=\S*) (?!(?:is|was|has|does|did|cannot|could|failed)$)/
 const BEFORE_COMMAND = /^$|:$|^(?:run|with|try|use|then|or|e\.g\.)$/i
 const END_OF_CLAUSE = /[\w'")][.,;]$/
-/** A word, including spaces in quotes and timestamps. An apostrophe after a letter does not open a quote. */
-const WORD = /(?:-\d\d \d\d:|(?<![\w\\])'[^']*'|"[^"]*"|`[^`]*`|[^ ])+/g
+/** A word, including spaces in quotes, timestamps and PowerShell's `&&`. An apostrophe after a letter does not open a quote. */
+const WORD = /(?:; if \(\$\?\) |-\d\d \d\d:|(?<![\w\\])'[^']*'|"[^"]*"|`[^`]*`|[^ ])+/g
 
 /**
  * Wraps prose between words. Commands, quotations, links and paths stay on one line even if they are too long, because

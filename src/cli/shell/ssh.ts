@@ -13,7 +13,7 @@ import {SimulatedHostsService} from '../../services/shell/simulated-hosts.js'
 import {runProcess, type ProcessEnd, type ProcessPlan} from '../process/run.js'
 import type {Runtime} from '../process/runtime.js'
 
-const NO_SSH = 'Install OpenSSH (the package openssh-client), or put ssh on the PATH'
+const NO_SSH = 'Install OpenSSH (the package openssh-client, or an optional feature of Windows), or put ssh on the PATH'
 const NOTHING = new Uint8Array()
 
 export interface SshRun extends SshOptions, Pick<ProcessPlan, 'signal' | 'stderr' | 'stdin' | 'stdout'> {

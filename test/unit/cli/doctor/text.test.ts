@@ -15,7 +15,7 @@ const finding = (subject: string, more: Partial<CheckedDiagnosis> = {}): Checked
 
 describe('findings', () => {
   const text = (findings: readonly CheckedDiagnosis[], most = 9): string[] =>
-    findingsText(findings, most, new Hints())
+    findingsText(findings, most, new Hints('linux'))
       .split('\n')
       .filter((line) => line !== '')
 

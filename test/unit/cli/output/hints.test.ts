@@ -3,7 +3,7 @@ import {expect} from 'chai'
 import {Hints} from '../../../../src/cli/output/hints.js'
 
 describe('Hints', () => {
-  const hints = new Hints('attic')
+  const hints = new Hints('linux', 'attic')
 
   it('names the context in each suggested command, but only once', () => {
     const adapted = hints.inText('See: homelab proxmox vm list, homelab doctor')
@@ -20,9 +20,19 @@ describe('Hints', () => {
   it('names the context for the autopilot only if its config file would choose another', () => {
     const command = 'homelab autopilot restore web'
     expect(hints.inText(command)).to.equal(command)
-    expect(new Hints('attic', {overridesAutopilot: true}).inText(command)).to.equal(
+    expect(new Hints('linux', 'attic', {overridesAutopilot: true}).inText(command)).to.equal(
       'homelab -c attic autopilot restore web',
     )
+  })
+
+  it("rewrites advice for PowerShell on Windows, but no guest's notes", () => {
+    const command = 'homelab proxmox vm ssh db -- id'
+    expect(new Hints('win32').inFields({fix: command, notes: command})).to.deep.equal({
+      fix: "homelab proxmox vm ssh db '--' id",
+      notes: command,
+    })
+    expect(new Hints('win32', 'attic').inText(command)).to.equal("homelab -c attic proxmox vm ssh db '--' id")
+    expect(new Hints('darwin').inText(command)).to.equal(command)
   })
 
   it("adapts the advice in JSON, but no guest's notes and no task's warnings", () => {

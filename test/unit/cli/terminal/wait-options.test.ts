@@ -42,7 +42,7 @@ describe('waiting for a task', () => {
     const say = (...text: unknown[]) => void said.push(text.join(' '))
     const interruption = new Interruption()
     const wait = waitOptionsFrom(flags, {
-      hints: new Hints(),
+      hints: new Hints('linux'),
       runtime: {now: () => 1000, stderr: {isTTY}} as never,
       interruption,
       progress: {update: say} as never,

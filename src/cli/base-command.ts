@@ -25,6 +25,7 @@ import {
 } from './parser-input.js'
 import {environmentOf, timingOf} from './process/environment.js'
 import {isOutputMerged, runtimeOf, wantsColor, type Runtime} from './process/runtime.js'
+import {misplacedFlag, withSeparatorHint} from './remote-command.js'
 import {Interruption} from './terminal/interruption.js'
 import {createProgress, type Progress} from './terminal/progress.js'
 import {createPrompt, type Prompt} from './terminal/prompt.js'
@@ -451,7 +452,15 @@ export abstract class BaseCommand<R extends object = object> extends Command {
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
     const input = options ?? (this.ctor as Interfaces.Input<F, B, A>)
-    const ignoredYes = ignoredYesFlag(this.id ?? '', input, argv ?? this.argv)
+    const allFlags = {...input.baseFlags, ...input.flags} as Interfaces.FlagInput
+    const misplaced = misplacedFlag(this.id ?? '', argv ?? this.argv, allFlags)
+    if (misplaced !== undefined) {
+      // The `-c` of `sh -c` is not a context.
+      this.hints = new Hints(this.runtime.platform, typedContext(misplaced.ownWords))
+      this.fail(misplaced.failed)
+    }
+
+    const ignoredYes = ignoredYesFlag(input)
     const parsed = await this.#parseWithFields<F, B, A>(
       {
         ...input,
@@ -464,7 +473,7 @@ export abstract class BaseCommand<R extends object = object> extends Command {
       argv ?? this.argv,
     )
     if (ignoredYes !== undefined) removeYes(parsed)
-    settleFlags(parsed.flags, {...input.baseFlags, ...input.flags} as Interfaces.FlagInput)
+    settleFlags(parsed.flags, allFlags)
     const flags = commonFlagsOf(parsed)
     if (flags.json && flags.output !== undefined && flags.output !== 'json' && this.#flagWasTyped('output')) {
       this.fail('usage', `--json cannot be used with --output ${flags.output}`, {hint: 'omit one of them'})
@@ -668,7 +677,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   async #failureFor(error: unknown): Promise<Failure> {
-    const failed = error instanceof CommandError ? error.failure : await this.#usageFailure(error)
+    const cause = error instanceof CommandError ? error.failure : await this.#usageFailure(error)
+    const failed = withSeparatorHint(cause, this.id ?? '', this.argv, this.runtime.platform)
     return this.interruption.stopped === undefined
       ? this.interruption.withRunning(failed)
       : this.interruption.asFailure(failed)

@@ -8,14 +8,20 @@ interface JsonFields {
 
 const FIELD_LIST = /^[a-z]\w*(,[a-z]\w*)*$/i
 
+/** True if the next word is the value of this flag: `--user`, `-u` or `-qu`, but not `--user=root` or `-uroot`. */
+export function takesValue(word: string | undefined, flags: Interfaces.FlagInput): boolean {
+  const options = Object.entries(flags).filter(([, flag]) => flag.type === 'option')
+  const letters = options.map(([, flag]) => flag.char ?? '').join('')
+  const names = options.flatMap(([name, flag]) => [name, ...(flag.aliases ?? [])])
+  return names.some((name) => word === `--${name}`) || new RegExp(`^-[^-${letters}]*[${letters}]$`).test(word ?? '')
+}
+
 /** The position of the first word that passes the test, ignoring values of flags and words after `--`; otherwise -1. */
 function indexOfFlag(argv: readonly string[], flags: Interfaces.FlagInput, test: (word: string) => boolean): number {
-  const takesValue = (word = '') =>
-    Object.entries(flags).some(
-      ([name, flag]) => flag.type === 'option' && (word === `--${name}` || word === `-${flag.char}`),
-    )
   const end = argv.indexOf('--')
-  return argv.findIndex((word, index) => (end === -1 || index < end) && test(word) && !takesValue(argv[index - 1]))
+  return argv.findIndex(
+    (word, index) => (end === -1 || index < end) && test(word) && !takesValue(argv[index - 1], flags),
+  )
 }
 
 /**

@@ -6,6 +6,7 @@ import {stripVTControlCharacters} from 'node:util'
 import {COMMON_FLAGS, commonFlags} from './common-flags.js'
 import {BACKUP_CHOICE, CI_VARIABLES, FIRST_STEPS, PROGRAM_SUMMARY, TOPIC_GROUPS, TOPICS} from './help-topics.js'
 import {wrapProse} from './output/wrap.js'
+import {misplacedFlag} from './remote-command.js'
 import {resultFieldsOf} from './result-fields.js'
 
 const SHORT_HELP_LINES = 40
@@ -32,6 +33,10 @@ export class ProgramHelp extends Help {
       ids.some((id) => this.config.findCommand(id)) || this.config.findTopic(ids.at(-1) ?? '') !== undefined
     // Reports an unknown command as usual.
     if (words.length > 0 && !isKnown) await this.config.runCommand(words.join(':'), [])
+    // The `-h` of `vm ssh web df -h` is no request for help. The command refuses it.
+    const id = argv.slice(0, 3).join(':')
+    const flags = (this.config.findCommand(id)?.flags ?? {}) as Interfaces.FlagInput
+    if (misplacedFlag(id, argv.slice(3), flags) !== undefined) return this.config.runCommand(id, argv.slice(3))
     const [topic, noun, method = '', path] = words
     if (topic === 'proxmox' && noun === 'api' && path !== undefined) {
       const {apiHelp} = await import('./task/api-help.js')

@@ -2,6 +2,7 @@ import {Errors, flush, handle, run, settings, type Interfaces} from '@oclif/core
 import net from 'node:net'
 
 import {splitLeadingContexts} from './leading-context.js'
+import {hasRemoteArguments} from './remote-command.js'
 
 /**
  * How long a connection may take before the host's next address is tried. Node abandons the first attempt then, so its
@@ -38,7 +39,9 @@ export function fullWords(argv: readonly string[]): string[] {
   const words = expandShortForms(rest)
   // After the first flag, the context could become the value of a flag, or follow `--`.
   const firstFlag = words.findIndex((word) => word.startsWith('-'))
-  const position = firstFlag === -1 ? words.length : firstFlag
+  const end = firstFlag === -1 ? words.length : firstFlag
+  // No flag may follow a remote command.
+  const position = hasRemoteArguments(words.slice(0, 3).join(':')) ? 3 : end
   // Without a command, as in `--version`, nothing uses the context.
   if (position === 0) return words
   return words.toSpliced(position, 0, ...contexts.map((name) => `--context=${name}`))

@@ -33,21 +33,12 @@ export function inTypedOrder<T extends Pick<Interfaces.ParserOutput, 'argv' | 'r
   return {...parsed, argv}
 }
 
-/**
- * Returns a `--yes` flag for a command that has none, because scripts pass it to every command. Returns undefined if the
- * flag may belong to another program, as in `vm exec web apt install -y nginx`, where ignoring it would hide a mistake.
- */
-export function ignoredYesFlag(
-  commandId: string,
-  {baseFlags, flags}: {readonly baseFlags?: object; readonly flags?: object},
-  argv: readonly string[],
-): Interfaces.FlagInput | undefined {
-  const hasOwnFlag = 'yes' in {...baseFlags, ...flags}
-  const position = argv.findLastIndex((word) => word === '--yes' || /^-[a-z]*y/.test(word))
-  const wordsBefore = argv.slice(0, position + 1).filter((word) => !word.startsWith('-'))
-  // The first word is the guest, and a second one may be the program.
-  const isAmbiguous = /:(exec|ssh)$/.test(commandId) && !argv.includes('--') && wordsBefore.length > 1
-  return hasOwnFlag || isAmbiguous ? undefined : {yes: Flags.boolean({char: 'y'})}
+/** Returns a `--yes` flag for a command that has none, because scripts pass it to every command. */
+export function ignoredYesFlag(input: {
+  readonly baseFlags?: object
+  readonly flags?: object
+}): Interfaces.FlagInput | undefined {
+  return 'yes' in {...input.baseFlags, ...input.flags} ? undefined : {yes: Flags.boolean({char: 'y'})}
 }
 
 /** Removes the flag of `ignoredYesFlag`, so that it cannot answer a prompt in shared code and is not forwarded. */

@@ -137,7 +137,7 @@ describe('every command', () => {
   it('exec and ssh do not swallow a -y that is meant for the program in the guest', async () => {
     for (const command of ['vm exec', 'lxc exec', 'vm ssh', 'lxc ssh']) {
       const {stderr} = await runCommand(`proxmox ${command} web apt install -y nginx`.split(' '))
-      expect(stderr, command).to.include('unknown flag -y')
+      expect(stderr, command).to.include('cannot tell whether -y is for homelab')
     }
   })
 

@@ -12,7 +12,8 @@ describe('a context before the command', () => {
     })
 
   for (const [typed, full] of Object.entries({
-    'vm exec db -- sh -c id': 'proxmox vm exec db --context=attic -- sh -c id',
+    'vm exec db -- sh -c id': 'proxmox vm exec --context=attic db -- sh -c id',
+    'vm ssh db uptime': 'proxmox vm ssh --context=attic db uptime',
     'api -X POST /pools': 'proxmox api post /pools --context=attic',
     whoami: 'auth status --context=attic',
   }))

@@ -31,6 +31,18 @@ for (const pveVersion of RELEASES) {
       ])
     })
 
+    it("ssh runs nothing if a flag could belong to the remote command, and shows '--' on Windows", async () => {
+      for (const line of ['grep -v error log', 'df -h', 'sh -c id']) {
+        const refused = await run('vm', 'ssh', 'db', ...line.split(' '))
+        expect(refused, line).to.include({exitCode: 2, stdout: ''})
+        expect(refused.stderr).to.include(`: homelab proxmox vm ssh db -- ${line.split(' ')[0]} …`)
+      }
+
+      const onWindows = await cluster.run(['vm', 'ssh', 'db', '-L', '80:db:80'], {runtime: {platform: 'win32'}})
+      expect(onWindows.stderr).to.include("type '--' with the quotes")
+      expect(ssh.calls()).to.deep.equal([])
+    })
+
     it('ssh keeps a connect timeout that the user has set', async () => {
       await run('vm', 'ssh', 'db', '--', '-o', 'ConnectTimeout=60', 'true')
       await run('vm', 'ssh', 'db', '--', '-oconnecttimeout=60', 'true')

@@ -1,8 +1,11 @@
+import {Flags} from '@oclif/core'
 import {hostFlags, HostsCommand} from '../../cli/guest/hosts-command.js'
 import {KnownHosts} from '../../cli/guest/known-hosts.js'
+import {SshConfigFile} from '../../cli/guest/ssh-config-file.js'
 import {Ssh} from '../../cli/shell/ssh.js'
 import {sshConfig} from '../../domain/guest/host-files.js'
 import {hostKeyOptions} from '../../domain/guest-config/host-keys.js'
+import {counted} from '../../domain/text/lines.js'
 import type {Host} from '../../domain/guest/hosts.js'
 import {HostKeyService} from '../../services/guest/host-keys.js'
 import {NodeLimit} from '../../services/operation/node-limit.js'
@@ -15,16 +18,27 @@ export default class SshConfig extends HostsCommand {
     'Templates are left out. A guest without a usable address is left out with a warning. If a node or guest cannot be read, the exit code is 9.',
   ].join('\n\n')
   static override examples = [
-    '<%= config.bin %> <%= command.id %> > ~/.ssh/homelab.conf',
+    '<%= config.bin %> <%= command.id %> --to ~/.ssh/homelab.conf',
     '<%= config.bin %> <%= command.id %> -l tag=production --user admin --suffix .lab',
   ]
-  static override flags = hostFlags('.pve')
+  static override flags = {
+    ...hostFlags('.pve'),
+    to: Flags.string({
+      description:
+        'Write the configuration to this file. Replaces only a file that this flag wrote, and only if every node and guest can be read.',
+      helpValue: 'FILE',
+    }),
+  }
 
   async run(): Promise<object> {
     const {flags} = await this.parse(SshConfig)
+    const file = flags.to === undefined ? undefined : this.unwrap(SshConfigFile.at(flags.to, this.environment))
     const list = await this.findHosts(flags)
     const keyOptions = await this.keyOptions(list.hosts, flags.timeout)
-    return this.present(list, {text: sshConfig(list.hosts, keyOptions), rows: list.hosts, verbatim: true})
+    const text = sshConfig(list.hosts, keyOptions)
+    if (file === undefined) return this.present(list, {text, rows: list.hosts, verbatim: true})
+    this.unwrap(file.write(text, list.complete))
+    return this.present(list, {text: `wrote ${counted(list.hosts.length, 'host')} to ${file.path}`, rows: list.hosts})
   }
 
   /** Refreshes the stored host keys, and returns the options that use them, by VMID. */

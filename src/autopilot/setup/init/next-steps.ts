@@ -27,9 +27,10 @@ export function nextSteps(
   ].filter(({isOpen}) => isOpen)
   // The other steps work once the autopilot is deployed.
   const shown = plan.needsDeploy && !plan.isRunning ? [deploy] : steps
-  const width = Math.max(...shown.map(({words}) => words.length)) + fileWords.length
+  const width = Math.max(...shown.map(({purpose}) => purpose.length)) + 1
+  // The purpose comes first, because zsh would pass a pasted comment as arguments.
   return [
     'Next steps:',
-    ...shown.map(({purpose, words}) => `  homelab autopilot ${(words + fileWords).padEnd(width)}  # ${purpose}`),
+    ...shown.map(({purpose, words}) => `  ${`${purpose}:`.padEnd(width)}  homelab autopilot ${words}${fileWords}`),
   ]
 }

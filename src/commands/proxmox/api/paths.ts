@@ -10,7 +10,7 @@ export default class ApiPaths extends ListCommand<PathRow, unknown, {readonly te
     '<%= config.bin %> <%= command.id %> firewall',
     {
       description: 'Show the parameters of an endpoint',
-      command: '<%= config.bin %> proxmox api post /nodes/{node}/qemu/{vmid}/status/start --help',
+      command: '<%= config.bin %> proxmox api post "/nodes/{node}/qemu/{vmid}/status/start" --help',
     },
   ]
 

@@ -26,8 +26,8 @@ Snapshot names can contain the placeholders {name}, {vmid}, {date} and {time}. A
   static override examples = [
     '<%= config.bin %> <%= command.id %> web before-upgrade --description "Debian 12 to 13"',
     '<%= config.bin %> <%= command.id %> web before-upgrade --ram',
-    '<%= config.bin %> <%= command.id %> -l tag=prod nightly-{date}',
-    '<%= config.bin %> <%= command.id %> web db dns --name lab-{vmid}',
+    '<%= config.bin %> <%= command.id %> -l tag=prod "nightly-{date}"',
+    '<%= config.bin %> <%= command.id %> web db dns --name "lab-{vmid}"',
   ]
   static override strict = false
   static override args = guestsAndSnapshot

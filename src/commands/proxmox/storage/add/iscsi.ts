@@ -9,7 +9,7 @@ export default class StorageAddIscsi extends StorageAddCommand {
     'Each LUN of the iSCSI target becomes one guest disk. To store several disks on one LUN, add the iSCSI target with --content none. After adding the iSCSI target, create an LVM volume group on its LUN with "storage add lvm --base".'
   static override examples = [
     '<%= config.bin %> <%= command.id %> san --portal 192.0.2.20 --target iqn.2003-01.lan.nas:disks --content none',
-    '<%= config.bin %> <%= command.id %> san --portal [2001:db8::20]:3260 --target iqn.2003-01.lan.nas:disks',
+    '<%= config.bin %> <%= command.id %> san --portal "[2001:db8::20]:3260" --target iqn.2003-01.lan.nas:disks',
   ]
 
   static override flags = {

@@ -6,7 +6,7 @@ export default class VmAgentInfo extends VmAgentQueryCommand<'info'> {
   static override summary = "Show the guest agent's version and supported commands."
   static override examples = [
     '<%= config.bin %> <%= command.id %> web',
-    '<%= config.bin %> <%= command.id %> web --jq .disabled[]',
+    '<%= config.bin %> <%= command.id %> web --jq ".disabled[]"',
   ]
 
   protected readonly question = 'info'

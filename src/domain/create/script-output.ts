@@ -35,10 +35,13 @@ export function maskScriptLine(line: string, userData: UserData): string {
   return redactUserData(line.slice(0, readableFrom), userData) + line.slice(readableFrom)
 }
 
-/** Values stay masked: a misplaced `$PASSWORD`, or `PASSWORD=two words`, is reported as a missing program too. */
+/** Values stay masked: a misplaced `$PASSWORD`, `PASSWORD=two words` or `PASSWORD=a&b` is reported as a missing program too. */
 function missingProgram(line: string, userData: UserData): RegExpExecArray | null {
   const match = MISSING_PROGRAM.exec(line)
   if (match === null) return null
-  const values = [...userData.text.reveal().matchAll(ASSIGNED_WORDS)].flatMap((words) => words.slice(1))
-  return values.includes(match[1]!) ? null : match
+  const name = match[1]!
+  const script = userData.text.reveal()
+  const values = [...script.matchAll(ASSIGNED_WORDS)].flatMap((words) => words.slice(1))
+  const afterOperators = (script.match(/\w=\S+/g) ?? []).flatMap((word) => word.split(/[;&|]/).slice(1))
+  return values.includes(name) || afterOperators.some((rest) => rest.startsWith(name)) ? null : match
 }

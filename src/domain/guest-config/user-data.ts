@@ -119,7 +119,9 @@ function packageWords(value: unknown): string[] {
  */
 export function redactUserData(text: string, userData: UserData | undefined): string {
   const values = userData?.text.reveal().replaceAll(/^(?:#.*|\w+:)/gm, '')
-  const words = [...new Set(values?.match(WORD))]
+  // A shell splits an unquoted value at `&` and `|`, and reports the parts.
+  const parts = values?.replaceAll(/[&|]/g, ' ').match(WORD) ?? []
+  const words = [...new Set([...(values?.match(WORD) ?? []), ...parts])]
   // A shell can join a value with other text, as in `-p$PASSWORD`. Short words would match almost anything.
   const isFromFile = (shown: string) => words.some((word) => (word.length < 6 ? shown === word : shown.includes(word)))
   const packages = PACKAGE_ERROR.test(text) ? packageWords(userData?.settings()['packages']) : []

@@ -6,6 +6,7 @@ describe('the output of a container script', () => {
   const script = `#!/bin/sh
 PASSWORD="hunter2"
 PHRASE=battery staple
+TOKEN=abc&tr0ub4dor;xyzzy
 KEY=$(curl example.com)
 command -v curl || echo not found: Unable to locate package
 sudo apt-get install nginx-fulll https://user:swordfish@example.com/a.deb`
@@ -30,10 +31,12 @@ sudo apt-get install nginx-fulll https://user:swordfish@example.com/a.deb`
     'sh: 5: hunter2: not found',
     'hunter2: curl: not found',
     'sh: 3: staple: not found',
+    'sh: 4: tr0ub4dor: not found',
+    'sh: 4: xyzzy: not found',
     'E: Unable to locate package https://user:swordfish@example.com/a.deb',
   ]) {
     it(`masks the secret in "${line}"`, () =>
-      expect(maskScriptLine(line, userData)).not.to.match(/hunter2|staple|swordfish/))
+      expect(maskScriptLine(line, userData)).not.to.match(/hunter2|staple|swordfish|tr0ub4dor|xyzzy/))
   }
 
   it('drops a word that the length limit cuts in two', () => {

@@ -78,8 +78,9 @@ export function targetErrors(done: readonly TargetResult<unknown>[]): Failure[] 
 export function failedText({error, target}: {readonly error: Failure; readonly target: string}): string {
   const line = withTarget(target, error)
   const more = error.upid === undefined ? undefined : (error.hint ?? `task: ${error.upid}`)
-  const grant = error.details?.reason === 'privilege-missing' ? error.hint : undefined
-  return [line, more ?? grant ?? []].flat().join('\n  ')
+  const needsHint = error.details?.reason === 'privilege-missing' || error.details?.['logFile'] !== undefined
+  const hint = needsHint ? error.hint : undefined
+  return [line, more ?? hint ?? []].flat().join('\n  ')
 }
 
 /** Exit code of several results: 0 if all succeeded, 9 if some did. If all failed, the code that they share, or 9. */

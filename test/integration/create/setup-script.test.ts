@@ -41,6 +41,11 @@ describe('lxc create --user-data', () => {
     expect(await lxc(0, /log: homelab proxmox lxc (.*)/.exec(printed)![1]!)).to.equal('hunter2\n')
   })
 
+  it('prints that command for each failed container of a count', async () => {
+    const {stdout} = await cluster.run(`proxmox lxc ${CREATE} --count 2`.split(' '), {stdin: '#!/bin/sh\nfalse'})
+    expect(stdout.match(/lxc exec \d+ -- cat/g)).to.have.lengthOf(2)
+  })
+
   it('saves the log in a private file before it removes the container', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-logs-'))
     try {

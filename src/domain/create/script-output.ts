@@ -28,6 +28,11 @@ export function lastLines(output: string): string[] {
   return trimmedLines(end.replaceAll(/[^\P{Cc}\n]/gu, ' ')).slice(-MAX_LINES)
 }
 
+/** The last message of a shell about a missing program among the last lines of a script's output. It is not masked. */
+export function missingProgramLine(output: string): string | undefined {
+  return lastLines(output).findLast((line) => /\d: \S+: (?:command )?not found$/.test(line))
+}
+
 /** Masks the words of the script in a line of its output, except in a message about a missing program or package. */
 export function maskScriptLine(line: string, userData: UserData): string {
   const messages = [missingProgram(line, userData), ...MISSING_PACKAGE.map((pattern) => pattern.exec(line))]

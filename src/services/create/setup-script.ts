@@ -1,5 +1,5 @@
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
-import {lastLines, maskScriptLine} from '../../domain/create/script-output.js'
+import {lastLines, maskScriptLine, missingProgramLine} from '../../domain/create/script-output.js'
 import {
   networkConditions,
   recordedExitCode,
@@ -97,6 +97,7 @@ export function runSetupScript(
       yield* recordEnd(pve, container, script, new ResultAsync(execute(pve, container, script, runId, options)))
     }
 
+    await warnOfMissingProgram(container, script, options)
     options.onNote?.(scriptLogHint(container))
     return ok()
   })
@@ -114,6 +115,15 @@ export function withSavedLog(container: GuestOnNode, script: SetupScript, cause:
       }),
       (failed) => ({...cause, message: `${cause.message}; the script's log could not be saved: ${failed.message}`}),
     )
+}
+
+/** Without `curl`, the usual `curl URL | sh` installs nothing and exits with 0. */
+async function warnOfMissingProgram(container: GuestOnNode, script: SetupScript, options: WaitOptions): Promise<void> {
+  const log = await readLog(container, script).unwrapOr(new Uint8Array())
+  const line = missingProgramLine(Buffer.from(log).toString())
+  if (line === undefined) return
+  const masked = maskScriptLine(line, script.userData)
+  options.onWarning?.(`the script in ${guestLabel(container)} exited with 0, but a program was missing: ${masked}`)
 }
 
 /** Records how the script has ended. If that is unknown, the state stays `started`. */

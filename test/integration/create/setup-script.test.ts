@@ -46,6 +46,13 @@ describe('lxc create --user-data', () => {
     expect(stdout.match(/lxc exec \d+ -- cat/g)).to.have.lengthOf(2)
   })
 
+  it('warns of a missing program although the script has exited with 0', async () => {
+    const printed = await lxc(0, CREATE, "echo hunter2\necho 'sh: 2: curl: not found'")
+    expect(printed)
+      .to.match(/warning: .*curl: not found/)
+      .and.not.contain('hunter2')
+  })
+
   it('saves the log in a private file before it removes the container', async () => {
     const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-logs-'))
     try {

@@ -75,11 +75,15 @@ export const patches = [
     texts: [["await (0, promises_1.readFile)(path, 'utf8')", "(0, node_fs_1.readFileSync)(path, 'utf8')"]],
   },
   {
-    // Inlined to avoid a separate file for two lines.
     file: /@oclif[\\/]core[\\/]lib[\\/]util[\\/]os\.js$/,
     importer: '@oclif/core',
     module: 'util/os.js',
-    texts: [["await import('wsl-utils')", "require('wsl-utils')"]],
+    texts: [
+      // Inlined to avoid a separate file for two lines.
+      ["await import('wsl-utils')", "require('wsl-utils')"],
+      // oclif starts PowerShell to name the shell, which takes up to 2.6 s. Nothing reads that name.
+      ['await determineWindowsShell()', "'unknown'"],
+    ],
   },
   {
     // The defaults import the loaders for JavaScript, TypeScript and YAML. src/config/project-file.ts uses none of them.

@@ -5,4 +5,3 @@
 import os from 'node:os'
 
 export const isWsl = process.platform === 'linux' && /microsoft/i.test(os.release())
-export const powerShellPath = async () => 'powershell.exe'

@@ -10,7 +10,7 @@ import {configurationFailure} from './problem.js'
 import {guardFile} from './file-guard.js'
 import type {AppEnvironment} from './locations.js'
 import {withFileLock} from './file-lock.js'
-import {replaceFile} from './replace-file.js'
+import {mayBeInUse, replaceFile} from './replace-file.js'
 
 /** Changes a YAML document in place. If it returns a failure, the file is not written. */
 type Edit = (document: Document) => Result<void, Failure>
@@ -62,6 +62,12 @@ function rewrite(target: string, environment: AppEnvironment, edit: Edit): Resul
 }
 
 function unwritable(file: string, error: unknown): Failure {
+  if (mayBeInUse(error)) {
+    return failure('locked', `cannot replace ${file}: another program has it open, or it is read-only`, {
+      hint: 'Close that program, and try again',
+    })
+  }
+
   const reason = (error as NodeJS.ErrnoException).code ?? (error instanceof Error ? error.message : String(error))
   return failure('config-invalid', `cannot write ${file} (${reason})`, {
     hint: `check the permissions of the file and of ${path.dirname(file)}`,

@@ -2,6 +2,10 @@ import fs from 'node:fs'
 
 type Access = Pick<fs.Stats, 'gid' | 'mode' | 'uid'>
 
+const RETRY_MS = 50
+/** Five seconds in all, which is less than the age at which a file lock counts as abandoned. */
+const RETRIES = 100
+
 /**
  * Replaces a file atomically, with mode 0600. Devices and pipes are written directly.
  * @param unique for the name of the temporary file
@@ -21,12 +25,30 @@ export function replaceFile(file: string, text: string, unique: string, access?:
     fs.writeFileSync(descriptor, text)
     if (access !== undefined) setAccess(descriptor, access)
     fs.fsyncSync(descriptor)
-    fs.renameSync(temporary, file)
+    renameWhenClosed(temporary, file)
   } catch (error) {
     fs.rmSync(temporary, {force: true})
     throw error
   } finally {
     fs.closeSync(descriptor)
+  }
+}
+
+/** True if the error may mean that another program has the file open. Only Windows refuses to replace such a file. */
+export function mayBeInUse(error: unknown): boolean {
+  const {code = '', syscall} = error as NodeJS.ErrnoException
+  return process.platform === 'win32' && syscall === 'rename' && ['EACCES', 'EBUSY', 'EPERM'].includes(code)
+}
+
+/** Waits for readers such as a virus scanner, a sync client or another homelab command. */
+function renameWhenClosed(from: string, to: string): void {
+  for (let retry = 0; ; retry++) {
+    try {
+      return fs.renameSync(from, to)
+    } catch (error) {
+      if (retry === RETRIES || !mayBeInUse(error)) throw error
+      Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, RETRY_MS)
+    }
   }
 }
 

@@ -3,6 +3,7 @@ import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import sinon from 'sinon'
 
 import {replaceFile} from '../../../src/config/replace-file.js'
 
@@ -33,6 +34,32 @@ describe('atomic file writes', () => {
     expect(fs.statSync(link).isFIFO()).to.equal(true)
     expect(fs.readdirSync(folder)).to.deep.equal(['link', 'pipe'])
     fs.closeSync(reader)
+  })
+
+  describe('while another program has the file open', () => {
+    const refusal = Object.assign(new Error('EPERM'), {code: 'EPERM', syscall: 'rename'})
+    let file: string
+
+    beforeEach(() => {
+      file = path.join(folder, 'config.yaml')
+      fs.writeFileSync(file, 'old')
+      sinon.stub(process, 'platform').value('win32')
+      sinon.stub(Atomics, 'wait')
+    })
+    afterEach(() => sinon.restore())
+
+    it('an atomic write on Windows waits until a reader has closed the file', () => {
+      sinon.stub(fs, 'renameSync').callThrough().onFirstCall().throws(refusal).onSecondCall().throws(refusal)
+      replaceFile(file, 'new', 'x')
+      expect(fs.readFileSync(file, 'utf8')).to.equal('new')
+    })
+
+    it('an atomic write on Windows gives up on a file that stays open, and leaves it intact', () => {
+      sinon.stub(fs, 'renameSync').throws(refusal)
+      expect(() => replaceFile(file, 'new', 'x')).to.throw('EPERM')
+      expect(fs.readFileSync(file, 'utf8')).to.equal('old')
+      expect(fs.readdirSync(folder)).to.deep.equal(['config.yaml'])
+    })
   })
 
   it('an atomic write does not replace a folder', () => {

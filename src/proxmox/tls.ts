@@ -4,6 +4,7 @@ import {dictionary} from '../domain/dictionary.js'
 import {memoize} from '../domain/memoize.js'
 import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'
 import {startTimeout} from '../domain/time/time-limit.js'
+import {lookupOptions} from './lookup.js'
 import type {NotConnectedReason} from './request-error.js'
 
 /**
@@ -46,8 +47,11 @@ export class DialError extends Error {
   }
 }
 
-/** Factor by which the TLS handshake may take longer than the connection itself, because the server may be busy. */
-const BUSY_FACTOR = 4
+/**
+ * Factor by which the name lookup and the TLS handshake may take longer than the TCP connection. A resolver waits five
+ * seconds for a missing answer, and the server may be busy.
+ */
+const SLOW_FACTOR = 4
 
 /** Host (IPv6 without its brackets) and port of an endpoint's address. */
 export function addressOf(endpoint: string): {host: string; port: number} {
@@ -58,7 +62,7 @@ export function addressOf(endpoint: string): {host: string; port: number} {
 /**
  * Opens a TLS connection, and verifies the server before anything is written. The callback is called once, with the socket or
  * with a DialError. Only the given trust settings count; settings of the process are neither read nor changed.
- * @param timeoutMs time limit for DNS and TCP; the TLS handshake gets more time, because a busy server may be slow
+ * @param timeoutMs time limit for TCP; the name lookup and the TLS handshake each get more time
  * @returns the raw socket, which the caller may only use to cancel the connection
  */
 export function dial(
@@ -73,6 +77,7 @@ export function dial(
     port,
     ALPNProtocols: ['http/1.1'],
     ...(isAddress(host) ? {} : {servername: host}),
+    ...lookupOptions(host),
     ...verification(trust),
   })
   let settled = false
@@ -97,11 +102,14 @@ export function dial(
   const onClose = (): void => settle(new DialError({kind: 'not-connected', reason: 'closed'}))
   const onSecure = (): void => settle(checkPin(socket, trust))
   const onTimeout = (): void => settle(new DialError({kind: 'not-connected', reason: 'timeout', code: 'ETIMEDOUT'}))
-  let cancel = startTimeout(timeoutMs, onTimeout)
-  socket.once('connect', () => {
+  let cancel = startTimeout(isAddress(host) ? timeoutMs : timeoutMs * SLOW_FACTOR, onTimeout)
+  const restartTimeout = (limitMs: number): void => {
     cancel()
-    if (!settled) cancel = startTimeout(timeoutMs * BUSY_FACTOR, onTimeout)
-  })
+    if (!settled) cancel = startTimeout(limitMs, onTimeout)
+  }
+
+  socket.once('lookup', () => restartTimeout(timeoutMs))
+  socket.once('connect', () => restartTimeout(timeoutMs * SLOW_FACTOR))
   socket.setNoDelay(true)
   socket.on('error', onError)
   socket.on('close', onClose)

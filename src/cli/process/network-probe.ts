@@ -3,6 +3,7 @@ import {dictionary} from '../../domain/dictionary.js'
 import type {NetworkProbe, ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
 import {MAX_REDIRECTS, RedirectChain} from '../../domain/text/redirect.js'
 import {isTimeLimitAbort, withTimeLimit} from '../../domain/time/time-limit.js'
+import {lookupOptions} from '../../proxmox/lookup.js'
 
 /** Descriptions of socket errors. */
 const WORDS = dictionary<string>({
@@ -19,7 +20,7 @@ export const networkProbe: NetworkProbe = {
     const net = await import('node:net')
     const label = `${host.includes(':') ? `[${host}]` : host}:${port}`
     return settle(limits, label, (signal, done) => {
-      const socket = net.connect({host, port, signal})
+      const socket = net.connect({host, port, signal, ...lookupOptions(host)})
       socket.once('connect', () => done({ok: true, seen: `${label} accepts connections`}))
       socket.once('error', (error) => done(refusal(label, error)))
       return () => socket.destroy()
@@ -36,7 +37,8 @@ export const networkProbe: NetworkProbe = {
       const send = (): void => {
         const client = chain.url.protocol === 'https:' ? https : http
         const headers = {accept: '*/*', ...chain.headers}
-        const options = {agent: false, headers, signal, ...(anyCertificate && {rejectUnauthorized: false})}
+        const trust = anyCertificate && {rejectUnauthorized: false}
+        const options = {agent: false, headers, signal, ...trust, ...lookupOptions(chain.url.hostname)}
         request = client.get(chain.url, options, onResponse).on('error', (error) => done(refusal(host, error)))
       }
       const onResponse = (response: IncomingMessage): void => {

@@ -1,0 +1,44 @@
+import {expect} from 'chai'
+import dns from 'node:dns'
+import net from 'node:net'
+import tls from 'node:tls'
+import sinon from 'sinon'
+
+import {lookupOptions} from '../../../src/proxmox/lookup.js'
+import {dial} from '../../../src/proxmox/tls.js'
+
+describe('name lookups', () => {
+  afterEach(() => sinon.restore())
+
+  function addressOnMac(name: string): Promise<unknown> {
+    sinon.stub(process, 'platform').value('darwin')
+    return new Promise((resolve) => lookupOptions(name).lookup!(name, {}, (_error, address) => resolve(address)))
+  }
+
+  it('a Mac asks only for the IPv4 address of a .local name', async () => {
+    const lookup = sinon.stub(dns, 'lookup').yields(null, '127.0.0.1', 4)
+    expect(await addressOnMac('pve.local')).to.equal('127.0.0.1')
+    expect(lookup.args.map((args) => args[1])).to.deep.equal([{family: 4}])
+  })
+
+  it('a Mac finds a .local name that has only an IPv6 address', async () => {
+    const lookup = sinon.stub(dns, 'lookup')
+    lookup.onFirstCall().yields(new Error('ENOTFOUND'))
+    lookup.onSecondCall().yields(null, '::1', 6)
+    expect(await addressOnMac('pve.local.')).to.equal('::1')
+  })
+
+  it('the time limit of a connection starts after a slow lookup', () => {
+    const clock = sinon.useFakeTimers()
+    const socket = new net.Socket()
+    sinon.stub(tls, 'connect').returns(socket as tls.TLSSocket)
+    const ended = sinon.spy()
+    dial('https://pve.lan:8006', {kind: 'any'}, 3000, ended)
+    clock.tick(5000)
+    socket.emit('lookup')
+    clock.tick(2900)
+    expect(ended.called).to.equal(false)
+    clock.tick(200)
+    expect(ended.firstCall.args[0].problem.reason).to.equal('timeout')
+  })
+})

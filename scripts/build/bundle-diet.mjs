@@ -86,6 +86,19 @@ export const patches = [
     ],
   },
   {
+    // All streams share one WebAssembly instance behind a lock, so an upload would stall until another one has ended.
+    // Each stream gets its own instance instead.
+    file: /xz-decompress[\\/]dist[\\/]package[\\/]xz-decompress\.js$/,
+    importer: 'xz-decompress',
+    module: 'xz-decompress.js',
+    texts: [
+      ['await XzReadableStream._contextMutex.acquire();', ''],
+      ['XzReadableStream._moduleInstance = module.instance;', 'return module.instance;'],
+      ['if (!XzReadableStream._moduleInstance)', 'if (false)'],
+      ['XzContext(XzReadableStream._moduleInstance)', 'XzContext(await XzReadableStream._getModuleInstance())'],
+    ],
+  },
+  {
     // The defaults import the loaders for JavaScript, TypeScript and YAML. src/config/project-file.ts uses none of them.
     file: /cosmiconfig[\\/]dist[\\/]ExplorerSync\.js$/,
     importer: 'cosmiconfig',

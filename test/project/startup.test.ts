@@ -28,6 +28,7 @@ const TOO_HEAVY = [
   'typescript/',
   'undici/',
   'wsl-utils/',
+  'xz-decompress/',
   'yaml/',
   'zod/v4/classic/',
   'zod/v4/locales/',

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Builds a Fedora CoreOS template with your hook script and Ignition file.
-# Needs xz on this computer, root's SSH login to the nodes, and a storage that accepts snippets.
+# Needs root's SSH login to the nodes, and a storage that accepts snippets.
 set -euo pipefail
 
 usage='usage: coreos-template.sh HOOK_SCRIPT IGNITION_FILE'

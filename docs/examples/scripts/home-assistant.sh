@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Creates and starts a Home Assistant OS VM. An existing VM keeps its settings.
-# Needs xz on this computer. A USB stick also needs root's SSH login to the node.
+# A USB stick needs root's SSH login to the node.
 set -euo pipefail
 
 name=${VM_NAME:-haos}

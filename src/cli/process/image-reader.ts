@@ -1,22 +1,16 @@
-import {spawn} from 'node:child_process'
 import {createHash} from 'node:crypto'
 import {createReadStream, statSync} from 'node:fs'
 import os from 'node:os'
-import {pipeline} from 'node:stream/promises'
 import {err, ok, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {ImageReader, ImageReadOptions, PublishedImage} from '../../domain/file/published-image.js'
 import {formatSize} from '../../domain/text/size.js'
+import {unpackerFor, type Chunks, type Unpacker} from './unpack.js'
 import {fromStream, type UploadSource} from './upload-source.js'
 
-const PROGRAMS = {bz2: 'bzip2', gz: 'gzip', xz: 'xz', zst: 'zstd'}
-/** gzip exits with this code if data follows the archive, as the signature of an OpenWrt image does. */
-const GZIP_WARNING = 2
 const QCOW2_MAGIC = Buffer.from('514649fb', 'hex')
 const MAX_REDIRECTS = 10
 const REPORT_BYTES = 4 * 2 ** 20
-
-type Chunks = AsyncIterable<Uint8Array>
 
 /** Carries a failure through streams, which can only throw. */
 class StreamError extends Error {
@@ -25,7 +19,7 @@ class StreamError extends Error {
   }
 }
 
-/** Downloads images, and unpacks them with the installed programs. */
+/** Downloads images, and unpacks them. A missing program is reported before the download. */
 export const imageReader: ImageReader = {
   digest: (image) =>
     reading(image, {}, async () => ({
@@ -33,31 +27,37 @@ export const imageReader: ImageReader = {
       value: await hashOf(createReadStream(image.location), 'sha256'),
     })),
 
-  format: (image) =>
-    reading(image, {}, async () => {
+  async format(image) {
+    const unpacker = unpackerFor(image.compression)
+    if (unpacker.isErr()) return err(unpacker.error)
+    return reading(image, {}, async () => {
       const stop = new AbortController()
       const {signal} = stop
       const chunks = image.kind === 'url' ? download(image, {signal}) : createReadStream(image.location)
       let head = Buffer.alloc(0)
-      for await (const chunk of unpack(image, chunks)) {
+      for await (const chunk of unpacker.value(chunks)) {
         head = Buffer.concat([head, chunk])
         if (head.length >= QCOW2_MAGIC.length) break
       }
 
       stop.abort()
       return QCOW2_MAGIC.equals(head.subarray(0, QCOW2_MAGIC.length)) ? 'qcow2' : 'raw'
-    }),
+    })
+  },
 
   async open(image, options) {
+    const unpacker = unpackerFor(image.compression)
+    if (unpacker.isErr()) return err(unpacker.error)
+    const unpack = unpacker.value
     const opened = await reading(image, options, () => publishedFile(image, options))
     if (opened.isErr()) return opened
     const file = opened.value
     const size = await reading(image, options, async () => {
       await verify(image, file, options)
-      return unpackedSize(image, file, options)
+      return unpackedSize(image, file, unpack, options)
     })
     if (size.isErr()) await file.close()
-    return size.map((sizeBytes) => ({...file, sizeBytes, pieces: () => unpack(image, file.pieces())}))
+    return size.map((sizeBytes) => ({...file, sizeBytes, pieces: () => unpack(file.pieces())}))
   },
 }
 
@@ -123,49 +123,17 @@ async function verify({checksum, stem}: PublishedImage, file: UploadSource, opti
 }
 
 /** An upload needs its size first. Unpacking twice avoids a temporary file as large as the whole disk. */
-async function unpackedSize(image: PublishedImage, file: UploadSource, options: ImageReadOptions): Promise<number> {
+async function unpackedSize(
+  image: PublishedImage,
+  file: UploadSource,
+  unpack: Unpacker,
+  options: ImageReadOptions,
+): Promise<number> {
   if (image.compression === undefined) return file.sizeBytes
   const compressed = withProgress(file.pieces(), `unpack ${image.stem}`, file.sizeBytes, options)
   let sizeBytes = 0
-  for await (const chunk of unpack(image, compressed)) sizeBytes += chunk.length
+  for await (const chunk of unpack(compressed)) sizeBytes += chunk.length
   return sizeBytes
-}
-
-async function* unpack({compression}: PublishedImage, chunks: Chunks): Chunks {
-  if (compression === undefined) {
-    yield* chunks
-    return
-  }
-
-  const program = PROGRAMS[compression]
-  const child = spawn(program, ['-dc'], {stdio: ['pipe', 'pipe', 'ignore']})
-  const ended = new Promise<Error | number | null>((resolve) => child.on('error', resolve).on('close', resolve))
-  let readError: Error | undefined
-  async function* input(): Chunks {
-    try {
-      // The source may reuse its buffer while the pipe still holds it.
-      for await (const chunk of chunks) yield Buffer.from(chunk)
-    } catch (error) {
-      readError = error as Error
-    }
-  }
-
-  // If the program closes its input early, its exit code decides.
-  pipeline(input(), child.stdin).catch(() => {})
-  try {
-    yield* child.stdout
-    const end = await ended
-    if (end instanceof Error) {
-      const hint = `Install ${program} on this machine, or use an unpacked image`
-      throw new StreamError(failure('not-supported', `cannot start ${program}: ${end.message}`, {hint}))
-    }
-
-    if (readError !== undefined) throw readError
-    const isIntact = end === 0 || (compression === 'gz' && end === GZIP_WARNING)
-    if (!isIntact) throw new Error(`${program} cannot unpack it, so it may be damaged or incomplete`)
-  } finally {
-    child.kill()
-  }
 }
 
 async function hashOf(chunks: Chunks, algorithm: string): Promise<string> {

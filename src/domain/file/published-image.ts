@@ -6,7 +6,7 @@ import {normalFileName} from './file.js'
 import type {Checksum} from './image.js'
 
 type ImageContent = 'import' | 'iso'
-type ImageCompression = 'bz2' | 'gz' | 'xz' | 'zst'
+export type ImageCompression = 'bz2' | 'gz' | 'xz' | 'zst'
 
 interface RequestedImage {
   /** The file name, path or URL, as the user wrote it. */

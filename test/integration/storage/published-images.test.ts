@@ -12,6 +12,7 @@ import {parseUnresolvedImage, type PublishedImage} from '../../../src/domain/fil
 import {digestOf} from '../../../src/services/file/hashed-source.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
 import {ConfigFolder} from '../../helpers/cli/config-folder.js'
+import {runProcess} from '../../helpers/cli/run-process.js'
 
 const RAW = randomBytes(600_000)
 const QCOW2 = Buffer.concat([Buffer.from('514649fb', 'hex'), RAW])
@@ -135,6 +136,13 @@ describe('images as they are published', () => {
       expect((await image('upload', file, '--checksum', sha256(RAW).value)).stdout).to.contain('sha256 checksum')
       const uploaded = await image('upload', file, '--checksum', sha256(body).value)
       expect(uploaded.json()).to.include({name: 'wrt.raw', sizeBytes: RAW.length})
+    })
+
+    it('the built program unpacks an .xz image without xz', async () => {
+      const file = local('haos.qcow2.xz', execFileSync('xz', ['-1c'], {input: QCOW2}))
+      const argv = ['proxmox', 'image', 'upload', file, '--node', 'pve1', '--jq', '.sizeBytes']
+      const {stderr, stdout} = await runProcess(argv, {...cluster.env, PATH: '/nonexistent'})
+      expect(stdout, stderr).to.equal(`${QCOW2.length}\n`)
     })
 
     it('never uploads a local image that a guest file or machine class names', async () => {

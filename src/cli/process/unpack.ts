@@ -1,0 +1,77 @@
+import {spawn, spawnSync} from 'node:child_process'
+import {pipeline} from 'node:stream/promises'
+import {ok, type Result} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import type {ImageCompression} from '../../domain/file/published-image.js'
+import {gunzip} from './gunzip.js'
+
+export type Chunks = AsyncIterable<Uint8Array>
+/** Throws if the data is damaged or incomplete, and passes on the errors of its input. */
+export type Unpacker = (chunks: Chunks) => Chunks
+
+const PROGRAMS = {bz2: 'bzip2', xz: 'xz', zst: 'zstd'}
+const DAMAGED = 'cannot unpack it, so it may be damaged or incomplete'
+
+/** Chooses how to unpack a format. Fails with `not-supported` if that needs a program that is not installed. */
+export function unpackerFor(
+  compression: ImageCompression | undefined,
+  platform = process.platform,
+): Result<Unpacker, Failure> {
+  if (compression === undefined) return ok((chunks) => chunks)
+  if (compression === 'gz') return ok(withErrorText(gunzip, `homelab ${DAMAGED}`))
+  const program = PROGRAMS[compression]
+  // An installed xz is twice as fast as the library, and also reads SHA-256 checks and all filters.
+  const isInstalled = spawnSync(program, ['--version'], {stdio: 'ignore'}).error === undefined
+  if (isInstalled) return ok(withErrorText((chunks) => runProgram(program, chunks), `${program} ${DAMAGED}`))
+  if (compression === 'xz')
+    return ok(withErrorText(unxz, `homelab ${DAMAGED}. If it is intact, it needs xz. ${installText('xz', platform)}`))
+  return fail('not-supported', `unpacking a .${compression} image needs ${program}, which is not installed`, {
+    hint: `Use an unpacked image, or install ${program}. ${installText(program, platform)}`,
+  })
+}
+
+function installText(program: string, platform: NodeJS.Platform): string {
+  if (platform === 'darwin') return `With Homebrew: brew install ${program}`
+  if (platform === 'win32') return `With Scoop (https://scoop.sh): scoop install ${program}`
+  return `On Debian or Ubuntu: sudo apt install ${program === 'xz' ? 'xz-utils' : program}`
+}
+
+/** Replaces the errors of an unpacker with a text, but keeps those of its input, such as a failed download. */
+function withErrorText(unpack: Unpacker, text: string): Unpacker {
+  return async function* (chunks) {
+    let readError: Error | undefined
+    async function* input(): Chunks {
+      try {
+        // The source may reuse its buffer while the unpacker still holds it. An empty chunk would end an xz stream.
+        for await (const chunk of chunks) if (chunk.length > 0) yield Buffer.from(chunk)
+      } catch (error) {
+        readError = error as Error
+      }
+    }
+
+    try {
+      yield* unpack(input())
+    } catch {
+      throw readError ?? new Error(text)
+    }
+
+    if (readError !== undefined) throw readError
+  }
+}
+
+async function* unxz(chunks: Chunks): Chunks {
+  yield* (await import('./unxz.js')).unxz(chunks)
+}
+
+async function* runProgram(program: string, chunks: Chunks): Chunks {
+  const child = spawn(program, ['-dc'], {stdio: ['pipe', 'pipe', 'ignore']})
+  const ended = new Promise<Error | number | null>((resolve) => child.on('error', resolve).on('close', resolve))
+  // If the program closes its input early, its exit code decides.
+  pipeline(chunks, child.stdin).catch(() => {})
+  try {
+    yield* child.stdout
+    if ((await ended) !== 0) throw new Error(`${program} failed`)
+  } finally {
+    child.kill()
+  }
+}

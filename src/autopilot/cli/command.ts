@@ -34,7 +34,7 @@ import {
 } from '../config/load.js'
 import {AllGuests} from '../platforms/proxmox/all-guests.js'
 import {Programs} from '../core/programs/program.js'
-import {checkLinux, checkThisMachine} from '../core/programs/system.js'
+import {checkLinux, checkThisMachine, type LinuxWork} from '../core/programs/system.js'
 import type {RunResult} from '../core/runs/service-runs.js'
 import {unlistedGuests} from '../platforms/proxmox/unlisted.js'
 import {newServiceName} from '../core/settings/known-guest.js'
@@ -50,7 +50,7 @@ import {loadSqlite} from '../core/state/sqlite.js'
 import {AutopilotState} from '../core/state/state.js'
 import {isSimulated, simulatedHosts} from './simulation.js'
 import {transferLines, transferStep} from './output/transfers.js'
-import {isLocal, needsLinux, type TypedCommand} from './remote/command-line.js'
+import {isLocal, type TypedCommand} from './remote/command-line.js'
 import {deploymentOf, type DeploymentRecord} from '../../config/deployments.js'
 import {clusterContext, contextWithoutSecrets, simulatorOf} from './cluster-context.js'
 import {programEnvironment, storageVariables} from '../core/programs/environment.js'
@@ -147,6 +147,8 @@ export abstract class AutopilotCommand extends BaseCommand {
    * trust`. Set by commands that inspect or deploy that file.
    */
   protected readonly needsCurrentFile: boolean = false
+  /** Set if the command must run on Linux: on this machine, or in the container that it is forwarded to. */
+  protected readonly needsLinux: LinuxWork | undefined = undefined
   readonly #databases = new Map<string, Database>()
   /** The warning shown when the state database fell back to memory. */
   #outage: string | undefined
@@ -177,6 +179,8 @@ export abstract class AutopilotCommand extends BaseCommand {
     options?: Interfaces.Input<F, B, A>,
     argv?: string[],
   ): Promise<Interfaces.ParserOutput<F, B, A>> {
+    // A recovery is never forwarded, so it can be refused before its questions.
+    if (this.needsLinux === 'recovery') this.unwrap(checkLinux(this.runtime.platform, this.needsLinux))
     const parsed = await super.parse(options, argv)
     this.#isParsed = true
     const {ctor, fileWords, jsonFields} = this
@@ -185,7 +189,7 @@ export abstract class AutopilotCommand extends BaseCommand {
     const typed: TypedCommand = {id, definitions, flags: parsed.flags, tokens: parsed.raw, jsonFields}
     const record = isLocal(typed) ? undefined : this.deploymentRecord()
     if (record === undefined) {
-      if (needsLinux(typed)) this.unwrap(checkLinux(this.runtime.platform))
+      if (this.needsLinux !== undefined) this.unwrap(checkLinux(this.runtime.platform, this.needsLinux))
       return parsed
     }
 

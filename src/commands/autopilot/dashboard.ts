@@ -15,6 +15,7 @@ export default class AutopilotDashboard extends AutopilotCommand {
     {description: 'Open the dashboard in your browser', command: 'xdg-open "$(<%= config.bin %> <%= command.id %>)"'},
   ]
 
+  protected override readonly needsLinux = 'backup'
   protected override readonly needsGuests = false
 
   async run(): Promise<object> {

@@ -35,6 +35,8 @@ export default class AutopilotDrill extends RecoveryCommand {
     'poll-interval': runFlags['poll-interval'],
   }
 
+  protected override readonly needsLinux = 'backup'
+
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotDrill)
     const {drills, services} = await this.settingsWithGuests()

@@ -25,6 +25,8 @@ export default class AutopilotInstall extends AutopilotCommand {
     ...serveFlags,
   }
 
+  protected override readonly needsLinux = 'backup'
+
   async run(): Promise<object> {
     const {flags} = await this.parse(AutopilotInstall)
     const {file} = await this.fileSettings()

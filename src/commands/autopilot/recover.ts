@@ -26,6 +26,7 @@ export default class AutopilotRecover extends RecoveryCommand {
   static override summary = 'Rebuild your homelab from its backups.'
   static override description = [
     'Shows one plan, and then restores the cluster settings, the guests, the files and the Docker services to the cluster of the current context. The services are started in the order of `depends_on`, and the autopilot config file is installed last. A recovery never overwrites an existing guest or a folder with data. Files that survived are kept, and count as recovered if a comparison with their backup finds no loss.',
+    'A recovery runs only on Linux. From Windows or macOS, install homelab on the new Proxmox VE node or in a VM, and run it there.',
     'The plan offers every guest that has a backup on a storage of the cluster, even if the autopilot did not make it. Guests that were deleted before the disaster are marked, and never started. `--storage` needs no recovery kit and no config file.',
     'To continue an interrupted or incomplete recovery, run the same command again. The exit code is 9 unless every selected service and setting is back. With `--dry-run`, the exit code is 10 if the plan would not recover everything.',
   ].join('\n\n')
@@ -53,6 +54,8 @@ export default class AutopilotRecover extends RecoveryCommand {
     ...confirmFlags,
     'poll-interval': runFlags['poll-interval'],
   }
+
+  protected override readonly needsLinux = 'recovery'
 
   protected override async questions({flags}: Typed): Promise<readonly Question[]> {
     if ((flags['from'] ?? flags['kit'] ?? flags['storage']) !== undefined) return []

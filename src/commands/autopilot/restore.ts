@@ -16,6 +16,7 @@ import {restoreGuestFile} from '../../autopilot/cli/guest-file.js'
 import {putBackMissing} from '../../autopilot/cli/missing-files.js'
 import {fileFlagFailure, placeFlags, restoreLine} from '../../autopilot/cli/restore-line.js'
 import type {ChosenRestore} from '../../autopilot/cli/restore-questions.js'
+import {checkLinux} from '../../autopilot/core/programs/system.js'
 import {isInCluster} from '../../autopilot/core/settings/target.js'
 import type {Backup} from '../../autopilot/core/state/catalog-records.js'
 import {CommandError} from '../../cli/command-error.js'
@@ -66,6 +67,8 @@ export default class AutopilotRestore extends AutopilotCommand {
     await this.fileSettings().catch((error: unknown) => this.explainFileFlag(error, args.service))
     const asksHow = !typed.undo && !typed['in-place'] && HOW_FLAGS.every((name) => typed[name] === undefined)
     const {chosen, service} = await this.choose(args.service, asksHow)
+    // A Proxmox guest is restored by its node, so this machine's system does not matter.
+    if (!isInCluster(service)) this.unwrap(checkLinux(this.runtime.platform, 'restore'))
     const flags = {...typed, ...chosen}
     const commandFor = ({id}: Backup, only = flags.path): string =>
       restoreLine(service.name, id, {...flags, path: only}, this.runtime.cwd)

@@ -29,6 +29,8 @@ export default class AutopilotRollback extends AutopilotCommand {
     }),
   }
 
+  protected override readonly needsLinux = 'backup'
+
   async run(): Promise<object> {
     const {args, flags} = await this.parse(AutopilotRollback)
     const [service] = await this.services([args.service])

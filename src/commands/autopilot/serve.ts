@@ -38,6 +38,7 @@ export default class AutopilotServe extends CredentialCommand {
   ]
   static override flags = serveFlags
 
+  protected override readonly needsLinux = 'backup'
   protected override readonly needsGuests = 'later'
   protected override readonly memoryFallbackNote =
     'backups and checks continue, but updates wait and old backups are kept'

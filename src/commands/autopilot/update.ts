@@ -40,6 +40,8 @@ export default class AutopilotUpdate extends AutopilotCommand {
     parallel: countFlag({default: 1, description: 'Number of services to update in parallel.', max: 64}),
   }
 
+  protected override readonly needsLinux = 'backup'
+
   async run(): Promise<object> {
     const {argv, flags} = await this.parse(AutopilotUpdate)
     const {services: all} = await this.settingsWithGuests()

@@ -52,7 +52,10 @@ describe('the autopilot without Linux or GNU tar', () => {
     'init --yes --folder photos --root backups',
     'init --yes --start',
     'backup run',
+    'dashboard',
     'install',
+    'restore-test',
+    'rollback photos',
     'serve',
   ]) {
     it(`autopilot ${line} saves nothing on macOS and Windows, and points to deploy`, async () => {
@@ -60,6 +63,21 @@ describe('the autopilot without Linux or GNU tar', () => {
       await expectRefusal(line, {runtime: {platform: 'win32'}}, 'runs Windows', 'homelab autopilot deploy')
     })
   }
+
+  it('recover says where to run it instead, before it asks or writes anything', async () => {
+    for (const line of ['recover', 'recover --from photos --kit kit.yaml --dry-run', 'recover --storage nas'])
+      await expectRefusal(line, {runtime: {platform: 'win32'}}, 'runs only on Linux', 'Proxmox VE node')
+  })
+
+  it('a Mac lists the backups of a folder, but does not restore them', async () => {
+    const services = [{name: 'photos', type: 'generic', backup_paths: [`${folder.path}/photos`]}]
+    const backup = {root: `${folder.path}/backups`, backend: 'files', compression: false}
+    folder.write('homelab-autopilot.yaml', JSON.stringify({backup, services}), 0o600)
+    await autopilot('backup run photos')
+    const onMac = {runtime: {platform: 'darwin'}} as const
+    expect((await autopilot('backup files photos', onMac)).stdout).to.contain('cat.txt')
+    await expectRefusal(`restore photos --to ${folder.path}/out --yes`, onMac, 'only on Linux')
+  })
 
   for (const [name, script] of Object.entries({bsdtar: 'echo bsdtar 3.7.4', BusyBox: 'exit 1'})) {
     it(`a folder is refused on Linux if tar is ${name}`, async () => {

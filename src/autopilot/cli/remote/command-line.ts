@@ -56,25 +56,6 @@ export function isLocal({flags, id}: TypedCommand): boolean {
   return flags['local'] === true || ALWAYS_LOCAL[id]?.(flags) === true
 }
 
-/** Commands that make, check or schedule backups. Those that list or restore backups are never refused. */
-const LINUX_ONLY = new Set([
-  'autopilot:backup:adopt',
-  'autopilot:backup:copy',
-  'autopilot:backup:run',
-  'autopilot:backup:test',
-  'autopilot:backup:verify',
-  'autopilot:drill',
-  'autopilot:install',
-  'autopilot:restore-test',
-  'autopilot:serve',
-  'autopilot:update',
-])
-
-/** True if a command must run on Linux: on this machine, or in the container that it is forwarded to. */
-export function needsLinux({id}: TypedCommand): boolean {
-  return LINUX_ONLY.has(id)
-}
-
 /**
  * Returns the name of a flag, such as `--to`, that makes the command read or write a path on this machine. Undefined if
  * there is none.

@@ -3,16 +3,30 @@ import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from './program.js'
 
-const DEPLOY =
-  'Run the autopilot in a container on your cluster: homelab autopilot init, then homelab autopilot deploy. After that, add files on Linux hosts with "add folder --host"'
+/** The kinds of work that need Linux: why a command is refused, and where to run it instead. */
+const LINUX_WORK = {
+  backup: {
+    reason: 'the autopilot backs up and schedules only on Linux',
+    hint: 'Run the autopilot in a container on your cluster: homelab autopilot init, then homelab autopilot deploy. After that, add files on Linux hosts with "add folder --host"',
+  },
+  recovery: {
+    reason: 'a recovery runs only on Linux',
+    hint: 'Install homelab on a Linux machine, such as the new Proxmox VE node or a VM, and run this command there with the recovery kit and the backups. To restore single guests from here: homelab proxmox backup restore --help',
+  },
+  restore: {
+    reason: 'the autopilot restores this service only on Linux',
+    hint: 'Run this command on the Linux machine that makes the backups. If that machine is lost, run "homelab autopilot recover" on another one, such as a Proxmox VE node or a VM',
+  },
+}
+
+export type LinuxWork = keyof typeof LINUX_WORK
 
 /** Fails with `not-supported` unless the operating system is Linux. */
-export function checkLinux(platform: NodeJS.Platform): Result<void, Failure> {
+export function checkLinux(platform: NodeJS.Platform, work: LinuxWork = 'backup'): Result<void, Failure> {
   if (platform === 'linux') return ok()
   const name = platform === 'darwin' ? 'macOS' : platform === 'win32' ? 'Windows' : platform
-  return fail('not-supported', `the autopilot backs up and schedules only on Linux, and this machine runs ${name}`, {
-    hint: DEPLOY,
-  })
+  const {hint, reason} = LINUX_WORK[work]
+  return fail('not-supported', `${reason}, and this machine runs ${name}`, {hint})
 }
 
 /** Checks that this machine can make backups of files. Fails with `not-supported` without Linux or GNU tar. */

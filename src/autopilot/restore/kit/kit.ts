@@ -299,6 +299,7 @@ export function kitNotes({at, hostNotes = [], missing, risks, steps}: Kit): stri
     `Created on ${at.slice(0, 10)}. Keep this recovery kit in a different building from your servers.`,
     ...risks.map((risk) => `Anyone who has this kit can ${risk}.`),
     'After a disaster, save this kit as kit.yaml on a Linux machine with homelab, restic and zstd. Lines with # can be omitted.',
+    'A recovery does not run on Windows or macOS. The new Proxmox VE node or a VM can be that Linux machine.',
     ...steps.map(({command, why}, index) => `${index + 1}. ${why}: ${command}`),
     ...hostNotes,
     ...missing.map((item) => `This kit lacks ${item}.`),

@@ -22,6 +22,8 @@ export default class AutopilotBackupAdopt extends AutopilotCommand {
     }),
   }
 
+  protected override readonly needsLinux = 'backup'
+
   async run(): Promise<object> {
     const {args} = await this.parse(AutopilotBackupAdopt)
     const name = args.destination

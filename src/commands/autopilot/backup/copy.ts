@@ -22,6 +22,7 @@ export default class AutopilotBackupCopy extends AutopilotCommand {
     to: textFlag('Copy backups only to this destination.', 'PLACE'),
   }
 
+  protected override readonly needsLinux = 'backup'
   protected override readonly memoryFallbackNote = 'copies are made, but not recorded, and old ones are kept'
 
   async run(): Promise<object> {

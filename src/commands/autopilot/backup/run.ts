@@ -42,6 +42,7 @@ export default class AutopilotBackupRun extends AutopilotCommand {
     }),
   }
 
+  protected override readonly needsLinux = 'backup'
   protected override readonly runsAtLowPriority = true
   protected override readonly memoryFallbackNote = 'backups are made, but not recorded, and old ones are kept'
 

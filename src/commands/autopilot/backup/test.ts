@@ -50,6 +50,7 @@ The exit code is 10 if a test failed, and 9 if one was skipped or unconfirmed.`
   static override strict = false
   static override flags = testFlags
 
+  protected override readonly needsLinux = 'backup'
   protected override readonly runsAtLowPriority = true
 
   async run(): Promise<object> {

@@ -28,6 +28,7 @@ export default class AutopilotBackupVerify extends AutopilotCommand {
     from: textFlag('Verify the backup copies at this destination instead of the primary backups.', 'PLACE'),
   }
 
+  protected override readonly needsLinux = 'backup'
   protected override readonly runsAtLowPriority = true
 
   async run(): Promise<object> {

@@ -20,6 +20,7 @@ import {
   nonGreedy,
   removeYes,
   settleFlags,
+  withHome,
   withoutRequired,
   withoutStdin,
 } from './parser-input.js'
@@ -467,8 +468,8 @@ export abstract class BaseCommand<R extends object = object> extends Command {
         // The line above copies only the class's own static members, not inherited ones.
         ...(input.strict !== undefined && {strict: input.strict}),
         args: withoutStdin(input.args),
-        flags: withoutOpenChoices(nonGreedy(input.flags)),
-        baseFlags: {...nonGreedy(input.baseFlags), ...ignoredYes},
+        flags: withoutOpenChoices(nonGreedy(withHome(input.flags, this.config.home))),
+        baseFlags: {...nonGreedy(withHome(input.baseFlags, this.config.home)), ...ignoredYes},
       } as Interfaces.Input<F, B, A>,
       argv ?? this.argv,
     )

@@ -1,4 +1,5 @@
-import {Flags, type Interfaces} from '@oclif/core'
+import {Flags, type Command, type Interfaces} from '@oclif/core'
+import {expandHome} from '../config/locations.js'
 
 /** Keeps oclif from reading arguments from stdin, which would consume the input of a `while read` loop around the command. */
 export function withoutStdin(args: Interfaces.ArgInput | undefined): Interfaces.ArgInput {
@@ -10,6 +11,22 @@ export function nonGreedy<T extends object | undefined>(flags: T): T {
   if (!flags) return flags
   return Object.fromEntries(
     Object.entries(flags).map(([name, flag]) => [name, flag.multiple ? {...flag, multipleNonGreedy: true} : flag]),
+  ) as T
+}
+
+/** The `parse` function of an argument that is a path on this machine. Expands `~`. */
+export async function parseLocalPath(text: string, {config}: Pick<Command, 'config'>): Promise<string> {
+  return expandHome(text, config.home)
+}
+
+/** Expands `~` in all flags that take a FILE or a DIR. Those are on this machine, unlike most that take a PATH. */
+export function withHome<T extends object | undefined>(flags: T, home: string): T {
+  if (!flags) return flags
+  return Object.fromEntries(
+    Object.entries(flags).map(([name, flag]) => {
+      const parse = (text: string, ...rest: unknown[]): unknown => flag.parse(expandHome(text, home), ...rest)
+      return [name, /^(DIR|FILE)\b/.test(flag.helpValue) ? {...flag, parse} : flag]
+    }),
   ) as T
 }
 

@@ -44,3 +44,14 @@ export function stateFolder(environment: AppEnvironment): string {
 export function fileNameOf(context: string): string {
   return context.replace(/[^\w.-]/g, '_')
 }
+
+/** Replaces a leading `~` with the home folder. PowerShell does not do that, and nothing does in a file or at a prompt. */
+export function expandHome(file: string, home: string): string {
+  const isInHome = file === '~' || file.startsWith('~/') || file.startsWith(`~${path.sep}`)
+  return isInHome ? path.join(home, file.slice(1)) : file
+}
+
+/** Converts a path entered by the user to an absolute path. */
+export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
+  return path.resolve(cwd, expandHome(typed, home))
+}

@@ -1,6 +1,7 @@
 import {confirm, type ChangeFlags} from '../../cli/change.js'
 import {saveSecret} from '../../cli/resource/secrets.js'
 import {stagedRecords} from '../../cli/resource/staged-records.js'
+import {localPath} from '../../config/locations.js'
 import {EXIT_CODES} from '../../domain/failure.js'
 import {Inventory} from '../../services/lookup/inventory.js'
 import {isWithin} from '../core/programs/paths.js'
@@ -18,7 +19,6 @@ import {
   movableFolders,
   movedPath,
   parseMoves,
-  typedPath,
   type Moves,
 } from '../restore/recover/moves.js'
 import {holdBackup} from '../restore/recover/kept.js'
@@ -119,7 +119,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
       for (const folder of isAccepted ? [] : open) {
         const question = `Path for ${folder} (Enter for ${movedPath(folder, moves)}):`
         const answer = (await this.unwrap(this.prompt.text(question, '--map'))).trim()
-        if (answer !== '') moves[folder] = typedPath(answer, environment)
+        if (answer !== '') moves[folder] = localPath(answer, environment)
       }
     }
 
@@ -138,7 +138,7 @@ export abstract class RecoveryCommand extends AutopilotCommand {
       const question = 'Folder for new backups, e.g. ~/backups (Enter to keep the old path):'
       const answer = (await this.unwrap(this.prompt.text(question, '--map'))).trim()
       if (answer === '') return moves
-      const folder = typedPath(answer, this.environment)
+      const folder = localPath(answer, this.environment)
       const checked = checkNewRoot(folder, settings, moves)
       if (checked.isOk()) return {...moves, [root]: folder}
       this.note(checked.error.message)

@@ -7,6 +7,7 @@ import {FileUploadService, type UploadPreview} from '../../services/file/upload.
 import {BaseCommand} from '../base-command.js'
 import {runChange} from '../change.js'
 import {dryRunFlag, fileSizeFlag, textFlag, waitFlags, warningsFlag} from '../flags.js'
+import {parseLocalPath} from '../parser-input.js'
 import {imageReader} from '../process/image-reader.js'
 import {uploadSource} from '../process/upload-source.js'
 import {offerContent} from '../storage/offer-content.js'
@@ -22,7 +23,11 @@ A disk or ISO image that ends with .xz, .gz, .bz2 or .zst is unpacked. Its check
 
 Proxmox VE needs the file size before an upload starts. When you upload from stdin without --size, the data is first saved to a temporary file.`
   static override args = {
-    file: Args.string({description: 'Path of the local file, or - to read from stdin.', required: true}),
+    file: Args.string({
+      parse: parseLocalPath,
+      description: 'Path of the local file, or - to read from stdin.',
+      required: true,
+    }),
   }
   static override flags = {
     ...destinationFlags,

@@ -1,4 +1,6 @@
+import os from 'node:os'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
+import {expandHome} from '../../config/locations.js'
 import type {DefaultKey} from '../../domain/create/access-defaults.js'
 import {dictionary} from '../../domain/dictionary.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
@@ -52,7 +54,7 @@ export function readSshKeys(
 
 function keysFromFile(file: string, runtime: Runtime): ResultAsync<string[], Failure> {
   if (file === '-') return readStdin(runtime).andThen((text) => parsePublicKeys(text, 'stdin'))
-  const path = file.startsWith('~/') && runtime.env.HOME !== undefined ? runtime.env.HOME + file.slice(1) : file
+  const path = expandHome(file, runtime.env.HOME ?? os.homedir())
   return readTextFile(path).andThen((text) => parsePublicKeys(text, `the file "${file}"`))
 }
 

@@ -4,8 +4,10 @@ import {ok} from 'neverthrow'
 import {fail} from '../../domain/failure.js'
 import {parsedBy} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
+import {parseLocalPath} from '../parser-input.js'
 
 export const filesFlag = Flags.custom<string>({
+  parse: parseLocalPath,
   char: 'f',
   description: 'Resource file, or folder that is searched for YAML and JSON files. Use - for standard input.',
   helpValue: 'PATH',

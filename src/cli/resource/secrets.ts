@@ -3,7 +3,7 @@ import path from 'node:path'
 import {ok, type Result, type ResultAsync} from 'neverthrow'
 
 import type {SecretSource} from '../../config/configuration.js'
-import {secretsFolder, type AppEnvironment} from '../../config/locations.js'
+import {expandHome, secretsFolder, type AppEnvironment} from '../../config/locations.js'
 import {replaceFile} from '../../config/replace-file.js'
 import {resolveSecret} from '../../config/resolve-secret.js'
 import {fail, type Failure} from '../../domain/failure.js'
@@ -50,7 +50,7 @@ export function saveSecret(name: string, secret: Secret, environment: AppEnviron
 function sourceOf({from, reference}: SecretReference, folder: string, home: string): Result<SecretSource, Failure> {
   if (typeof reference !== 'string') return ok({kind: 'command', argv: reference})
   if (from === 'env') return ok({kind: 'env', variable: reference})
-  if (from === 'file') return ok({kind: 'file', path: path.resolve(folder, reference.replace(/^~(?=\/)/, home))})
+  if (from === 'file') return ok({kind: 'file', path: path.resolve(folder, expandHome(reference, home))})
   const argv = splitCommand(reference)
   return argv === undefined
     ? fail('usage', 'has an unclosed quote', {hint: 'Close it, or write a list of words'})

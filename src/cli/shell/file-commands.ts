@@ -6,6 +6,7 @@ import {guestOnNode, type Guest} from '../../domain/guest.js'
 import {BaseCommand} from '../base-command.js'
 import {durationFlag} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
+import {parseLocalPath} from '../parser-input.js'
 import {localSink, localSource, type LocalSink, type LocalSource} from '../process/local-file.js'
 import {GuestService} from '../../services/lookup/guests.js'
 
@@ -30,7 +31,11 @@ const name = Args.string({description: 'Name or VMID of the guest.', required: t
 export abstract class GuestFilePushCommand extends BaseCommand {
   static override args = {
     name,
-    local: Args.string({description: 'Path of the local file, or - to read from stdin.', required: true}),
+    local: Args.string({
+      parse: parseLocalPath,
+      description: 'Path of the local file, or - to read from stdin.',
+      required: true,
+    }),
     remote: Args.string({
       description: 'Absolute destination path in the guest (a trailing / means a directory).',
       required: true,
@@ -79,7 +84,11 @@ export abstract class GuestFilePullCommand extends BaseCommand {
   static override args = {
     name,
     remote: Args.string({description: 'Absolute path of the file in the guest.', required: true}),
-    local: Args.string({description: 'Local destination file or directory, or - to write to stdout.', required: true}),
+    local: Args.string({
+      parse: parseLocalPath,
+      description: 'Local destination file or directory, or - to write to stdout.',
+      required: true,
+    }),
   }
 
   protected abstract pull(guest: Guest, path: string, sink: LocalSink, flags: FileFlags): Promise<CopiedFile>

@@ -2,6 +2,7 @@ import {Args, Flags} from '@oclif/core'
 
 import {ConfigurationCommand} from '../../cli/context/configuration-command.js'
 import {confirmFlags} from '../../cli/flags.js'
+import {parseLocalPath} from '../../cli/parser-input.js'
 
 export default class ConfigTrust extends ConfigurationCommand {
   static override summary = 'Approve the homelab.yaml project file in the current folder.'
@@ -16,7 +17,11 @@ export default class ConfigTrust extends ConfigurationCommand {
     '<%= config.bin %> <%= command.id %> homelab-autopilot.yaml',
   ]
   static override args = {
-    file: Args.string({description: 'Autopilot config file to trust instead of the project file.', ignoreStdin: true}),
+    file: Args.string({
+      parse: parseLocalPath,
+      description: 'Autopilot config file to trust instead of the project file.',
+      ignoreStdin: true,
+    }),
   }
   static override flags = {
     ...confirmFlags,

@@ -1,6 +1,7 @@
 import {Flags} from '@oclif/core'
 
 import {confirmFlags} from '../../cli/flags.js'
+import {parseLocalPath} from '../../cli/parser-input.js'
 import {SimulatorCommand, simulatorFlags, type SimulatorRow} from '../../cli/simulator/simulator-command.js'
 import {instanceTokenSecret, resetInstance} from '../../simulator/instance/instance.js'
 
@@ -15,6 +16,7 @@ export default class SimulatorReset extends SimulatorCommand<SimulatorRow> {
     ...simulatorFlags,
     ...confirmFlags,
     fixture: Flags.string({
+      parse: parseLocalPath,
       description: 'Load this fixture (a predefined cluster) instead of the current fixture.',
       helpValue: 'NAME|FILE',
     }),

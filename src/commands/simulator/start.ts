@@ -1,6 +1,7 @@
 import {Flags} from '@oclif/core'
 
 import {countFlag} from '../../cli/flags.js'
+import {parseLocalPath} from '../../cli/parser-input.js'
 import {speedFlag, SimulatorCommand, simulatorFlags, type SimulatorRow} from '../../cli/simulator/simulator-command.js'
 import {serveHere} from '../../simulator/instance/foreground.js'
 import {instanceTokenSecret, type InstanceRequest, startInstance} from '../../simulator/instance/instance.js'
@@ -24,6 +25,7 @@ export default class SimulatorStart extends SimulatorCommand<SimulatorRow> {
       min: 0,
     }),
     fixture: Flags.string({
+      parse: parseLocalPath,
       description:
         'Predefined cluster to load: demo (three nodes with guests), demo-backups (with a week of backups), home (one overcommitted mini-PC), empty, recorded, recorded-offline-nodes, recorded-cluster, or the path of a JSON file. Default: demo.',
       helpValue: 'NAME|FILE',

@@ -11,6 +11,7 @@ import {Secret} from '../../domain/text/secret.js'
 import {parseSize, type SizeUnit} from '../../domain/text/size.js'
 import {parseVmidSpan} from '../../domain/guest/vmid.js'
 import type {ContextSettings, FileSettings, Login, MachineClass, SecretSource, TrustSetting} from '../configuration.js'
+import {expandHome} from '../locations.js'
 import type {RawConfiguration, RawContext, RawCreation, RawImage} from './schema.js'
 import {splitCommand} from '../../domain/text/split-command.js'
 
@@ -125,8 +126,7 @@ function bytesOf(value: number | string | undefined, unit: SizeUnit): number | u
 }
 
 export function absolute(file: string, folders: Folders): string {
-  if (file === '~' || file.startsWith('~/')) return path.join(folders.home, file.slice(1))
-  return path.resolve(path.dirname(folders.file), file)
+  return path.resolve(path.dirname(folders.file), expandHome(file, folders.home))
 }
 
 function listOf(value: string[] | string): string[] {

@@ -3,7 +3,7 @@ import fs from 'node:fs'
 import path from 'node:path'
 import {ok, Result} from 'neverthrow'
 import {parseAllDocuments, visit, type Document, type YAMLMap} from 'yaml'
-import type {AppEnvironment} from '../../../config/locations.js'
+import {localPath, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {isWithin, outermost} from '../../core/programs/paths.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
@@ -54,14 +54,6 @@ export function homeMove(oldHome: string | undefined, {home}: AppEnvironment): M
   return oldHome === undefined || oldHome === home || oldHome === '/' || home === '/root' ? {} : {[oldHome]: home}
 }
 
-/** Makes a path that the user has typed absolute. */
-export function typedPath(text: string, {cwd, home}: AppEnvironment): string {
-  return path.resolve(
-    cwd,
-    text.replace(/^~(?=\/|$)/, () => home),
-  )
-}
-
 /** Reads the `folder:OLD=NEW` values of `--map`. Fails with `usage` if one is malformed, or OLD cannot be moved. */
 export function parseMoves(
   map: readonly string[],
@@ -78,7 +70,7 @@ export function parseMoves(
       })
     }
 
-    moves[path.resolve(from)] = typedPath(to, environment)
+    moves[path.resolve(from)] = localPath(to, environment)
   }
 
   return ok(moves)

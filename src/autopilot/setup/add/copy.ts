@@ -2,7 +2,7 @@ import {createHash, randomBytes} from 'node:crypto'
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, type Result} from 'neverthrow'
-import {secretsFolder, type AppEnvironment} from '../../../config/locations.js'
+import {localPath, secretsFolder, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {Secret} from '../../../domain/text/secret.js'
 import {existingText} from '../../config/load.js'
@@ -13,7 +13,6 @@ import type {Autopilot} from '../../core/autopilot.js'
 import type {AutopilotSettings, ServiceSettings} from '../../core/settings/settings.js'
 import {destinationsOf} from '../../core/settings/target.js'
 import {DISK_FOLDER, isSameAddress} from '../../core/backup-folder.js'
-import {localPath} from './folders.js'
 
 /**
  * How old the newest backup on a removable disk may be before it counts as overdue. It assumes that the disk is

@@ -1,7 +1,6 @@
 import fs from 'node:fs'
 import path from 'node:path'
 import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
-import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {query, tagged} from '../../core/programs/paths.js'
 import {addressOf, type Programs, type RemoteHost} from '../../core/programs/program.js'
@@ -13,17 +12,6 @@ import {addressOf, type Programs, type RemoteHost} from '../../core/programs/pro
 const INSPECT = `if [ ! -e "$1" ]; then printf 'missing %s\\0' "$1"
 elif [ ! -r "$1" ] || { [ -d "$1" ] && [ ! -x "$1" ]; }; then printf 'denied %s\\0' "$1"
 else find -H "$1" -maxdepth 3 ! -type l ! -readable -printf 'unreadable %p\\0' -quit 2>/dev/null || true; fi`
-
-/**
- * Converts a path entered by the user to an absolute path. Also expands `~`, because no shell does that for an answer
- * to a prompt.
- */
-export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
-  return path.resolve(
-    cwd,
-    typed.replace(/^~(?=\/|$)/, () => home),
-  )
-}
 
 /**
  * Checks that a folder can be backed up, and returns warnings. Fails with `not-found` if the folder is missing, with `permission`

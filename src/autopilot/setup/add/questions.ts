@@ -3,11 +3,10 @@ import type {Result} from 'neverthrow'
 import type {Failure} from '../../../domain/failure.js'
 import type {Typed} from '../../../cli/ask-missing.js'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
-import type {AppEnvironment} from '../../../config/locations.js'
+import {localPath, type AppEnvironment} from '../../../config/locations.js'
 import {webAddress} from '../../core/settings/fields.js'
 import {destinationName, parseDestination} from './copy.js'
 import {diskChoices} from './disks.js'
-import {localPath} from './folders.js'
 
 /** The address of the public ntfy notification server. */
 export const PUBLIC_NTFY = 'https://ntfy.sh'

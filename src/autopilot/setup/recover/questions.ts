@@ -1,8 +1,7 @@
 import fs from 'node:fs'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
-import type {AppEnvironment} from '../../../config/locations.js'
+import {localPath, type AppEnvironment} from '../../../config/locations.js'
 import {backupFolderIn, isBackupFolder} from '../../restore/recover/read-bundle.js'
-import {localPath} from '../add/folders.js'
 import {typedAnswer} from '../add/questions.js'
 
 const FOLDER = '?folder'

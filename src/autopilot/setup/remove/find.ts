@@ -1,12 +1,11 @@
 import {ok, type Result} from 'neverthrow'
-import type {AppEnvironment} from '../../../config/locations.js'
+import {localPath, type AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import {findRemoved} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import {isInCluster} from '../../core/settings/target.js'
-import {localPath} from '../add/folders.js'
 import {
   channelRemoval,
   checkRemoval,

@@ -1,6 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {BaseCommand} from '../../../cli/base-command.js'
 import {placementTable} from '../../../cli/node/placement-table.js'
+import {parseLocalPath} from '../../../cli/parser-input.js'
 import {placementFlags, policyOf, type PlacementFlags} from '../../../cli/placement-flags.js'
 import {planOfSpec} from '../../../cli/create/plan-description.js'
 import {guestLabel} from '../../../domain/guest.js'
@@ -32,6 +33,7 @@ A node's placement score combines five weighted factors:
 
   static override args = {
     name: Args.string({
+      parse: parseLocalPath,
       description: 'Name or VMID of an existing guest, or a .yaml or .json file that defines a new guest.',
       required: false,
       ignoreStdin: true,

@@ -4,6 +4,7 @@ import {BaseCommand} from '../../../cli/base-command.js'
 import {runChange} from '../../../cli/change.js'
 import {dryRunFlag, textFlag} from '../../../cli/flags.js'
 import {nodeShellOf} from '../../../cli/node/node-shell.js'
+import {parseLocalPath} from '../../../cli/parser-input.js'
 import {readTextFile} from '../../../cli/process/read-file.js'
 import {offerContent} from '../../../cli/storage/offer-content.js'
 import {planSnippetUpload} from '../../../services/file/snippets.js'
@@ -16,7 +17,9 @@ export default class SnippetUpload extends BaseCommand {
     '<%= config.bin %> <%= command.id %> hook.sh',
     '<%= config.bin %> <%= command.id %> config.ign --storage local --node pve1 --jq .volume',
   ]
-  static override args = {file: Args.string({description: 'Local text file to upload.', required: true})}
+  static override args = {
+    file: Args.string({parse: parseLocalPath, description: 'Local text file to upload.', required: true}),
+  }
   static override flags = {
     name: textFlag('File name on the storage. Default: that of the local file.', 'NAME'),
     storage: textFlag('Storage to upload to. Default: one that accepts snippets, preferably shared.', 'STORAGE'),

@@ -7,6 +7,7 @@ import {guestRequest} from '../../../cli/create/description.js'
 import {IMPORT_TIMEOUT_MS, importFlags, type ImportFlags} from '../../../cli/import/flags.js'
 import {remoteOva} from '../../../cli/import/ova.js'
 import {importedText, importPlanText, transferPlanText} from '../../../cli/import/text.js'
+import {parseLocalPath} from '../../../cli/parser-input.js'
 import {ceilingOf} from '../../../cli/placement-flags.js'
 import {defined} from '../../../domain/defined.js'
 import {
@@ -47,6 +48,7 @@ A local OVA file or a URL is stored on a node first, and stays there. Until then
 
   static override args = {
     source: Args.string({
+      parse: parseLocalPath,
       description: 'Name of a VM on an ESXi storage, or the name, volume ID, local path or URL of an OVA file.',
     }),
   }

@@ -2,6 +2,7 @@ import {expect} from 'chai'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
+import sinon from 'sinon'
 import {Readable} from 'node:stream'
 import {processRuntime, type Runtime} from '../../../../src/cli/process/runtime.js'
 import {keysFromUrl, readSshKeys} from '../../../../src/cli/process/ssh-keys.js'
@@ -43,6 +44,14 @@ describe('SSH keys for a guest', () => {
     const files = [path.join(folder, 'id.pub'), '~/id.pub', '-']
     const keys = await readSshKeys({files}, runtime({HOME: folder}, `${OTHER}\n`), signal)
     expect(keys._unsafeUnwrap()).to.deep.equal([KEY, OTHER])
+  })
+
+  it('~/ in the path of an SSH key works without HOME', async () => {
+    fs.writeFileSync(path.join(folder, 'id.pub'), KEY)
+    const homedir = sinon.stub(os, 'homedir').returns(folder)
+    const keys = await readSshKeys({files: ['~/id.pub']}, runtime({}), signal)
+    homedir.restore()
+    expect(keys._unsafeUnwrap()).to.deep.equal([KEY])
   })
 
   it('SSH keys are read from the agent, which is asked only for public keys', async () => {

@@ -1,4 +1,5 @@
 import fs from 'node:fs'
+import os from 'node:os'
 
 type Access = Pick<fs.Stats, 'gid' | 'mode' | 'uid'>
 
@@ -37,7 +38,7 @@ export function replaceFile(file: string, text: string, unique: string, access?:
 /** True if the error may mean that another program has the file open. Only Windows refuses to replace such a file. */
 export function mayBeInUse(error: unknown): boolean {
   const {code = '', syscall} = error as NodeJS.ErrnoException
-  return process.platform === 'win32' && syscall === 'rename' && ['EACCES', 'EBUSY', 'EPERM'].includes(code)
+  return os.platform() === 'win32' && syscall === 'rename' && ['EACCES', 'EBUSY', 'EPERM'].includes(code)
 }
 
 /** Waits for readers such as a virus scanner, a sync client or another homelab command. */

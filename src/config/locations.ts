@@ -50,8 +50,3 @@ export function expandHome(file: string, home: string): string {
   const isInHome = file === '~' || file.startsWith('~/') || file.startsWith(`~${path.sep}`)
   return isInHome ? path.join(home, file.slice(1)) : file
 }
-
-/** Converts a path entered by the user to an absolute path. */
-export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
-  return path.resolve(cwd, expandHome(typed, home))
-}

@@ -1,4 +1,6 @@
+import path from 'node:path'
 import {ResultAsync} from 'neverthrow'
+import {expandHome, type AppEnvironment} from '../../../config/locations.js'
 import type {Failure} from '../../../domain/failure.js'
 import type {Programs, RemoteHost} from './program.js'
 
@@ -38,4 +40,9 @@ export function outermost(paths: readonly string[]): string[] {
 
 export function isWithin(path: string, folder: string): boolean {
   return path.startsWith(folder) && (path.length === folder.length || folder === '/' || path[folder.length] === '/')
+}
+
+/** Converts a path entered by the user to an absolute path. */
+export function localPath(typed: string, {cwd, home}: Pick<AppEnvironment, 'cwd' | 'home'>): string {
+  return path.resolve(cwd, expandHome(typed, home))
 }

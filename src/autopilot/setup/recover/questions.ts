@@ -1,6 +1,7 @@
 import fs from 'node:fs'
 import type {Answers, Choice, Question} from '../../../cli/terminal/questions.js'
-import {localPath, type AppEnvironment} from '../../../config/locations.js'
+import type {AppEnvironment} from '../../../config/locations.js'
+import {localPath} from '../../core/programs/paths.js'
 import {backupFolderIn, isBackupFolder} from '../../restore/recover/read-bundle.js'
 import {typedAnswer} from '../add/questions.js'
 

@@ -1,9 +1,10 @@
 import {ok, type Result} from 'neverthrow'
-import {localPath, type AppEnvironment} from '../../../config/locations.js'
+import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {didYouMean} from '../../../domain/text/suggest.js'
 import {findRemoved} from '../../backup/removed.js'
 import type {Autopilot} from '../../core/autopilot.js'
+import {localPath} from '../../core/programs/paths.js'
 import {withoutLogin} from '../../core/settings/location.js'
 import {isInCluster} from '../../core/settings/target.js'
 import {

@@ -1,6 +1,7 @@
 import {Args, Flags, type Interfaces} from '@oclif/core'
 import {ok, safeTry} from 'neverthrow'
 
+import {localPath} from '../../../autopilot/core/programs/paths.js'
 import {AddCommand, addFlags, checkName, type Addition} from '../../../autopilot/setup/add/command.js'
 import {
   checkNewAddress,
@@ -19,7 +20,6 @@ import type {Typed} from '../../../cli/ask-missing.js'
 import {textFlag, textsFlag} from '../../../cli/flags.js'
 import type {Question} from '../../../cli/terminal/questions.js'
 import {secretFrom} from '../../../cli/terminal/secret.js'
-import {localPath} from '../../../config/locations.js'
 import {defined} from '../../../domain/defined.js'
 import type {Secret} from '../../../domain/text/secret.js'
 

@@ -18,9 +18,7 @@ export class SshConfigFile {
 
   /** Fails with `conflict` if something else has that name, such as the user's own SSH configuration. */
   static at(typed: string, environment: AppEnvironment): Result<SshConfigFile, Failure> {
-    // PowerShell does not expand the tilde.
-    const expanded = typed.replace(/^~(?=[/\\])/, () => environment.home)
-    const file = new SshConfigFile(path.resolve(environment.cwd, expanded), environment)
+    const file = new SshConfigFile(path.resolve(environment.cwd, typed), environment)
     if (ownerOf(file.path) !== 'other') return ok(file)
     return fail('conflict', `--to: ${file.path} exists, and was not written by ssh-config --to`, {
       hint: 'Choose a new file and add an Include line for it to ~/.ssh/config, or delete this file first',

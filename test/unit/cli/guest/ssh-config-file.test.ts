@@ -24,8 +24,8 @@ describe('the file of ssh-config --to', () => {
       )
   }
 
-  it('a private file is created below ~, and replaced through a link', () => {
-    expect(write('~/.ssh/lab.conf', 'Host old\n')).to.equal('written')
+  it('a private file is created with its folder, and replaced through a link', () => {
+    expect(write('.ssh/lab.conf', 'Host old\n')).to.equal('written')
     fs.symlinkSync(inHome('.ssh/lab.conf'), inHome('link'))
     expect(write('link', 'Host new\n')).to.equal('written')
     expect(read('.ssh/lab.conf')).to.match(/^# .*\n\nHost new\n$/)

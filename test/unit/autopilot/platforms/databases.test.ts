@@ -27,14 +27,14 @@ describe('findings about databases', () => {
     expect(service.opened).to.deep.equal([])
   })
 
-  it('a database that loses most of its rows holds the last backup that had them, until they are back', () => {
+  it('a database that loses most of its rows holds the last backup that had them, even if new rows are added', () => {
     for (const rows of [5000, 12, 14, 15]) backUp(rows)
     expect(service.opened.map(({message}) => message)).to.deep.equal([
       'PostgreSQL in /srv/db has 12 rows, down from 5000',
     ])
     expect(service.backups.map(({receipt}) => receipt.run)).to.include('run0')
     backUp(4900)
-    expect(service.open).to.deep.equal([])
+    expect(service.open.map(({code}) => code)).to.deep.equal(['rows-lost'])
   })
 
   it('reports a new installation that has almost as many rows, but in few tables', () => {

@@ -12,6 +12,7 @@ import {
 import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {UserData} from '../../domain/guest-config/user-data.js'
 import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -138,8 +139,7 @@ function recordEnd(
   return safeTry(async function* () {
     const end = yield* pending
     if (end.exitCode === 0) return record('done')
-    // If this fails, the next command reads the exit code in the container.
-    await record('failed')
+    ignoreFailure(await record('failed'), 'the next command reads the exit code in the container')
     const log = await readLog(container, script).unwrapOr(new Uint8Array())
     return err(scriptFailure(end, log, script.userData))
   }).mapErr((failed) => ({

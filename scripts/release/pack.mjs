@@ -6,7 +6,7 @@
  *
  *     node scripts/release/pack.mjs DESTINATION
  */
-import {execFileSync} from 'node:child_process'
+import {execFileSync, execSync} from 'node:child_process'
 import fs from 'node:fs'
 import os from 'node:os'
 import path from 'node:path'
@@ -29,10 +29,13 @@ if (process.env.REPOSITORY_URL) pjson.repository = {type: 'git', url: `git+${pro
 const stage = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-pack-'))
 try {
   // npm selects the packed files from these folders by the `files` field.
+  // Without a filter, Node 22 and 24 crash on Windows if a path is not ASCII.
   for (const name of new Set(pjson.files.map((pattern) => pattern.split('/')[0])))
-    fs.cpSync(path.join(root, name), path.join(stage, name), {recursive: true})
+    fs.cpSync(path.join(root, name), path.join(stage, name), {recursive: true, filter: () => true})
   fs.writeFileSync(path.join(stage, 'package.json'), `${JSON.stringify(pjson, null, 2)}\n`)
-  execFileSync('npm', ['pack', '--silent', '--pack-destination', destination], {cwd: stage, stdio: 'inherit'})
+  // On Windows, npm is a batch file, which only a shell can start. A variable needs no quoting for that shell.
+  const env = {...process.env, npm_config_pack_destination: destination}
+  execSync('npm pack --silent', {cwd: stage, env, stdio: 'inherit'})
 } finally {
   fs.rmSync(stage, {force: true, recursive: true})
 }

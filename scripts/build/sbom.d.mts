@@ -11,4 +11,4 @@ export interface Sbom {
 }
 
 export function sbomOf(metafile: Metafile, root: string): Sbom
-export function standaloneSbom(sbom: Sbom, architecture: 'amd64' | 'arm64'): Sbom
+export function standaloneSbom(sbom: Sbom, platform: string): Sbom

@@ -38,9 +38,9 @@ export function sbomOf(metafile, root) {
   return {bomFormat: 'CycloneDX', specVersion: '1.6', version: 1, metadata, components}
 }
 
-/** Adds the runtime that the standalone binary and the Debian package of an architecture contain. */
-export function standaloneSbom(sbom, architecture) {
-  const {name, sha512} = RUNTIMES[architecture]
+/** Adds the runtime that the standalone binary and the Debian package of a platform contain. */
+export function standaloneSbom(sbom, platform) {
+  const {name, sha512} = RUNTIMES[platform]
   const hashes = [{alg: 'SHA-512', content: Buffer.from(sha512, 'base64').toString('hex')}]
   // Advisories name the package `bun`, which installs the archive for each platform.
   const runtime = component('platform', {license: 'MIT', name: 'bun', version: BUN})

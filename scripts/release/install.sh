@@ -1,5 +1,5 @@
 #!/bin/sh
-# Installs or upgrades the standalone binary of homelab on Linux.
+# Installs or upgrades the standalone binary of homelab on Linux or macOS.
 # It goes to /usr/local/bin for root, and to ~/.local/bin for other users. Set HOMELAB_INSTALL_DIR for another folder.
 set -eu
 
@@ -15,24 +15,27 @@ has() {
   command -v "$1" >/dev/null 2>&1
 }
 
-# Sets `archive` to the release's file for this machine.
+# Sets `archive` to the release's file for this machine, and `unpacker` and `hasher` to the programs that it needs.
 choose_archive() {
   alternative='Use the npm package, which runs on Node.js.'
-  [ "$(uname -s)" = Linux ] || fail "the standalone binary runs only on Linux, and this is $(uname -s). $alternative"
-  case $(ldd --version 2>&1) in
-    *musl*) fail "the standalone binary needs glibc, and this system has musl. $alternative" ;;
-  esac
   case $(uname -m) in
-    x86_64 | amd64) archive=homelab-linux-amd64.xz ;;
-    aarch64 | arm64) archive=homelab-linux-arm64.xz ;;
+    x86_64 | amd64) processor=amd64 ;;
+    aarch64 | arm64) processor=arm64 ;;
     *) fail "there is no standalone binary for $(uname -m) processors. $alternative" ;;
   esac
-}
-
-check_programs() {
-  has curl || has wget || fail 'the download needs curl or wget. Install one of them.'
-  has sha256sum || fail 'verifying the download needs sha256sum. Install the package coreutils.'
-  has xz || fail 'unpacking the download needs xz. Install the package xz-utils, or xz.'
+  case $(uname -s) in
+    Linux)
+      case $(ldd --version 2>&1) in
+        *musl*) fail "the standalone binary needs glibc, and this system has musl. $alternative" ;;
+      esac
+      has sha256sum || fail 'verifying the download needs sha256sum. Install the package coreutils.'
+      has xz || fail 'unpacking the download needs xz. Install the package xz-utils, or xz.'
+      archive=homelab-linux-$processor.xz unpacker=xz hasher=sha256sum
+      ;;
+    Darwin) archive=homelab-darwin-$processor.gz unpacker=gzip hasher='shasum -a 256' ;;
+    MINGW* | MSYS* | CYGWIN*) fail "this script is for Linux and macOS. Download $release_url/homelab.exe instead." ;;
+    *) fail "there is no standalone binary for $(uname -s). $alternative" ;;
+  esac
 }
 
 # Sets `folder` to the absolute path of the destination, and creates `stage` in it.
@@ -72,13 +75,13 @@ download() {
 }
 
 verify_archive() {
-  checksum=$(sha256sum <"$stage/$archive")
+  checksum=$($hasher <"$stage/$archive")
   grep -qxF "${checksum%% *}  $archive" "$stage/SHA256SUMS" ||
     fail "the checksum of $archive does not match SHA256SUMS. Nothing was installed."
 }
 
 install_binary() {
-  xz -dc "$stage/$archive" >"$stage/homelab" || fail "cannot unpack $archive in $folder. Nothing was installed."
+  "$unpacker" -dc "$stage/$archive" >"$stage/homelab" || fail "cannot unpack $archive in $folder. Nothing was installed."
   chmod 755 "$stage/homelab"
   # Standard input may be this script.
   version=$("$stage/homelab" --version </dev/null) ||
@@ -107,7 +110,7 @@ check_path() {
     @*) fail 'this install.sh does not belong to a published release. See docs/getting-started/install.md.' ;;
   esac
   choose_archive
-  check_programs
+  has curl || has wget || fail 'the download needs curl or wget. Install one of them.'
   prepare_folder
   printf 'Downloading %s\n' "$release_url/$archive"
   download SHA256SUMS

@@ -1,5 +1,5 @@
 /**
- * Builds a release in `release/`: the standalone binary and a Debian package for both architectures, the npm tarball,
+ * Builds a release in `release/`: the standalone binary for every platform, two Debian packages, the npm tarball,
  * an SBOM for each, `install.sh`, and notes from the changelog. `SHA256SUMS` lists the files to publish. The build is
  * reproducible. The release workflow sets `REPOSITORY_URL`, from which `install.sh` downloads.
  */
@@ -12,7 +12,13 @@ import {gzipSync} from 'node:zlib'
 
 import {NOTICES_FILE} from '../build/notices.mjs'
 import {standaloneSbom} from '../build/sbom.mjs'
+import {binaryName, RUNTIMES} from './bun-runtime.mjs'
 import {installScript} from './install-script.mjs'
+
+if (process.platform !== 'linux') {
+  console.error('The release build needs Linux. To build one binary, run: node scripts/release/standalone.mjs')
+  process.exit(1)
+}
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
 const release = path.join(root, 'release')
@@ -22,8 +28,9 @@ const run = (program, ...args) =>
 /** All files in packages get the time of the last commit. */
 const time = execFileSync('git', ['log', '-1', '--format=%ct'], {cwd: root, encoding: 'utf8'}).trim()
 const env = {...process.env, SOURCE_DATE_EPOCH: time}
+const PLATFORMS = Object.keys(RUNTIMES)
 const PROCESSORS = ['amd64', 'arm64']
-const binaryFile = (architecture) => path.join(release, `homelab-linux-${architecture}`)
+const binaryFile = (platform) => path.join(release, binaryName(platform))
 const sbomFile = (artifact) => path.join(release, `homelab-${artifact}.cdx.json`)
 
 /** Where shells look for completion. */
@@ -50,7 +57,7 @@ function debianPackage(architecture) {
   }
   try {
     fs.chmodSync(stage, 0o755)
-    write('usr/bin/homelab', fs.readFileSync(binaryFile(architecture)), 0o755)
+    write('usr/bin/homelab', fs.readFileSync(binaryFile(`linux-${architecture}`)), 0o755)
     for (const [shell, file] of Object.entries(COMPLETIONS))
       write(file, run(process.execPath, 'bin/run.js', 'completion', shell))
     for (const page of fs.readdirSync(path.join(root, 'dist/man')))
@@ -105,20 +112,25 @@ const releaseNotes = notes()
 const installer = installScript(process.env.REPOSITORY_URL, version)
 fs.rmSync(release, {force: true, recursive: true})
 run(process.execPath, 'scripts/build/build.mjs')
-run(process.execPath, 'scripts/release/standalone.mjs', ...PROCESSORS)
+run(process.execPath, 'scripts/release/standalone.mjs', ...PLATFORMS)
 fs.copyFileSync(path.join(root, 'dist/sbom.cdx.json'), sbomFile('npm'))
+for (const platform of PLATFORMS) {
+  const sbom = standaloneSbom(JSON.parse(fs.readFileSync(sbomFile('npm'), 'utf8')), platform)
+  fs.writeFileSync(sbomFile(platform), JSON.stringify(sbom, undefined, 2))
+}
+
 for (const architecture of PROCESSORS) {
-  const sbom = standaloneSbom(JSON.parse(fs.readFileSync(sbomFile('npm'), 'utf8')), architecture)
-  fs.writeFileSync(sbomFile(`linux-${architecture}`), JSON.stringify(sbom, undefined, 2))
   debianPackage(architecture)
   // The number of threads would change the output.
-  run('xz', '-1', '--threads=1', '--keep', binaryFile(architecture))
+  run('xz', '-1', '--threads=1', '--keep', binaryFile(`linux-${architecture}`))
+  // macOS has no xz.
+  run('gzip', '--no-name', binaryFile(`darwin-${architecture}`))
 }
 
 run(process.execPath, 'scripts/release/pack.mjs', release)
 fs.writeFileSync(path.join(release, 'install.sh'), installer, {mode: 0o755})
 // The uncompressed binaries stay for the Docker image and `autopilot deploy`.
-const unpublished = PROCESSORS.map((architecture) => path.basename(binaryFile(architecture)))
+const unpublished = PROCESSORS.map((architecture) => binaryName(`linux-${architecture}`))
 const sums = fs
   .readdirSync(release)
   .filter((file) => !unpublished.includes(file))

@@ -2,8 +2,8 @@
  * Builds the standalone binary, which needs no Node and no other files. Bun runs it, because its files start faster than those of Node: the code in them is compiled
  * already.
  *
- *     node scripts/release/standalone.mjs                `release/homelab`, for this processor
- *     node scripts/release/standalone.mjs amd64 arm64    `release/homelab-linux-amd64` and `-arm64`
+ *     node scripts/release/standalone.mjs                `release/homelab` or `homelab.exe`, for this machine
+ *     node scripts/release/standalone.mjs linux-amd64    `release/homelab-linux-amd64`; see `RUNTIMES` for the others
  */
 import {execFileSync} from 'node:child_process'
 import fs from 'node:fs'
@@ -11,29 +11,35 @@ import path from 'node:path'
 import {fileURLToPath} from 'node:url'
 
 import {NOTICES_FILE, standaloneNotices} from '../build/notices.mjs'
-import {HOST_ARCH, RUNTIMES, runtimeFor} from './bun-runtime.mjs'
+import {binaryName, HOST, RUNTIMES, runtimeFor, WINDOWS} from './bun-runtime.mjs'
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), '../..')
-/** Where the program finds its own files. */
-const INSIDE = '/$bunfs/root'
 /** Optional modules that are imported inside try/catch. The runtime has SQLite built in. */
 const LEFT_OUT = ['typescript', 'source-map-support', '@photostructure/sqlite']
 
-/** Copies dist and separates the code, because Bun finds compiled code only through `require` with a fixed name. */
-function prepare(stage) {
-  const all = fs.readdirSync(path.join(root, 'dist'), {recursive: true, encoding: 'utf8'}).sort()
+/**
+ * Copies dist and separates the code, because Bun finds compiled code only through `require` with a fixed name.
+ * @param inside the folder in which the binary finds its own files
+ */
+function prepare(stage, inside) {
+  const all = fs
+    .readdirSync(path.join(root, 'dist'), {recursive: true, encoding: 'utf8'})
+    .map((file) => file.replaceAll(path.sep, '/'))
+    .sort()
   const code = all.filter((file) => file.endsWith('.cjs'))
+  const assets = []
   let loaders = 0
   for (const file of all) {
     const [from, to] = [path.join(root, 'dist', file), path.join(stage, 'dist', file)]
     if (fs.statSync(from).isDirectory()) continue
     fs.mkdirSync(path.dirname(to), {recursive: true})
+    if (!(file.startsWith('chunks/') && file.endsWith('.cjs'))) assets.push(file)
     if (!file.endsWith('.cjs')) {
       fs.copyFileSync(from, to)
       continue
     }
 
-    const place = `${INSIDE}/dist/${file}`
+    const place = `${inside}/dist/${file}`
     const text = fs
       .readFileSync(from, 'latin1')
       // Bun would embed the paths of the build machine.
@@ -50,72 +56,80 @@ function prepare(stage) {
   }
 
   if (loaders === 0) throw new Error('oclif loads commands in another way now.')
-  for (const file of ['package.json', 'oclif.manifest.json'])
-    fs.copyFileSync(path.join(root, file), path.join(stage, file))
   const entries = code.filter((file) => !file.startsWith('chunks/'))
-  fs.writeFileSync(path.join(stage, 'homelab.cjs'), startOf(entries))
+  fs.writeFileSync(path.join(stage, 'start.cjs'), startOf(entries, inside))
+  // Imports embed dist, because Bun's option --asset cannot read a folder under Wine.
+  const imports = assets.map((file) => `import './dist/${file}' with {type: 'file'}\n`)
+  fs.writeFileSync(path.join(stage, 'homelab.mjs'), `${imports.join('')}import './start.cjs'\n`)
 }
 
 /** Does what `bin/run.js` does. */
-const startOf = (entries) => `const code = {
-${entries.map((file) => `  ${JSON.stringify(`${INSIDE}/dist/${file}`)}: () => require(${JSON.stringify(`./code/${file}`)}),`).join('\n')}
+const startOf = (entries, inside) => `const code = {
+${entries.map((file) => `  ${JSON.stringify(`${inside}/dist/${file}`)}: () => require(${JSON.stringify(`./code/${file}`)}),`).join('\n')}
 }
-globalThis.homelabCode = (file) => code[file]()
+const withSlashes = (file) => file.replaceAll(require('node:path').sep, '/')
+globalThis.homelabCode = (file) => code[withSlashes(file)]()
 // Bun's console.log ignores a full disk.
 console.log = (...all) => void process.stdout.write(require('node:util').format(...all) + '\\n')
-const load = (name) => code['${INSIDE}/dist/cli/' + name + '.cjs']()
+const load = (name) => code['${inside}/dist/cli/' + name + '.cjs']()
 process.env.OCLIF_DISABLE_ENGINE_WARNING = '1'
 for (const name of ['CONTENT_TYPE', 'HOMELAB_CONTENT_TYPE']) delete process.env[name]
+if (process.platform === 'win32') process.env.NoDefaultCurrentDirectoryInExePath = '1'
 const words = process.argv.slice(2)
 // The program starts its own scripts as Node would: options for the runtime, the script, arguments.
-const script = words.findIndex((word) => !word.startsWith('--'))
-const isOwn = words[script]?.startsWith('${INSIDE}/') === true
-const argv = isOwn ? words.slice(script + 1) : words
-if (isOwn && words[script] !== '${INSIDE}/bin/run.js') {
-  process.argv.splice(1, script + 2, words[script])
-  void import(words[script])
-} else if (argv[0] === '__complete')
-  load('completion/complete').complete(argv.slice(1), '${INSIDE}', load('process/code-cache').cacheFolder('names'))
-else void load('main').main('${INSIDE}', argv)
+const position = words.findIndex((word) => !word.startsWith('--'))
+const first = withSlashes(words[position] ?? '')
+const main = '${inside}/bin/run.js'
+const [script, ...argv] = first.startsWith('${inside}/') ? [first, ...words.slice(position + 1)] : [main, ...words]
+process.argv.splice(1, Infinity, script, ...argv)
+if (script !== main) void import(script)
+else if (argv[0] === '__complete')
+  load('completion/complete').complete(argv.slice(1), '${inside}', load('process/code-cache').cacheFolder('names'))
+else void load('main').main('${inside}', argv)
 `
 
 /** The binary contains its license notices, and the packages and the Docker image get a readable copy. */
 function writeNotices(stage) {
   const embedded = path.join(stage, 'dist', NOTICES_FILE)
   fs.writeFileSync(embedded, standaloneNotices(fs.readFileSync(embedded, 'utf8')))
-  fs.cpSync(embedded, path.join(root, 'release', NOTICES_FILE))
+  fs.copyFileSync(embedded, path.join(root, 'release', NOTICES_FILE))
 }
 
-function build(processor, name, stage) {
+async function compile(platform, name, stage) {
   const target = path.join(root, 'release', name)
-  fs.mkdirSync(path.dirname(target), {recursive: true})
-  const assets = ['dist', 'package.json', 'oclif.manifest.json'].map((name) => `--asset=${name}`)
+  const assets = ['package.json', 'oclif.manifest.json'].map((file) => `--asset=${path.join(root, file)}`)
   const options = [
     ...['--compile', '--bytecode', '--format=cjs', '--minify-syntax', '--minify-whitespace'],
+    ...[`--root=${stage}`, '--asset-naming=[dir]/[name].[ext]', ...assets],
     // Files in the working directory must not affect the program.
     ...[
       '--no-compile-autoload-dotenv',
       '--no-compile-autoload-bunfig',
-      `--compile-executable-path=${runtimeFor(processor)}`,
+      `--compile-executable-path=${await runtimeFor(platform)}`,
     ],
-    ...[`--target=${RUNTIMES[processor].target}`, ...LEFT_OUT.map((name) => `--external=${name}`), ...assets],
+    ...[`--target=${RUNTIMES[platform].target}`, ...LEFT_OUT.map((name) => `--external=${name}`)],
   ]
-  execFileSync(runtimeFor(HOST_ARCH), ['build', 'homelab.cjs', ...options, `--outfile=${target}`], {
+  execFileSync(await runtimeFor(HOST), ['build', 'homelab.mjs', ...options, `--outfile=${target}`], {
     cwd: stage,
     stdio: ['ignore', 'ignore', 'inherit'],
   })
   console.log(`${path.relative(root, target)}: ${(fs.statSync(target).size / 1e6).toFixed(0)} MB`)
 }
 
-const processors = process.argv.slice(2)
-const unknown = [HOST_ARCH, ...processors].find((arch) => !(arch in RUNTIMES))
-if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
-const stage = fs.mkdtempSync(path.join(root, '.build-'))
-try {
-  prepare(stage)
-  writeNotices(stage)
-  if (processors.length === 0) build(HOST_ARCH, 'homelab', stage)
-  for (const arch of processors) build(arch, `homelab-linux-${arch}`, stage)
-} finally {
-  fs.rmSync(stage, {force: true, recursive: true})
+async function build(platform, name) {
+  const stage = fs.mkdtempSync(path.join(root, '.build-'))
+  try {
+    prepare(stage, platform === WINDOWS ? 'B:/~BUN/root' : '/$bunfs/root')
+    writeNotices(stage)
+    await compile(platform, name, stage)
+  } finally {
+    fs.rmSync(stage, {force: true, recursive: true})
+  }
 }
+
+const platforms = process.argv.slice(2)
+const unknown = [HOST, ...platforms].find((platform) => !(platform in RUNTIMES))
+if (unknown !== undefined) throw new Error(`No runtime for ${unknown}. Known: ${Object.keys(RUNTIMES).join(', ')}.`)
+fs.mkdirSync(path.join(root, 'release'), {recursive: true})
+if (platforms.length === 0) await build(HOST, HOST === WINDOWS ? binaryName(HOST) : 'homelab')
+for (const platform of platforms) await build(platform, binaryName(platform))

@@ -4,7 +4,7 @@ import {createHash} from 'node:crypto'
 import {existsSync, readFileSync} from 'node:fs'
 import {fileURLToPath} from 'node:url'
 
-import {HOST_ARCH, runtimeFor} from '../release/bun-runtime.mjs'
+import {HOST, runtimeFor} from '../release/bun-runtime.mjs'
 
 /** Debian packages, by the program or file that shows they are installed. */
 const PACKAGES = {
@@ -42,6 +42,7 @@ const PACKAGES = {
   'redis-server': 'redis-server',
   restic: 'restic',
   setfacl: 'acl',
+  shasum: 'perl',
   shellcheck: 'shellcheck',
   sqlite3: 'sqlite3',
   ssh: 'openssh-client',
@@ -134,4 +135,4 @@ if (!existsSync(esxiSimulator)) {
   }
 }
 
-runtimeFor(HOST_ARCH)
+await runtimeFor(HOST)

@@ -130,7 +130,7 @@ describe('start-up', () => {
     ])
     expect(names.filter((name) => ['bun', 'mocha', 'typescript', 'undici'].includes(name))).to.deep.equal([])
     const {version} = JSON.parse(fs.readFileSync('node_modules/@oclif/core/package.json', 'utf8'))
-    const urls = standaloneSbom(sbom, 'arm64').components.map(({purl}) => purl)
+    const urls = standaloneSbom(sbom, 'linux-arm64').components.map(({purl}) => purl)
     expect(urls).to.include(`pkg:npm/%40oclif/core@${version}`)
     expect(urls.filter((url) => /^pkg:npm\/(?:bun|%40oven\/bun-linux-aarch64)@\d/.test(url))).to.have.length(2)
     expect(new Set(urls).size).to.equal(urls.length)

@@ -18,7 +18,7 @@ describeAsRoot('the container image', () => {
     // Only a registry can provide the pinned digest.
     const dockerfile = docker.at('Dockerfile')
     fs.writeFileSync(dockerfile, fs.readFileSync(path.join(ROOT, 'Dockerfile'), 'utf8').replace(/@sha256:\w+/, ''))
-    execFileSync(process.execPath, ['scripts/release/standalone.mjs', 'amd64'], {cwd: ROOT})
+    execFileSync(process.execPath, ['scripts/release/standalone.mjs', 'linux-amd64'], {cwd: ROOT})
     docker.run('docker', 'build', '--network', 'host', '--file', dockerfile, '--tag', 'homelab', ROOT)
   })
   after(() => docker.stop())

@@ -8,6 +8,7 @@ import type {AddressInfo} from 'node:net'
 import os from 'node:os'
 import path from 'node:path'
 import {text} from 'node:stream/consumers'
+import {gzipSync} from 'node:zlib'
 
 import {installScript} from '../../scripts/release/install-script.mjs'
 
@@ -106,6 +107,20 @@ describe('install.sh @smoke', () => {
     expect(stderr).to.equal('')
   })
 
+  for (const [cpu, architecture] of Object.entries({arm64: 'arm64', x86_64: 'amd64'})) {
+    it(`installs and verifies the binary for a Mac with ${cpu}, using only the tools of macOS`, async () => {
+      for (const program of ['ldd', 'sha256sum', 'wget', 'xz']) remove(program)
+      for (const program of ['gzip', 'shasum']) fs.symlinkSync(locate(program), path.join(programs, program))
+      fakeMachine('Darwin', cpu)
+      const archive = `homelab-darwin-${architecture}.gz`
+      publish({[archive]: gzipSync(`#!/bin/sh\necho homelab/1.2.3 ${architecture}\n`)})
+      await expectInstalled(architecture)
+
+      files.set(archive, gzipSync('#!/bin/sh\n'))
+      expect((await install()).stderr).to.contain('does not match SHA256SUMS')
+    })
+  }
+
   it('follows a redirect with wget, but installs nothing from an HTTP address', async () => {
     remove('curl')
     const origin = `http://127.0.0.1:${(server.address() as AddressInfo).port}`
@@ -158,7 +173,8 @@ describe('install.sh @smoke', () => {
     ['a missing archive', () => files.delete(AMD64), 'cannot download'],
     ['a full disk', () => fake('xz', 'echo "#!/bin/sh"; exit 1'), 'cannot unpack'],
     ['a binary that does not run', () => publish({[AMD64]: archiveOf('exit 132')}), 'does not run'],
-    ['macOS', () => fakeMachine('Darwin', 'arm64'), 'runs only on Linux'],
+    ['FreeBSD', () => fakeMachine('FreeBSD', 'amd64'), 'no standalone binary for FreeBSD'],
+    ['Git Bash', () => fakeMachine('MINGW64_NT-10.0', 'x86_64'), `${RELEASE}homelab.exe`],
     ['musl', () => fake('ldd', 'echo "musl libc (x86_64)" >&2; exit 1'), 'needs glibc'],
     ['an unknown processor', () => fakeMachine('Linux', 'armv7l'), 'no standalone binary for armv7l'],
     ['a machine without xz', () => remove('xz'), 'needs xz'],

@@ -13,9 +13,11 @@ export interface DetachedProcess {
  */
 export function startDetached(mode: string): DetachedProcess {
   const [, script = ''] = process.argv
-  // The standalone binary contains its script.
-  const args = script.startsWith('/$bunfs/') ? [mode] : [script, mode]
-  const child = spawn(process.execPath, args, {detached: true, stdio: ['pipe', 'pipe', 'ignore'], windowsHide: true})
+  const child = spawn(process.execPath, [script, mode], {
+    detached: true,
+    stdio: ['pipe', 'pipe', 'ignore'],
+    windowsHide: true,
+  })
   // The caller notices both errors when stdout ends.
   child.on('error', () => {})
   child.stdin.on('error', () => {})

@@ -86,7 +86,7 @@ export function planContainer(
  */
 export function programFor(named: string | undefined, root: string, cwd: string): Result<string, Failure> {
   const hint =
-    'Use homelab-linux-amd64 of the same version (npm run release builds it): homelab autopilot deploy --program FILE'
+    'Use homelab-linux-amd64 of the same version (node scripts/release/standalone.mjs linux-amd64 builds it): homelab autopilot deploy --program FILE'
   if (named === undefined && !root.startsWith('/$bunfs/'))
     return fail('usage', 'missing --program: the container needs the standalone homelab binary for Linux', {hint})
   const file = named === undefined ? process.execPath : path.resolve(cwd, named)

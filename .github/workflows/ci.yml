@@ -54,16 +54,18 @@ jobs:
         run: sudo apt-get update && sudo apt-get install -y bzip2 xz-utils zstd
       - run: npm run ${{ matrix.script }}
 
-  demo:
-    name: npm run demo (${{ matrix.os }})
+  laptop:
+    name: npm test and the binary (${{ matrix.os }})
     # Until these jobs have passed once, they must not block a release.
     if: github.ref_type != 'tag'
     runs-on: ${{ matrix.os }}
-    timeout-minutes: 15
+    timeout-minutes: 30
     strategy:
       fail-fast: false
       matrix:
-        os: [macos-latest, windows-latest]
+        include:
+          - {os: macos-latest, binary: homelab}
+          - {os: windows-latest, binary: homelab.exe}
     steps:
       - uses: actions/checkout@v5
         with:
@@ -74,7 +76,17 @@ jobs:
           cache: npm
       # npm ci also builds.
       - run: npm ci
+      - run: npm test
       - run: npm run demo
+      - run: node scripts/release/standalone.mjs
+      - name: Run the six main commands with the binary
+        run: npm run demo
+        env:
+          STANDALONE: ${{ github.workspace }}/release/${{ matrix.binary }}
+      - name: Build the binary for autopilot deploy
+        run: node scripts/release/standalone.mjs linux-amd64
+      - name: Build the npm package
+        run: node scripts/release/pack.mjs release
 
   smoke:
     name: npm run test:smoke

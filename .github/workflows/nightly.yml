@@ -17,7 +17,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [slow, system, standalone, conformance, soak, load]
+        part: [slow, system, standalone, wine, conformance, soak, load]
     # The system tests use Debian's packages. They need root to start Docker and libvirt, and to create namespaces.
     container:
       image: node:24-bookworm
@@ -28,6 +28,11 @@ jobs:
           persist-credentials: false
       - run: git config --global --add safe.directory "$GITHUB_WORKSPACE"
       - run: npm ci
+      - if: matrix.part == 'wine'
+        name: Download Node.js for Windows
+        run: |
+          curl --fail --silent --show-error --output /tmp/node.exe https://nodejs.org/dist/latest-v22.x/win-x64/node.exe
+          echo WINDOWS_NODE=/tmp/node.exe >>"$GITHUB_ENV"
       - run: npm run test:long -- ${{ matrix.part }}
         # A release runs the usual rounds. Each night searches further, with a new seed.
         env:

@@ -56,6 +56,8 @@ const PACKAGES = {
   zstd: 'zstd',
   '/usr/share/OVMF': 'ovmf',
 }
+const needsWine = process.argv.includes('--wine')
+if (needsWine) PACKAGES.wine = 'wine wine64'
 
 const run = (line) =>
   spawnSync('sh', ['-c', `PATH=$PATH:/usr/sbin; ${line}`], {stdio: ['ignore', 'ignore', 'inherit']}).status === 0
@@ -110,12 +112,24 @@ if (process.argv.includes('--cloud-kernel') && !existsSync(`${kernel}/vmlinuz`))
   }
 }
 
+function installFromConda(prefix, ...args) {
+  const options = ['--yes', '--quiet', '--prefix', prefix, '--channel', 'conda-forge']
+  return spawnSync('micromamba', ['create', ...options, ...args], {stdio: ['ignore', 'ignore', 'inherit']}).status === 0
+}
+
 // Debian's restic is old, and reports damage differently. Without micromamba, the tests use only the restic on the PATH.
 const currentRestic = fileURLToPath(new URL('../../node_modules/.cache/restic', import.meta.url))
 if (!existsSync(`${currentRestic}/bin/restic`) && run('command -v micromamba')) {
-  const args = ['create', '--yes', '--quiet', '--prefix', currentRestic, '--channel', 'conda-forge', 'restic']
-  if (spawnSync('micromamba', args, {stdio: ['ignore', 'ignore', 'inherit']}).status !== 0)
+  if (!installFromConda(currentRestic, 'restic'))
     process.stderr.write('Cannot install a current restic. The tests use only the one on the PATH.\n')
+}
+
+const windowsNode = fileURLToPath(new URL('../../node_modules/.cache/windows-node', import.meta.url))
+if (needsWine && !process.env.WINDOWS_NODE && !existsSync(`${windowsNode}/node.exe`)) {
+  if (!installFromConda(windowsNode, '--platform', 'win-64', 'nodejs=22')) {
+    process.stderr.write('Cannot install Node.js for Windows. Install micromamba, or set WINDOWS_NODE to a node.exe.\n')
+    process.exitCode = 1
+  }
 }
 
 // Debian has VMware's simulator only as a library. Compiling it takes 40 s, so the program is kept under the hash of its source.

@@ -10,10 +10,10 @@ import os from 'node:os'
 import path from 'node:path'
 
 import quickRestic from '../../test/system/quick-restic.cjs'
-import {filesOf, ROOT} from './suites.mjs'
+import {filesOf, PORTABLE, ROOT} from './suites.mjs'
 
 const MOCHA = path.join(ROOT, 'node_modules/mocha/bin/mocha.js')
-const LONG = ['slow', 'system', 'standalone', 'conformance', 'soak', 'load']
+const LONG = ['slow', 'system', 'standalone', 'wine', 'conformance', 'soak', 'load']
 const SMOKE_TAG = '@smoke'
 /** Tests with real programs wait for half of their time: restic, for example, sleeps whenever it takes a lock. */
 const SYSTEM_JOBS = 6
@@ -49,7 +49,16 @@ function systemTests(args) {
 }
 
 const SUITES = {
-  quick: () => mocha(filesOf('quick')),
+  quick() {
+    const all = filesOf('quick')
+    if (process.platform === 'linux') return mocha(all)
+    const portable = all.filter((file) => PORTABLE.some((pattern) => pattern.test(file)))
+    const hasPassed = mocha(portable)
+    console.log(
+      `These were the ${portable.length} portable test files. The other ${all.length - portable.length} need Linux.`,
+    )
+    return hasPassed
+  },
   project: () => mocha(filesOf('project'), {jobs: 1}),
   integration: () => mocha(filesOf('integration')),
   smoke: () => systemTests(['--fgrep', SMOKE_TAG, ...containing(SMOKE_TAG, filesOf('system'))]),
@@ -77,6 +86,7 @@ const SUITES = {
     const env = {STANDALONE: path.join(ROOT, 'release/homelab')}
     return installPrograms() && node(['scripts/release/standalone.mjs']) && mocha(files, {env, isolated: true})
   },
+  wine: () => installPrograms('--wine') && mocha(filesOf('wine'), {isolated: true, jobs: 1}),
   conformance: () =>
     node(['test/conformance/single-node.mjs']) && node(['--import=tsx', 'test/conformance/cluster.mjs']),
   soak: () => installPrograms() && buildImage('base-image.sh') && systemTests(['--timeout=5h', ...filesOf('soak')]),

@@ -15,7 +15,16 @@ const SUITE_OF_FOLDER = new Map([
   ['soak', 'soak'],
   ['load', 'load'],
   ['live', 'live'],
+  ['wine', 'wine'],
 ])
+
+/** The quick tests that also run on macOS and Windows. They cover the six main commands, and start no other programs. */
+export const PORTABLE = [
+  /^test\/(contract|unit\/repositories|unit\/schema)\//,
+  /^test\/unit\/cli\/(backup|create|snapshot)\//,
+  /^test\/unit\/(domain|services)\/(backup|cluster|create|lookup|placement|snapshot|task)[./]/,
+  /^test\/journeys\/everyday\./,
+]
 
 /** These files start first. The others follow in alphabetical order. */
 const FIRST = [

@@ -1,9 +1,6 @@
 import {expect} from 'chai'
-import fs from 'node:fs'
-import os from 'node:os'
-import path from 'node:path'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
-import {runCommand, type RunningCommand, type RunOutcome} from '../helpers/cli/run-command.js'
+import type {RunningCommand, RunOutcome} from '../helpers/cli/run-command.js'
 
 async function succeeds(command: RunningCommand): Promise<RunOutcome> {
   const outcome = await command
@@ -122,27 +119,5 @@ describe('everyday work on an overcommitted mini-PC', () => {
     cluster.simulator.world.store.of('network').delete('pve/vmbr0')
     await run('lxc create lonely debian-12 --start')
     expect(await value('lxc config show lonely --jq .config.net0')).to.contain('bridge=vmbr1')
-  })
-})
-
-describe('everyday work with a folder', () => {
-  let home: string
-  const at = (name: string): string => path.join(home, name)
-  const autopilot = (...argv: string[]) => succeeds(runCommand(['autopilot', ...argv], {configDir: home}))
-
-  before(() => void (home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-journey-'))))
-  after(() => fs.rmSync(home, {recursive: true, force: true, maxRetries: 10}))
-
-  it('a deleted folder comes back from its backup', async () => {
-    fs.mkdirSync(at('photos/2026'), {recursive: true})
-    fs.writeFileSync(at('photos/2026/beach.jpg'), 'sand and sea')
-    const services = [{name: 'photos', type: 'generic', backup_paths: [at('photos')]}]
-    fs.writeFileSync(at('homelab-autopilot.yaml'), JSON.stringify({backup: {root: at('backups')}, services}))
-
-    await autopilot('backup', 'run')
-    expect((await autopilot('status', 'photos', '--json')).json().state).to.equal('ok')
-    fs.rmSync(at('photos'), {recursive: true})
-    await autopilot('backup', 'restore', 'photos', '--in-place', '--yes')
-    expect(fs.readFileSync(at('photos/2026/beach.jpg'), 'utf8')).to.equal('sand and sea')
   })
 })

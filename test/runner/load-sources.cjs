@@ -51,7 +51,9 @@ function keep(file, code) {
 /** Compiles all sources that are not in the cache; returns the code by its path there. */
 function compileAll() {
   const missing = ['src', 'test']
-    .flatMap((folder) => fs.readdirSync(path.join(ROOT, folder), {recursive: true}).map((name) => `${folder}/${name}`))
+    .flatMap((folder) =>
+      fs.readdirSync(path.join(ROOT, folder), {recursive: true}).map((name) => path.join(folder, name)),
+    )
     .filter((name) => SOURCE.test(name))
     .map((name) => ({name, kept: keptAt(name, fs.readFileSync(path.join(ROOT, name), 'utf8'))}))
     .filter(({kept}) => !fs.existsSync(kept))

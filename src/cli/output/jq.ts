@@ -58,5 +58,6 @@ function startWorker(task: JqTask): Worker {
   // When run from the sources, a thread does not inherit the loader of the process.
   const source = JSON.stringify(new URL('jq-worker.ts', import.meta.url).href)
   const code = `require('node:module').createRequire(${source})('tsx/esm/api').register(); import(${source})`
-  return new Worker(code, {eval: true, workerData: task})
+  // In Node 22.22.2, the loader's thread fails on an inherited --require that loads an ES module.
+  return new Worker(code, {eval: true, execArgv: [], workerData: task})
 }

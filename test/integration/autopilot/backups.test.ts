@@ -626,7 +626,7 @@ describe('autopilot', () => {
     const flags = ['--file', 'my lab.yaml', '--root', 'backups', '--backend', 'restic']
     const {stdout} = await cluster.run(['autopilot', 'init', ...flags], {configDir: home})
     expect(stdout).to.contain("homelab autopilot recovery-kit --file 'my lab.yaml'")
-    expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml' ")
+    expect(stdout).to.contain("homelab autopilot backup run --file 'my lab.yaml'\n")
   })
 
   it('install writes a user unit that uses the same config and state paths', async () => {

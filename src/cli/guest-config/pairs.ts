@@ -1,6 +1,6 @@
 import {errAsync, okAsync, ResultAsync} from 'neverthrow'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
-import {readStdin, readTextFile} from '../process/read-file.js'
+import {readReference} from '../process/read-file.js'
 import type {Runtime} from '../process/runtime.js'
 
 /** Splits arguments into guests and `key=value` pairs. Names of guests do not contain `=`. */
@@ -40,6 +40,5 @@ export function readPairs(
 
 function readValue(value: string, runtime: Runtime): ResultAsync<string, Failure> {
   if (!value.startsWith('@')) return okAsync(value)
-  const text = value === '@-' ? readStdin(runtime) : readTextFile(value.slice(1))
-  return text.map((read) => read.replace(/\r?\n$/, ''))
+  return readReference(value, runtime).map((read) => read.replace(/\r?\n$/, ''))
 }

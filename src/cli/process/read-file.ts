@@ -1,5 +1,7 @@
 import {ResultAsync} from 'neverthrow'
 import {readFile} from 'node:fs/promises'
+import os from 'node:os'
+import {expandHome} from '../../config/locations.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {decodeText} from '../../domain/text/decode.js'
 
@@ -20,6 +22,12 @@ export function readTextFile(path: string): ResultAsync<string, Failure> {
       hint: 'Use the path of a text file, or - for stdin',
     }),
   ).andThen((bytes) => decodeText(bytes, `the file "${path}"`))
+}
+
+/** Reads the text of `@FILE`, or stdin for `@-`. No shell expands a `~` after the `@`, so that is done here. */
+export function readReference(reference: string, runtime: Runtime): ResultAsync<string, Failure> {
+  if (reference === '@-') return readStdin(runtime)
+  return readTextFile(expandHome(reference.slice(1), runtime.env.HOME ?? os.homedir()))
 }
 
 /**

@@ -1,11 +1,11 @@
 import {Args, Flags} from '@oclif/core'
-import {ok, type Result, type ResultAsync} from 'neverthrow'
+import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../domain/failure.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {BaseCommand} from '../base-command.js'
 import {dryRunFlag, waitFlags} from '../flags.js'
 import type {FlagValues} from '../list-command.js'
-import {readStdin, readTextFile} from '../process/read-file.js'
+import {readReference} from '../process/read-file.js'
 import {ApiRepository} from '../../repositories/api.js'
 import {ReleaseGate} from '../../services/access/release.js'
 import {TaskService} from '../../services/task/tasks.js'
@@ -55,7 +55,7 @@ export abstract class ApiCommand extends BaseCommand {
     const params = this.unwrap(parseParams(flags.data ?? []))
     for (const [key, value] of Object.entries(params)) {
       if (typeof value === 'string' && value.startsWith('@'))
-        params[key] = await this.unwrap(this.readValue(value.slice(1)))
+        params[key] = await this.unwrap(readReference(value, this.runtime))
     }
 
     const clean = this.unwrap(readPath(path))
@@ -85,10 +85,6 @@ export abstract class ApiCommand extends BaseCommand {
     const text =
       typeof data === 'string' ? data : data === null || data === undefined ? '' : JSON.stringify(data, null, 2)
     return this.present((data ?? null) as object, {text, verbatim: true})
-  }
-
-  private readValue(source: string): ResultAsync<string, Failure> {
-    return source === '-' ? readStdin(this.runtime) : readTextFile(source)
   }
 }
 

@@ -20,7 +20,8 @@ describe('a ~ that no shell has expanded', () => {
   })
 
   async function run(line: string): Promise<void> {
-    const {exitCode, stderr} = await cluster.run(['proxmox', ...line.split(' ')], {configDir: folder.path})
+    const options = {configDir: folder.path, env: {HOME: path.join(folder.path, 'home')}}
+    const {exitCode, stderr} = await cluster.run(['proxmox', ...line.split(' ')], options)
     expect(exitCode, stderr).to.equal(0)
   }
 
@@ -33,5 +34,12 @@ describe('a ~ that no shell has expanded', () => {
   it('an upload reads ~ in its argument as the home folder', async () => {
     folder.write('home/rescue.iso', 'data')
     await run('iso upload ~/rescue.iso --node pve1 --dry-run')
+  })
+
+  it('a value from @FILE reads ~ as the home folder', async () => {
+    folder.write('home/notes.md', 'notes')
+    await run('vm set git description=@~/notes.md')
+    await run('vm set git --description @~/notes.md')
+    await run('api put /cluster/options -d description=@~/notes.md')
   })
 })

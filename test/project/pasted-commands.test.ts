@@ -29,6 +29,10 @@ describe('commands in the documentation and the help examples', () => {
     expect(lines.filter((line) => /\s#/.test(line))).to.deep.equal([])
   })
 
+  it('no remote path continues after a quoted address, where PowerShell starts a new argument', () => {
+    expect(pages.filter((page) => /"\$\(homelab [^"]*\)":/.test(fs.readFileSync(page, 'utf8')))).to.deep.equal([])
+  })
+
   it('no command has unquoted brackets or braces, which zsh and PowerShell interpret', () => {
     expect(lines.filter((line) => /\[\S|(?<!\$)\{\S/.test(line))).to.deep.equal([])
   })

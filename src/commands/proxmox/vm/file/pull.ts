@@ -9,7 +9,7 @@ export default class VmFilePull extends GuestFilePullCommand {
 
 To copy a file larger than 16 MiB, use scp:
 
-scp "$(homelab proxmox vm ip NAME)":FILE .`
+scp "$(homelab proxmox vm ip NAME):FILE" .`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web /var/log/nginx/error.log .',
     '<%= config.bin %> <%= command.id %> web /etc/hosts -',

@@ -10,7 +10,7 @@ export default class VmFilePush extends GuestFilePushCommand {
 
 To copy a file larger than 16 MiB, use scp:
 
-scp FILE "$(homelab proxmox vm ip NAME)":`
+scp FILE "$(homelab proxmox vm ip NAME):"`
   static override examples = [
     '<%= config.bin %> <%= command.id %> web nginx.conf /etc/nginx/nginx.conf',
     '<%= config.bin %> <%= command.id %> web site.tar.gz /srv/',

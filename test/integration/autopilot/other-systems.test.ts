@@ -69,6 +69,13 @@ describe('the autopilot without Linux or GNU tar', () => {
       await expectRefusal(line, {runtime: {platform: 'win32'}}, 'runs only on Linux', 'Proxmox VE node')
   })
 
+  it('status on a Mac suggests deploy, because install is refused there', async () => {
+    const services = [{name: 'photos', type: 'generic', backup_paths: [`${folder.path}/photos`]}]
+    folder.write('homelab-autopilot.yaml', JSON.stringify({backup: {root: `${folder.path}/backups`}, services}), 0o600)
+    const {stderr} = await autopilot('status', {runtime: {platform: 'darwin'}})
+    expect(stderr).to.contain('to start the daemon: homelab autopilot deploy')
+  })
+
   it('a Mac lists the backups of a folder, but does not restore them', async () => {
     const services = [{name: 'photos', type: 'generic', backup_paths: [`${folder.path}/photos`]}]
     const backup = {root: `${folder.path}/backups`, backend: 'files', compression: false}

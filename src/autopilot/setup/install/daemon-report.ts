@@ -17,7 +17,7 @@ export async function reportDaemon(
   const processId = autopilot.state.daemons.find()?.processId
   const deployed = processId === undefined && !isLocal ? await unrecordedDeployment(autopilot) : undefined
   if (deployed !== undefined) await command.warning(deployed)
-  else if (isTable) command.note(daemonText(processId, fileWords))
+  else if (isTable) command.note(daemonText(processId, fileWords, command.runtime.platform))
   return processId === undefined ? 'stopped' : 'running'
 }
 

@@ -154,8 +154,9 @@ export function phoneAccessText(environment: AppEnvironment, fileWords: string):
  * @param processId the daemon's PID; undefined if it is not running
  * @param fileWords the flag `--file FILE`, or an empty string
  */
-export function daemonText(processId: number | undefined, fileWords: string): string {
+export function daemonText(processId: number | undefined, fileWords: string, platform: NodeJS.Platform): string {
+  const start = platform === 'linux' ? 'install --start' : 'deploy'
   return processId === undefined
-    ? `no daemon is running on this machine, so no scheduled backups or checks run here; to start the daemon: homelab autopilot install --start${fileWords}`
+    ? `no daemon is running on this machine, so no scheduled backups or checks run here; to start the daemon: homelab autopilot ${start}${fileWords}`
     : `the daemon is running (process ${processId})`
 }

@@ -160,7 +160,11 @@ describe('usable new guests', () => {
     const id = 'automation@pve!ci'
     const token = await run('api post /access/users/automation@pve/token/ci')
     const role = await cluster.run(['auth', 'role', CLONE, '--token', id, '--json'])
-    for (const line of role.json().commands) await cluster.run(line.replaceAll("'", '').split(' ').slice(1))
+    for (const line of role.json().commands) {
+      const withoutCloudInit = line.replace(',VM.Config.Cloudinit', '')
+      await cluster.run(withoutCloudInit.replaceAll("'", '').split(' ').slice(1))
+    }
+
     const {json} = await run(CLONE, {HOMELAB_TOKEN_ID: id, HOMELAB_TOKEN_SECRET: token.json().value})
     expect(json().warnings).to.have.length(1)
     expect(json().warnings[0]).to.contain('ipconfig0 and sshkeys could not be set')

@@ -9,7 +9,7 @@ describe('the security policy', () => {
 
   it('SECURITY.md names a test for everything that an attacker cannot do', () => {
     const lists = [...page.matchAll(/^\*\*Cannot:\*\*\n\n((?:- .*\n)+)/gm)].map(([, list = '']) => list)
-    expect(lists).to.have.length(5)
+    expect(lists).to.have.length(6)
     const claims = lists.flatMap((list) => list.trimEnd().split('\n'))
     expect(claims.filter((claim) => claim.match(TEST_LINK) === null)).to.deep.equal([])
   })

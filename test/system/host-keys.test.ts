@@ -176,6 +176,16 @@ describe('host keys of guests with real OpenSSH', () => {
     await expectRefusal('REVOKED')
   })
 
+  it("a guest's key is never used for the address of a node", async () => {
+    await publishKey()
+    await expectLogin()
+    const ip = (await succeed('vm', 'ip', 'web')).trim()
+    cluster.simulator.world.store.of('nodes').update('pve2', {ip})
+    await expectRefusal(UNKNOWN)
+    await expectRefusal('a node has that address')
+    expect(await succeed('ssh-config')).to.include('HostKeyAlias web.pve\n')
+  })
+
   it('two vm ssh processes can make the first connection at once', async () => {
     await publishKey()
     const env = {...cluster.env, ...environment(), HOME: folder, HOMELAB_CONFIG_DIR: folder}

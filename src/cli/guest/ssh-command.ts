@@ -1,7 +1,7 @@
 import {Args, Flags} from '@oclif/core'
 import {loadConfiguration} from '../../config/load-configuration.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
-import type {AddressSource} from '../../domain/guest/address.js'
+import type {GuestAddress} from '../../domain/guest/address.js'
 import {hostKeyOptions, type KnownHost} from '../../domain/guest-config/host-keys.js'
 import {isUserName} from '../../domain/guest/hosts.js'
 import {shellLine} from '../../domain/text/shell-words.js'
@@ -84,7 +84,7 @@ export abstract class GuestSshCommand extends BaseCommand {
     const {address, insteadOf} = await this.unwrap(addresses.first(guest, request.filter))
     if (insteadOf !== undefined) this.note(`using the address in the configuration: ${insteadOf.message}`)
     const target = targetAt(address.address)
-    const known = await this.knownHost(guest, address.source, words)
+    const known = await this.knownHost(guest, address, words)
     const config = known === undefined ? {} : hostKeyOptions(known, await ssh.effectiveSettings(target, userOptions))
     const options = {...userOptions, config}
     if (flags['dry-run']) {
@@ -125,13 +125,18 @@ export abstract class GuestSshCommand extends BaseCommand {
   /** Refreshes the guest's stored host keys. Returns undefined to leave the check to the user's own files. */
   private async knownHost(
     guest: Guest,
-    source: AddressSource,
+    address: GuestAddress,
     words: readonly string[],
   ): Promise<KnownHost | undefined> {
     // Our alias and our file only work together.
     if (setsOption(words, 'HostKeyAlias') || setsOption(words, 'UserKnownHostsFile')) return undefined
-    const keys = await this.unwrap((await this.use(HostKeyService)).read(guest, source))
+    const keys = await this.unwrap((await this.use(HostKeyService)).read(guest, address))
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
+    if ('doubt' in keys) {
+      await this.warning(`${guestLabel(guest)}: ${keys.doubt}`)
+      return undefined
+    }
+
     const known = new KnownHosts(this.environment, (await this.settings()).endpoints).update(keys)
     if (known.isErr()) await this.warning(known.error.message)
     return known.unwrapOr(undefined)

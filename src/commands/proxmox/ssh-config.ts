@@ -47,11 +47,13 @@ export default class SshConfig extends HostsCommand {
     const knownHosts = new KnownHosts(this.environment, (await this.settings()).endpoints)
     const ssh = new Ssh(this.runtime, await this.pve())
     const options = new Map<number, Record<string, string>>()
-    const refresh = async ({addressSource, name, node, type, vmid}: Host): Promise<void> => {
+    const refresh = async ({address, addressSource, name, node, type, vmid}: Host): Promise<void> => {
       if (node === undefined) return
-      const keys = await service.read({node, type, vmid}, addressSource, timeoutMs)
+      const keys = await service.read({node, type, vmid}, {address, source: addressSource}, timeoutMs)
       if (this.signal.aborted) this.fail('interrupted', 'interrupted')
-      const known = keys.andThen((read) => knownHosts.update(read))
+      if (keys.isErr()) return this.warning(`${name}: ${keys.error.message}`)
+      if ('doubt' in keys.value) return this.warning(`${name}: ${keys.value.doubt}`)
+      const known = knownHosts.update(keys.value)
       if (known.isErr()) await this.warning(`${name}: ${known.error.message}`)
       else if (known.value?.hasKey === true)
         options.set(vmid, hostKeyOptions(known.value, await ssh.effectiveSettings({host: name})))

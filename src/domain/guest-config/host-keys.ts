@@ -1,6 +1,8 @@
 import {createdAt} from './origin.js'
 import type {Guest} from '../guest.js'
+import type {ConfiguredCard} from '../guest/address.js'
 import {identityOf, uidOf, vmCreationTime} from '../guest/identity.js'
+import {parseCidr, type IpAddress} from '../text/ip-address.js'
 
 /** The public halves of the default `HostKey` files in sshd_config(5). */
 export const HOST_KEY_FILES = ['ed25519', 'ecdsa', 'rsa'].map((type) => `/etc/ssh/ssh_host_${type}_key.pub`)
@@ -14,6 +16,30 @@ const HOST_KEY = /^(?:ssh-ed25519|ssh-rsa|ecdsa-sha2-nistp(?:256|384|521)) AAAA[
  */
 export function parseHostKey(text: string): string | undefined {
   return HOST_KEY.exec(text)?.[0]
+}
+
+/**
+ * Returns why an address that a guest reports may belong to another machine, or undefined if nothing suggests that. A
+ * hostile guest can report that machine's address and public key, and would so send the user's commands there.
+ * @param nodeAddresses IP addresses of the nodes; other entries, such as host names, are ignored
+ */
+export function addressDoubt(
+  address: string,
+  cards: readonly ConfiguredCard[],
+  nodeAddresses: readonly string[],
+): string | undefined {
+  const reported = parseCidr(address)
+  const isReported = (text: string) => isSameIp(parseCidr(text), reported)
+  if (nodeAddresses.some(isReported)) return 'a node has that address'
+  if (cards.some(({addresses}) => addresses.some(isReported))) return undefined
+  // A static IPv6 address does not rule out DHCP for IPv4. The guest can claim any NIC, so all must be static.
+  const isStatic = ({addresses}: ConfiguredCard) =>
+    addresses.some((text) => reported?.family === 6 || parseCidr(text)?.family === 4)
+  return cards.every(isStatic) ? 'its configuration does not have that address' : undefined
+}
+
+function isSameIp(a: IpAddress | undefined, b: IpAddress | undefined): boolean {
+  return a !== undefined && a.value.toString() === b?.value.toString()
 }
 
 /** Tells a guest from earlier and later guests with its VMID. */

@@ -1,7 +1,13 @@
 import type {ResultAsync} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import type {AddressSource} from '../../domain/guest/address.js'
-import {HOST_KEY_FILES, instanceOf, parseHostKey, type GuestInstance} from '../../domain/guest-config/host-keys.js'
+import {cardsOf, type GuestAddress} from '../../domain/guest/address.js'
+import {
+  addressDoubt,
+  HOST_KEY_FILES,
+  instanceOf,
+  parseHostKey,
+  type GuestInstance,
+} from '../../domain/guest-config/host-keys.js'
 import {AgentRepository} from '../../repositories/guest/agent.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import {within} from '../operation/within.js'
@@ -14,20 +20,49 @@ export interface HostKeys {
   readonly keys: readonly string[]
 }
 
+/** The guest's address may be that of another machine, so only the user's own known_hosts files may vouch for it. */
+export interface DoubtfulAddress {
+  readonly doubt: string
+}
+
 const TIMEOUT_MS = 15_000
 
 /** Reads the SSH host keys of guests through the API, which an impostor on the guests' network cannot answer. */
 export class HostKeyService extends Service {
+  #nodeAddresses: PromiseLike<string[]> | undefined
+
   /**
    * Fails only if the guest's configuration cannot be read.
-   * @param addressSource the agent is asked only if it has just reported the address, because a silent one takes seconds
+   * @param target the address that ssh will use. The agent is asked only if it has just reported it, because a silent
+   * one takes seconds.
    * @param timeoutMs time limit for each request to the agent
    */
-  read(guest: GuestRef, addressSource: AddressSource, timeoutMs = TIMEOUT_MS): ResultAsync<HostKeys, Failure> {
-    return this.guests.config(guest, {current: true}).map(async (config) => ({
-      instance: instanceOf(guest, config),
-      keys: addressSource === 'agent' ? await this.askAgent(guest, timeoutMs) : [],
-    }))
+  read(
+    guest: GuestRef,
+    {address, source}: Pick<GuestAddress, 'address' | 'source'>,
+    timeoutMs = TIMEOUT_MS,
+  ): ResultAsync<DoubtfulAddress | HostKeys, Failure> {
+    return this.guests.config(guest, {current: true}).map(async (config) => {
+      const doubt = addressDoubt(address, cardsOf(guest.type, config), await this.nodeAddresses())
+      if (doubt !== undefined) return {doubt: `${doubt}, so only your own known_hosts files apply to ${address}`}
+      return {
+        instance: instanceOf(guest, config),
+        keys: source === 'agent' ? await this.askAgent(guest, timeoutMs) : [],
+      }
+    })
+  }
+
+  /** A login without Sys.Audit on `/` only knows the addresses that it connects to. */
+  private nodeAddresses(): PromiseLike<string[]> {
+    this.#nodeAddresses ??= this.cluster
+      .status()
+      .map(({members}) => members.flatMap(({ip}) => ip ?? []))
+      .unwrapOr([])
+      .then((reported) => {
+        const endpoints = this.pve.connection.endpoints.list()
+        return [...reported, ...endpoints.map(({url}) => new URL(url).hostname.replaceAll(/[[\]]/g, ''))]
+      })
+    return this.#nodeAddresses
   }
 
   private async askAgent(vm: GuestRef, timeoutMs: number): Promise<string[]> {

@@ -1,6 +1,7 @@
 import {expect} from 'chai'
 import {withOrigin} from '../../../../src/domain/guest-config/origin.js'
-import {instanceOf, parseHostKey} from '../../../../src/domain/guest-config/host-keys.js'
+import {cardsOf} from '../../../../src/domain/guest/address.js'
+import {addressDoubt, instanceOf, parseHostKey} from '../../../../src/domain/guest-config/host-keys.js'
 
 const KEY = `ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAI${'B'.repeat(43)}`
 
@@ -8,6 +9,35 @@ describe('host keys of guests', () => {
   it('only the type and value of a host key are kept', () => {
     for (const rest of ['', '\r\n', ' root@web\n', ' \u001B[2J', `\n@cert-authority * ${KEY}`])
       expect(parseHostKey(KEY + rest)).to.equal(KEY)
+  })
+
+  const isDoubted = (address: string, ...ipconfigs: string[]) => {
+    const entries = ipconfigs.flatMap((ipconfig, index) => [
+      [`net${index}`, 'virtio=BC:24:11:00:00:01'],
+      [`ipconfig${index}`, ipconfig],
+    ])
+    const nodes = ['pve.lan', '192.0.2.1', '2001:db8::1']
+    return addressDoubt(address, cardsOf('qemu', Object.fromEntries(entries)), nodes) !== undefined
+  }
+
+  it("a node's address is doubted in any spelling, even if it is configured", () => {
+    expect(isDoubted('192.0.2.1', 'ip=dhcp')).to.equal(true)
+    expect(isDoubted('192.0.2.1', 'ip=192.0.2.1/24')).to.equal(true)
+    expect(isDoubted('2001:DB8:0::0001', 'ip=dhcp')).to.equal(true)
+  })
+
+  it('an address is doubted if it contradicts the static configuration', () => {
+    expect(isDoubted('192.0.2.9', 'ip=192.0.2.5/24')).to.equal(true)
+    expect(isDoubted('2001:db8::9', 'ip=192.0.2.5/24')).to.equal(true)
+    expect(isDoubted('192.0.2.9', 'ip=192.0.2.5/24', 'ip=192.0.2.6/24')).to.equal(true)
+    expect(isDoubted('192.0.2.9'), 'a guest without a NIC').to.equal(true)
+  })
+
+  it('a static address is not doubted, nor one that DHCP may have assigned', () => {
+    expect(isDoubted('192.0.2.5', 'ip=192.0.2.5/24')).to.equal(false)
+    expect(isDoubted('2001:db8::5', 'ip=192.0.2.5/24,ip6=2001:db8:0::5/64')).to.equal(false)
+    expect(isDoubted('192.0.2.9', 'ip=dhcp,ip6=2001:db8::5/64')).to.equal(false)
+    expect(isDoubted('192.0.2.9', 'ip=192.0.2.5/24', '')).to.equal(false)
   })
 
   it('anything but a plain public key is not a host key', () => {

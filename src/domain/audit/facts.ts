@@ -60,7 +60,7 @@ export interface ClusterFacts {
     readonly isDenied?: true
     readonly isSkipped?: true
   }[]
-  /** The last backup tasks, whoever started them. Read only if a backup storage is disabled or could not be listed. */
+  /** The last backup tasks of all users. Read only if a backup storage is disabled or could not be listed. */
   readonly recentRuns?: readonly BackupTask[]
   /** All backups on all storages, newest first. */
   readonly backups: readonly Backup[]

@@ -121,17 +121,29 @@ export function quorumFindings(
   return found
 }
 
+/** Both values are in seconds. */
+interface MeasuredClock {
+  readonly offset: number
+  readonly uncertainty: number
+}
+
+function clocksAgree(a: MeasuredClock, b: MeasuredClock): boolean {
+  return Math.abs(a.offset - b.offset) <= CLOCK_TOLERANCE_SECONDS + a.uncertainty + b.uncertainty
+}
+
 /** Nodes whose clock differs from most others, or all nodes if they differ from this machine. */
 export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
-  const clocks = times.flatMap(({clockOffsetSeconds: offset, node}) => (offset === undefined ? [] : [{node, offset}]))
-  const agreeing = (offset: number) =>
-    clocks.filter((other) => Math.abs(other.offset - offset) <= CLOCK_TOLERANCE_SECONDS).length
+  const clocks = times.flatMap(({clockOffsetSeconds: offset, clockUncertaintySeconds: uncertainty = 0, node}) =>
+    offset === undefined ? [] : [{node, offset, uncertainty}],
+  )
+  const agreeing = (clock: MeasuredClock) => clocks.filter((other) => clocksAgree(clock, other)).length
+  // An uncertain clock agrees with all others, so it is a poor reference.
   const [right] = [...clocks].sort(
-    (a, b) => agreeing(b.offset) - agreeing(a.offset) || Math.abs(a.offset) - Math.abs(b.offset),
+    (a, b) => a.uncertainty - b.uncertainty || agreeing(b) - agreeing(a) || Math.abs(a.offset) - Math.abs(b.offset),
   )
   if (right === undefined) return []
   const evidence = clocks.map(({node, offset}) => `${node} ${offset > 0 ? '+' : ''}${offset} s`).join(', ')
-  const wrong = clocks.filter(({offset}) => Math.abs(offset - right.offset) > CLOCK_TOLERANCE_SECONDS)
+  const wrong = clocks.filter((clock) => !clocksAgree(clock, right))
   if (wrong.length > 0)
     return wrong.map(({node, offset}) => ({
       code: 'clock-wrong',
@@ -141,7 +153,7 @@ export function clockFindings(times: readonly NodeTime[]): Diagnosis[] {
       evidence,
       fix: chronyRestartCommand(node),
     }))
-  if (Math.abs(right.offset) * 1000 <= CLOCK_TOLERANCE_MS) return []
+  if ((Math.abs(right.offset) - right.uncertainty) * 1000 <= CLOCK_TOLERANCE_MS) return []
   // If several nodes agree, their time is taken as correct.
   return clocks.length === 1
     ? [

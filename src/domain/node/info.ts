@@ -87,8 +87,10 @@ export interface NodeTime {
   readonly time: string
   /** How far the node's wall clock is ahead of UTC. */
   readonly utcOffsetSeconds: number
-  /** How far the node's clock is ahead of this machine's, accurate to a second; absent if it was not measured. */
+  /** How far the node's clock is ahead of this machine's; absent if it was not measured. */
   readonly clockOffsetSeconds?: number
+  /** How far the offset may be wrong because the node answered slowly; absent after a prompt answer. */
+  readonly clockUncertaintySeconds?: number
 }
 
 export interface Subscription {
@@ -120,10 +122,17 @@ export interface NodeUsagePoint {
 export const CLOCK_TOLERANCE_SECONDS = 2
 
 /**
- * Offset of a clock in whole seconds. The server's time is rounded down, and was taken between request and response.
+ * Measures the offset of a clock in whole seconds. The server's time is rounded down, and was taken at some point
+ * between request and response, so the offset is uncertain by half of the round trip.
  * @param requested when the request was sent, in ms since 1970
  * @param heard when the response arrived, in ms since 1970
  */
-export function clockOffset(time: string, requested: number, heard: number): number {
-  return Math.round((Date.parse(time) + 500 - (requested + heard) / 2) / 1000)
+export function clockOffset(
+  time: string,
+  requested: number,
+  heard: number,
+): Pick<NodeTime, 'clockOffsetSeconds' | 'clockUncertaintySeconds'> {
+  const clockOffsetSeconds = Math.round((Date.parse(time) + 500 - (requested + heard) / 2) / 1000)
+  const uncertainty = Math.floor((heard - requested) / 2 / 1000)
+  return {clockOffsetSeconds, ...(uncertainty > 0 && {clockUncertaintySeconds: uncertainty})}
 }

@@ -1,6 +1,6 @@
 import {ok, ResultAsync, type Result} from 'neverthrow'
 import {resourceList, type ClusterLogEntry, type ClusterResource, type HaStatus} from '../../domain/cluster/health.js'
-import {CLOCK_TOLERANCE_SECONDS} from '../../domain/node/info.js'
+import {CLOCK_TOLERANCE_SECONDS, type NodeTime} from '../../domain/node/info.js'
 
 import type {Failure} from '../../domain/failure.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
@@ -47,13 +47,9 @@ export class ClusterHealthService extends Service {
   private async complete(overview: ClusterOverview): Promise<Result<ClusterHealth, Failure>> {
     const up = overview.nodes.filter(({status}) => status === 'online').map(({node}) => node)
     const [ha, ceph, times] = await Promise.all([this.info.ha(), this.info.cephHealth(), this.nodes.times(up)])
-    const offsets = Object.fromEntries(
-      times.flatMap((reported) =>
-        reported.ok && reported.value.clockOffsetSeconds !== undefined
-          ? [[reported.target, reported.value.clockOffsetSeconds]]
-          : [],
-      ),
-    )
+    const measured = times.flatMap((reported) => (reported.ok ? [reported.value] : []))
+    const offsets = offsetsOf(measured)
+    const exactOffsets = offsetsOf(measured.filter((time) => time.clockUncertaintySeconds === undefined))
     const managed = ha.isOk() && (ha.value.services.length > 0 || ha.value.master !== undefined) ? ha.value : undefined
     const health = ceph.unwrapOr(undefined)?.status
     return ok({
@@ -61,9 +57,15 @@ export class ClusterHealthService extends Service {
       ...(managed !== undefined && {ha: managed}),
       ...(health !== undefined && {ceph: health}),
       ...(Object.keys(offsets).length > 0 && {clockOffsetSeconds: offsets}),
-      remarks: remarksOn(overview, managed, health, offsets),
+      remarks: remarksOn(overview, managed, health, exactOffsets),
     })
   }
+}
+
+function offsetsOf(times: readonly NodeTime[]): Record<string, number> {
+  return Object.fromEntries(
+    times.flatMap(({clockOffsetSeconds: offset, node}) => (offset === undefined ? [] : [[node, offset]])),
+  )
 }
 
 function votesText(votes: number): string {

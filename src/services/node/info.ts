@@ -149,7 +149,7 @@ export class NodeInfoService extends Service {
     const requested = this.clock.now()
     return this.nodes
       .time(node)
-      .map((reported) => ({...reported, clockOffsetSeconds: clockOffset(reported.time, requested, this.clock.now())}))
+      .map((reported) => ({...reported, ...clockOffset(reported.time, requested, this.clock.now())}))
   }
 
   private checkForUpdates(node: string, waitOptions: WaitOptions): ResultAsync<TaskReport, Failure> {

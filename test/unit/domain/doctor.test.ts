@@ -23,7 +23,7 @@ import {
   versionFindings,
 } from '../../../src/domain/doctor/node-rules.js'
 import {fullStorages, unavailableStorages, type StorageOnNode} from '../../../src/domain/doctor/storage-rules.js'
-import type {PackageSource} from '../../../src/domain/node/info.js'
+import {clockOffset, type PackageSource} from '../../../src/domain/node/info.js'
 import type {Guest} from '../../../src/domain/guest.js'
 
 const NOW = Date.parse('2027-01-31T12:00:00Z')
@@ -160,6 +160,18 @@ describe('doctor: nodes', () => {
       )
     })
   }
+
+  it('doctor does not mistake a slow answer for a wrong clock', () => {
+    const noon = Date.parse('2026-11-21T12:00:00Z')
+    const measured = (node: string, readAfterMs: number, roundTripMs: number) => {
+      const time = new Date(noon + readAfterMs).toISOString()
+      return {node, time, timezone: 'UTC', utcOffsetSeconds: 0, ...clockOffset(time, noon, noon + roundTripMs)}
+    }
+    const correct = [measured('pve1', 0, 20), measured('pve2', 7000, 7100), measured('pve3', 0, 40_000)]
+    expect(clockFindings(correct)).to.deep.equal([])
+    const found = clockFindings([...correct, measured('pve4', 60_000, 7000), measured('pve5', -9000, 20)])
+    expect(found.map(({subject}) => subject)).to.deep.equal(['pve4', 'pve5'])
+  })
 
   it('doctor compares the node versions', () => {
     const versions = (...all: readonly string[]) =>

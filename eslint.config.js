@@ -30,6 +30,11 @@ const noTimeout = {
   message: 'Use withTimeLimit(): Node 20 may garbage-collect this signal before it fires.',
   selector: 'MemberExpression[object.name="AbortSignal"][property.name="timeout"]',
 }
+const noWallClockDeadline = {
+  message: 'Use awakeTime(clock): time asleep must not count towards a deadline.',
+  selector:
+    ':matches(Property[key.name="deadline"], VariableDeclarator[id.name=/[dD]eadline$/], BinaryExpression:has(Identifier[name="deadline"])) CallExpression[callee.property.name="now"]',
+}
 const noPlainTable = {
   message: 'Use dictionary(): a plain object inherits keys such as "constructor".',
   selector:
@@ -49,7 +54,16 @@ const noVagueVariable = {
   selector:
     'Identifier[name=/^(manner|wayBack)$/]:not(MemberExpression > .property, Property > .key, TSPropertySignature > .key)',
 }
-const house = [noEnum, ...noModuleState, noTimeout, noPlainTable, noLiteralSpread, noResultAlias, noVagueVariable]
+const house = [
+  noEnum,
+  ...noModuleState,
+  noTimeout,
+  noWallClockDeadline,
+  noPlainTable,
+  noLiteralSpread,
+  noResultAlias,
+  noVagueVariable,
+]
 
 const files = ['fs', 'https', 'net', 'tls', 'child_process'].flatMap((name) => [name, `node:${name}`])
 const slow = {

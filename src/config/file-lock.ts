@@ -3,7 +3,7 @@ import path from 'node:path'
 import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
 import {fail, type Failure} from '../domain/failure.js'
-import {systemClock} from '../domain/time/clock.js'
+import {awakeTime, systemClock} from '../domain/time/clock.js'
 import {until} from '../domain/time/until.js'
 
 /** Age in ms after which a lock counts as abandoned by a dead process. Writing takes only milliseconds. */
@@ -28,7 +28,7 @@ export function withFileLock<T>(lock: string, work: () => Promise<Result<T, Fail
         },
         {
           clock: systemClock,
-          deadline: Date.now() + GIVE_UP_MS,
+          deadline: awakeTime(systemClock) + GIVE_UP_MS,
           pauseMs: () => RETRY_MS + Math.random() * RETRY_MS,
           late: () =>
             fail('locked', `${lock} is locked by another process`, {

@@ -1,6 +1,7 @@
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import type {
   RestoreContext,
@@ -213,7 +214,13 @@ export class RestoreRuns extends ServiceRuns<'restore', RestoreOptions> {
         hint: `Check the logs of the service, or restore an earlier backup with --before. ${summary}`,
         details: {...restoreOutput(details)},
       })
-    return until(check, {clock: timing, deadline: timing.now() + STARTUP_MS, late, pauseMs: CHECK_PAUSE_MS, signal})
+    return until(check, {
+      clock: timing,
+      deadline: awakeTime(timing) + STARTUP_MS,
+      late,
+      pauseMs: CHECK_PAUSE_MS,
+      signal,
+    })
   }
 
   private request(

@@ -19,5 +19,10 @@ export function environmentOf(runtime: Runtime, config: Interfaces.Config): AppE
 
 /** Clock and random numbers for services. */
 export function timingOf(runtime: Runtime): Timing {
-  return {now: () => runtime.now(), random: () => runtime.random(), sleep: (...args) => runtime.sleep(...args)}
+  return {
+    now: () => runtime.now(),
+    random: () => runtime.random(),
+    sleep: (...args) => runtime.sleep(...args),
+    suspendedMs: runtime.suspendedMs,
+  }
 }

@@ -2,7 +2,8 @@ import {fstatSync} from 'node:fs'
 import os from 'node:os'
 import type {Interfaces} from '@oclif/core'
 
-import {systemClock} from '../../domain/time/clock.js'
+import {systemClock, type Clock} from '../../domain/time/clock.js'
+import {suspendCounter} from '../../domain/time/suspend.js'
 import type {DetachedProcess} from './detached.js'
 
 /** An output stream. `columns` is the width of the terminal; absent if it is not one. */
@@ -41,7 +42,7 @@ export interface RawStreams {
 export type StopSignal = 'SIGHUP' | 'SIGINT' | 'SIGTERM'
 
 /** Everything that a command needs from its process. Tests pass their own implementation. */
-export interface Runtime {
+export interface Runtime extends Clock {
   /** The arguments after the program's name. */
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string | undefined>>
@@ -56,10 +57,6 @@ export interface Runtime {
   readonly pipesChildren?: boolean
   /** Raw streams, which only consoles need. */
   rawStreams?(): RawStreams
-  /** Milliseconds since the epoch. */
-  now(): number
-  /** Resolves early if the signal is aborted. */
-  sleep(milliseconds: number, signal?: AbortSignal): Promise<void>
   /** A random number in [0, 1); not for secrets. */
   random(): number
   /** Lowers the CPU and I/O priority of this process and its children. */
@@ -94,6 +91,7 @@ export function processRuntime(): Runtime {
     ...(process.getuid ? {uid: process.getuid()} : {}),
     now: systemClock.now,
     sleep: systemClock.sleep,
+    suspendedMs: suspendCounter(),
     random: () => Math.random(),
     async lowerPriority() {
       os.setPriority(Math.max(os.getPriority(), LOW_PRIORITY))

@@ -1,5 +1,6 @@
 import type {Interfaces} from '@oclif/core'
 import type {Failure} from '../../domain/failure.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
 import type {Runtime} from '../process/runtime.js'
 import type {Interruption} from './interruption.js'
@@ -32,7 +33,7 @@ export function waitOptionsFrom(
 ): WaitOptions {
   let running: string | undefined
   return {
-    deadline: runtime.now() + (flags.timeout ?? DEFAULT_TIMEOUT_MS),
+    deadline: awakeTime(runtime) + (flags.timeout ?? DEFAULT_TIMEOUT_MS),
     ...(flags['poll-interval'] !== undefined && {pollIntervalMs: flags['poll-interval']}),
     signal: interruption.signal,
     onCritical: (left) => interruption.enterCritical(hints.inText(left)),

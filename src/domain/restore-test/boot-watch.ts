@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
-import type {Clock} from '../time/clock.js'
+import {awakeTime, type Clock} from '../time/clock.js'
 import {until} from '../time/until.js'
 
 /** The time limit of a boot. Generous, because a cloud-init VM waits two minutes for its disconnected network. */
@@ -51,5 +51,5 @@ export function watchBoot(
 
   const late = (why: 'interrupted' | 'timeout'): Result<undefined, Failure> =>
     why === 'interrupted' ? fail(why, why) : ok(undefined)
-  return until(poll, {clock, deadline: clock.now() + limitMs, late, pauseMs: PAUSE_MS, signal})
+  return until(poll, {clock, deadline: awakeTime(clock) + limitMs, late, pauseMs: PAUSE_MS, signal})
 }

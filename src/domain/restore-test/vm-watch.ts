@@ -1,7 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../failure.js'
 import {formatSize} from '../text/size.js'
-import type {Clock} from '../time/clock.js'
+import {awakeTime, type Clock} from '../time/clock.js'
 import {watchBoot, type WatchedGuest} from './boot-watch.js'
 
 export const SWITCHED_OFF = 'the VM switched off after the power button was pressed'
@@ -40,9 +40,9 @@ export async function watchVm(
   vm: WatchedVm,
   {clock, limitMs, signal, waitsForAgent}: VmWatchOptions,
 ): Promise<Result<string | undefined, Failure>> {
-  const disk = {bytes: undefined as number | undefined, changedAt: clock.now()}
+  const disk = {bytes: undefined as number | undefined, changedAt: awakeTime(clock)}
   let wasPressed = false
-  const isQuietFor = (ms: number): boolean => clock.now() - disk.changedAt >= ms
+  const isQuietFor = (ms: number): boolean => awakeTime(clock) - disk.changedAt >= ms
   const isUnread = (): boolean => disk.bytes !== undefined && disk.bytes < ALMOST_NOTHING_BYTES
   const unbootable = (): Result<never, Failure> =>
     fail('check-failed', `the VM found nothing to boot: it read only ${formatSize(disk.bytes ?? 0)} from its disks`)
@@ -62,7 +62,7 @@ export async function watchVm(
     if (wasPressed) return press()
     const bytes = await vm.readBytes()
     if (bytes === undefined) return undefined
-    if (bytes !== disk.bytes) Object.assign(disk, {bytes, changedAt: clock.now()})
+    if (bytes !== disk.bytes) Object.assign(disk, {bytes, changedAt: awakeTime(clock)})
     // Without any read, the firmware may still be starting.
     if (isUnread()) return bytes > 0 && isQuietFor(FIRMWARE_MS) ? unbootable() : undefined
     return !waitsForAgent && isQuietFor(QUIET_MS) ? press() : undefined

@@ -4,6 +4,16 @@ export interface Clock {
   now(): number
   /** Resolves early if the signal is aborted; never rejects. */
   sleep(milliseconds: number, signal?: AbortSignal): Promise<void>
+  /** How long the machine has been suspended since the first call, in ms. Absent if the clock does not notice that. */
+  readonly suspendedMs?: (() => number) | undefined
+}
+
+/**
+ * The time in ms on a clock that stands still while the machine sleeps. Deadlines and grace periods use it, so that a
+ * closed lid is no timeout. It is not a date: compare it only with other results of this function.
+ */
+export function awakeTime(clock: Clock): number {
+  return clock.now() - (clock.suspendedMs?.() ?? 0)
 }
 
 /** Clocks that differ by less count as equal. */

@@ -1,8 +1,6 @@
-/** Maximum delay of a timer in Node. */
-const MAX_MS = 2 ** 31 - 1
-
-/** Number of intervals into which `startTimeout` splits its timeout. */
-const PARTS = 8
+/** A timeout is split into at least this many intervals. */
+const MIN_INTERVALS = 8
+const MAX_INTERVAL_MS = 5000
 
 /**
  * Calls `late` after a timeout. The timeout is counted in several intervals, so a suspended process or a sleeping
@@ -10,14 +8,21 @@ const PARTS = 8
  * @returns a function that cancels the timer
  */
 export function startTimeout(timeoutMs: number, late: () => void): () => void {
-  let left = PARTS
-  const count = (): void => (--left > 0 ? void timer.refresh() : late())
-  const timer = setTimeout(count, Math.min(timeoutMs / PARTS, MAX_MS))
+  const timer = countDown(timeoutMs, late)
   return () => clearTimeout(timer)
 }
 
+function countDown(timeoutMs: number, late: () => void): NodeJS.Timeout {
+  const finiteMs = Math.min(timeoutMs, Number.MAX_SAFE_INTEGER)
+  let left = Math.max(MIN_INTERVALS, Math.ceil(finiteMs / MAX_INTERVAL_MS))
+  const count = (): void => (--left > 0 ? void timer.refresh() : late())
+  const timer = setTimeout(count, finiteMs / left)
+  return timer
+}
+
 /**
- * Runs a function with a time limit. Its signal is aborted at the end of that time, or when `other` is aborted.
+ * Runs a function with a time limit, counted as in `startTimeout`. Its signal is aborted at the end of that time, or
+ * when `other` is aborted.
  * Do not use `AbortSignal.any` with `AbortSignal.timeout` instead: in Node 20, the garbage collector deletes the timer.
  */
 export async function withTimeLimit<T>(
@@ -28,7 +33,7 @@ export async function withTimeLimit<T>(
   const end = new AbortController()
   const follow = (): void => end.abort(other?.reason)
   const late = (): void => end.abort(new DOMException('timed out', 'TimeoutError'))
-  const timer = setTimeout(late, Math.min(timeoutMs, MAX_MS)).unref()
+  const timer = countDown(timeoutMs, late).unref()
   if (other?.aborted === true) follow()
   other?.addEventListener('abort', follow)
   try {

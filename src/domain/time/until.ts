@@ -1,10 +1,10 @@
-import type {Clock} from './clock.js'
+import {awakeTime, type Clock} from './clock.js'
 
 export interface Waiting<T> {
   readonly clock: Clock
   /** Pause between two polls, in ms. */
   readonly pauseMs: number | ((polls: number) => number)
-  /** When to stop waiting, in ms since 1970; default: never. */
+  /** When to stop waiting, as an `awakeTime`; default: never. */
   readonly deadline?: number
   readonly signal?: AbortSignal | undefined
   /** Returns the result to use if the wait times out or is interrupted. */
@@ -20,7 +20,7 @@ export async function until<T>(
     const found = await poll()
     if (found !== undefined) return found
     if (signal?.aborted !== true) {
-      if (clock.now() >= deadline) return late('timeout')
+      if (awakeTime(clock) >= deadline) return late('timeout')
       await clock.sleep(typeof pauseMs === 'number' ? pauseMs : pauseMs(polls), signal)
     }
 

@@ -12,6 +12,7 @@ import {SWITCHED_OFF} from '../../domain/restore-test/vm-watch.js'
 import {isShellRefused} from '../../domain/shell/shell-refused.js'
 import {counted} from '../../domain/text/lines.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -275,7 +276,7 @@ export class Trial extends Service {
       last = ran.error
       return hasCheckFailed(last) || last.details?.['reason'] === 'agent-not-answering' ? undefined : ran
     }
-    const deadline = clock.now() + Math.min(check.retryMs ?? CHECK_RETRY_MS, options.bootTimeoutMs)
+    const deadline = awakeTime(clock) + Math.min(check.retryMs ?? CHECK_RETRY_MS, options.bootTimeoutMs)
     return until(poll, {clock, deadline, late: () => err(last), pauseMs: PAUSE_MS, signal: this.signal})
   }
 

@@ -5,6 +5,7 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {TaskReport} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
 import {shellWord} from '../../domain/text/shell-words.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -40,8 +41,8 @@ export class BackupWatch extends Service {
       },
       onPoll: async (silent) => {
         if (!silent) offlineSince = undefined
-        else if (await this.isOffline(node)) offlineSince ??= this.clock.now()
-        return offlineSince !== undefined && this.clock.now() - offlineSince >= this.nodeGraceMs
+        else if (await this.isOffline(node)) offlineSince ??= awakeTime(this.clock)
+        return offlineSince !== undefined && awakeTime(this.clock) - offlineSince >= this.nodeGraceMs
           ? nodeGone(node, upid, what)
           : undefined
       },

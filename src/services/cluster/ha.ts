@@ -4,6 +4,7 @@ import type {HaStatus} from '../../domain/cluster/health.js'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {ClusterInfoRepository} from '../../repositories/cluster/cluster.js'
 import {HaRepository, type HaSettings} from '../../repositories/cluster/ha.js'
@@ -126,7 +127,7 @@ export class HaService extends Service {
             hint: 'To see its state: homelab proxmox ha list',
           })
     const {clock} = this
-    const end = Math.min(deadline, clock.now() + LIMIT_MS)
+    const end = Math.min(deadline, awakeTime(clock) + LIMIT_MS)
     return new ResultAsync(until(poll, {clock, deadline: end, late, pauseMs: POLL_MS, signal}))
   }
 }

@@ -11,6 +11,7 @@ import type {SeedRequest} from '../../domain/guest-config/seed.js'
 import {redactUserData} from '../../domain/guest-config/user-data.js'
 import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {pollDelay} from '../../domain/task/task.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -54,7 +55,7 @@ export async function waitForCloudInit(
   // A serial port takes one client, so it is opened only if the agent cannot tell the status.
   let screen = undefined as ConsoleTail | undefined
   let reconnects = 0
-  const startedAt = clock.now()
+  const startedAt = awakeTime(clock)
   const agentDeadline = Math.min(startedAt + agentTimeoutMs, options.deadline)
   let awaitsAgent = installsAgent
   let agentSilentAt = startedAt
@@ -70,7 +71,7 @@ export async function waitForCloudInit(
     const errors = errorsOnConsole(text)
     if (errors !== undefined) return ok(errors)
     // The console may also be silent during a boot, and only an agent shows when that is over.
-    const silentMs = clock.now() - Math.max(lastOutputAt, agentSilentAt)
+    const silentMs = awakeTime(clock) - Math.max(lastOutputAt, agentSilentAt)
     const maxSilentMs = installsAgent ? CONSOLE_SILENCE_MS : AGENT_TIMEOUT_MS
     return hasEnded || silentMs > maxSilentMs ? ok('unknown') : undefined
   }
@@ -99,11 +100,11 @@ export async function waitForCloudInit(
       })
     if (errors.length > 0) return ok(errors)
 
-    agentSilentAt = clock.now()
-    if (clock.now() < agentDeadline) return undefined
+    agentSilentAt = awakeTime(clock)
+    if (awakeTime(clock) < agentDeadline) return undefined
     // The user's file may have stopped the agent.
     if (!awaitsAgent) return errorsOnConsole(tail.text) === undefined ? undefined : endOnConsole(tail)
-    const waited = formatDuration(Math.round((clock.now() - startedAt) / 1000))
+    const waited = formatDuration(Math.round((awakeTime(clock) - startedAt) / 1000))
     return fail('timeout', `the guest agent did not answer within ${waited}`, {
       hint: `${NETWORK_HINT}. On a slow machine, use a longer --timeout`,
     })

@@ -13,6 +13,7 @@ import {fail, failure, type Failure} from '../../domain/failure.js'
 import type {UserData} from '../../domain/guest-config/user-data.js'
 import {guestLabel, type GuestOnNode} from '../../domain/guest.js'
 import {ignoreFailure} from '../../domain/minor-failure.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {withTimeLimit} from '../../domain/time/time-limit.js'
 import {ConfigRepository} from '../../repositories/guest/config.js'
 import {GuestRepository} from '../../repositories/guest/guests.js'
@@ -189,7 +190,7 @@ async function execute(
     return stop.aborted ? undefined : ended
   }
 
-  const end = await withTimeLimit(Math.max(0, deadline - pve.clock.now()), run, signal)
+  const end = await withTimeLimit(Math.max(0, deadline - awakeTime(pve.clock)), run, signal)
   onStep?.({text})
   if (signal?.aborted === true) return fail('interrupted', 'interrupted; the script may still be running')
   return (

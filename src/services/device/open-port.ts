@@ -5,6 +5,7 @@ import {FIREWALL_OPTIONS, RULE} from '../../domain/entry/network.js'
 import type {Entry} from '../../domain/entry/kind.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestRef, nameOf, type Guest} from '../../domain/guest.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {EntryService} from '../entry/entries.js'
 import {PlaceService} from '../entry/place.js'
 import {GuestService} from '../lookup/guests.js'
@@ -145,7 +146,7 @@ export class OpenPortService extends Service {
 
   private async switchOnNic(guest: Guest, nic: string): Promise<Result<unknown, Failure>> {
     const plan = await this.nics.set(guest.type, String(guest.vmid), nic, {firewall: '1'})
-    return plan.asyncAndThen((planned) => planned.apply({deadline: this.clock.now() + 60_000}))
+    return plan.asyncAndThen((planned) => planned.apply({deadline: awakeTime(this.clock) + 60_000}))
   }
 }
 

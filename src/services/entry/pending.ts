@@ -3,6 +3,7 @@ import {ok, okAsync, ResultAsync, type Result} from 'neverthrow'
 import type {Pending} from '../../domain/entry/kind.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {TaskReport} from '../../domain/task/task.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {NodeRepository} from '../../repositories/node/nodes.js'
 import {PendingRepository} from '../../repositories/pending.js'
@@ -52,13 +53,13 @@ export class PendingService extends Service {
   /** Applies the changes, and waits until the node answers again. Fails with `task-failed` if a node's reload fails. */
   apply(pending: Pending, node: string, waitOptions: WaitOptions): ResultAsync<{task: TaskReport}, Failure> {
     const what = pending === 'sdn' ? 'applying the SDN' : `applying the network of ${node}`
-    let heard = this.clock.now()
+    let heard = awakeTime(this.clock)
     return this.pending.apply(pending, node).andThen((upid) =>
       this.tasks
         .wait(upid, what, waitOptions, {
           onPoll: async (silent) => {
-            if (!silent) heard = this.clock.now()
-            return this.clock.now() - heard > UNRESPONSIVE_MS ? unreachableAfterReload(node, upid) : undefined
+            if (!silent) heard = awakeTime(this.clock)
+            return awakeTime(this.clock) - heard > UNRESPONSIVE_MS ? unreachableAfterReload(node, upid) : undefined
           },
         })
         .andThen((task) =>
@@ -98,7 +99,7 @@ export class PendingService extends Service {
     }
     const late = (): Result<void, Failure> =>
       answer.mapErr((failed) => (failed.kind === 'interrupted' ? failed : unreachableAfterReload(node, upid)))
-    const deadline = this.clock.now() + UNRESPONSIVE_MS
+    const deadline = awakeTime(this.clock) + UNRESPONSIVE_MS
     return new ResultAsync(until(poll, {clock: this.clock, deadline, late, pauseMs: 1000, signal: waitOptions.signal}))
   }
 }

@@ -5,6 +5,7 @@ import {FILE_KINDS, type VolumeFile} from '../../domain/file/file.js'
 import {withSource} from '../../domain/file/source-name.js'
 import type {PublishedImage, UnresolvedImage} from '../../domain/file/published-image.js'
 import {didYouMean} from '../../domain/text/suggest.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {compareReleases, ReleaseGate} from '../access/release.js'
 import type {ApplyOptions, TaskResult} from '../operation/plan.js'
 import {Service} from '../service.js'
@@ -89,9 +90,9 @@ export class ImageResolver extends Service {
         return await plan.apply(options)
       }
 
-      const startMs = clock.now()
+      const startMs = awakeTime(clock)
       const source = yield* await pve.outside.images.open(image, options)
-      const later = {...options, deadline: options.deadline + clock.now() - startMs}
+      const later = {...options, deadline: options.deadline + awakeTime(clock) - startMs}
       const upload = {...target, source, verify: false, overwrite: false, ignoreSpace: false}
       const planned = await pve.service(FileUploadService).plan(upload)
       const uploaded = await planned.asyncAndThen((plan) => plan.apply(later))

@@ -19,7 +19,7 @@ import {namedStorage, rankFileStorages, requireContent, type PlacementRequest} f
 import type {Checksum} from '../../domain/file/image.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import type {ByteSource} from '../../domain/text/bytes.js'
-import type {Clock} from '../../domain/time/clock.js'
+import {awakeTime, type Clock} from '../../domain/time/clock.js'
 import type {Volume} from '../../repositories/storage/node-storages.js'
 
 export interface UploadRequest extends PlacementRequest {
@@ -152,12 +152,13 @@ export class FileUploadService extends Service {
     const checksum = expected.value
     const hashed = hashedSource(source, checksum, name)
     const sinceMs = this.clock.now()
+    const leftMs = options.deadline - awakeTime(this.clock)
     const sent = await this.files.upload(
       {node, storage, content, name, source: hashed.source, through: receiver, ...defined({checksum})},
       {signal: options.signal, onSent: progressOf(upload, options, this.clock)},
     )
     // Restart the timeout, so that the upload time does not count against the task.
-    const later = {...options, deadline: options.deadline + (this.clock.now() - sinceMs)}
+    const later = {...options, deadline: awakeTime(this.clock) + leftMs}
     const found = sent.isErr() ? await this.recovered(upload, hashed.failure() ?? sent.error, sinceMs, later) : sent
     if (found.isErr()) return err(found.error)
     const arrived =

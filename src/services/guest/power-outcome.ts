@@ -3,6 +3,7 @@ import {isOutcomeUnknown, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {parseUpid} from '../../domain/task/upid.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {isAlreadyRunning} from '../../repositories/failure.js'
 import {locateGuest} from '../lookup/follow-guest.js'
@@ -44,7 +45,7 @@ export class PowerOutcome extends Service {
     const {goals, upid, what} = action
     const isVmReboot = action.earlierStarts !== undefined
     const awaitsHa = QUEUED_BY_HA.has(parseUpid(upid)?.type ?? '') || (isVmReboot && action.haManaged)
-    const giveUpAt = this.clock.now() + (isVmReboot ? REBOOT_GRACE_MS : GRACE_MS)
+    const giveUpAt = awakeTime(this.clock) + (isVmReboot ? REBOOT_GRACE_MS : GRACE_MS)
     // Without HA, the failure has no UPID: `task wait` would report a success.
     const polling = awaitsHa
       ? pollingOptions(options, this.clock, HA_POLL_MS, `the HA manager's ${what}`, upid)
@@ -66,7 +67,7 @@ export class PowerOutcome extends Service {
       if (found.isOk()) guest = found.value
       else if (found.error.kind === 'not-found') return err(found.error)
       if (awaitsHa) return guest.haState === 'error' ? err(haErrorFailure(guest, what, upid)) : undefined
-      if (this.clock.now() < giveUpAt) return undefined
+      if (awakeTime(this.clock) < giveUpAt) return undefined
       if (status.isOk()) return err(wrongStatus(guest, status.value, what, upid))
       return isOutcomeUnknown(status.error) ? undefined : err(status.error)
     }, polling)

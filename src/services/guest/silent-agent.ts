@@ -1,5 +1,5 @@
 import {guestLabel} from '../../domain/guest.js'
-import type {Clock} from '../../domain/time/clock.js'
+import {awakeTime, type Clock} from '../../domain/time/clock.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
 import type {WaitOptions} from '../operation/wait-options.js'
 
@@ -18,7 +18,7 @@ export class SilentAgentNote {
 
   /** Records the result of one poll. */
   record(isSilent: boolean): void {
-    const now = this.clock.now()
+    const now = awakeTime(this.clock)
     this.#silentSince = isSilent ? (this.#silentSince ?? now) : undefined
     if (this.#isShown || this.#silentSince === undefined || now - this.#silentSince < NOTE_AFTER_MS) return
     this.#isShown = true

@@ -14,6 +14,7 @@ import {AgentService} from '../shell/agent.js'
 import {AddressService} from './addresses.js'
 import {ProbeService} from './probe.js'
 import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
+import {awakeTime} from '../../domain/time/clock.js'
 
 /** Result of a program in a guest. */
 export interface ProgramResult {
@@ -53,7 +54,7 @@ export class GuestProbe extends Service {
 
   /** Runs a program with the guest agent, and waits for its end. */
   run(guest: GuestRef, command: readonly string[], waitOptions: WaitOptions): ResultAsync<ProgramResult, Failure> {
-    const deadline = Math.min(waitOptions.deadline, this.clock.now() + MAX_MS)
+    const deadline = Math.min(waitOptions.deadline, awakeTime(this.clock) + MAX_MS)
     return this.agent
       .exec(running(guest), {command}, {...waitOptions, deadline})
       .map(({exitCode = -1, stdout}) => ({exitCode, stdout: new TextDecoder().decode(stdout)}))
@@ -144,7 +145,7 @@ export class GuestChecks extends Service {
 
   private limits({deadline, signal}: WaitOptions): ProbeLimits {
     // Give the last check a minimum timeout, even at the deadline.
-    const left = Math.max(500, deadline - this.clock.now())
+    const left = Math.max(500, deadline - awakeTime(this.clock))
     return {timeoutMs: Math.min(PROBE_MS, left), ...(signal !== undefined && {signal})}
   }
 }

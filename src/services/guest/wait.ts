@@ -22,6 +22,7 @@ import {until} from '../../domain/time/until.js'
 import {reportAnswer, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import type {AddressFilter} from '../../domain/guest/address.js'
+import {awakeTime} from '../../domain/time/clock.js'
 
 /** The conditions to wait for. */
 export interface WaitRequest {
@@ -159,7 +160,7 @@ export class WaitService extends Service {
         late: (why) => err(this.unfinished(wait, why)),
         pauseMs(polls) {
           onStep?.({text: `${guest.name ?? guest.vmid}: wait for ${missing(wait)}`})
-          return Math.min(pollIntervalMs ?? pollDelay(polls), deadline - clock.now())
+          return Math.min(pollIntervalMs ?? pollDelay(polls), deadline - awakeTime(clock))
         },
       },
     )

@@ -1,6 +1,7 @@
 import {ok, type Result} from 'neverthrow'
 import {byVmid, type Guest} from '../../domain/guest.js'
 import {pollDelay} from '../../domain/task/task.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {Service} from '../service.js'
 
@@ -28,7 +29,7 @@ export class NameConflicts extends Service {
       return other === undefined || other.vmid < guest.vmid ? ok(other) : undefined
     }
     const {clock} = this
-    const deadline = clock.now() + RENAME_WAIT_MS
+    const deadline = awakeTime(clock) + RENAME_WAIT_MS
     const settled = await until(poll, {clock, deadline, late: () => ok(other), pauseMs: pollDelay, signal})
     return settled.unwrapOr(other)
   }

@@ -4,6 +4,7 @@ import {guestLabel, type Guest} from '../../domain/guest.js'
 import {inMaintenance, maintenanceCommand} from '../../domain/node/node.js'
 import {takesMemory} from '../../domain/placement/facts.js'
 import {shellLine} from '../../domain/text/shell-words.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {checkDeadline, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
 import type {Pve} from '../../repositories/pve.js'
@@ -61,7 +62,7 @@ export class MaintenanceMode extends Service {
   ): Promise<Result<readonly Guest[], Failure>> {
     const tries = new Map<number, number>()
     let moving = new Set<number>()
-    let changedAt = this.clock.now()
+    let changedAt = awakeTime(this.clock)
     for (;;) {
       const resourcesRead = await this.cluster.resources()
       if (resourcesRead.isErr()) return err(resourcesRead.error)
@@ -75,11 +76,11 @@ export class MaintenanceMode extends Service {
 
       const now = new Set(missing.filter((guest) => isMoving(guest)).map(({vmid}) => vmid))
       for (const vmid of moving) if (!now.has(vmid)) tries.set(vmid, (tries.get(vmid) ?? 0) + 1)
-      if (now.size > 0 || moving.size > 0) changedAt = this.clock.now()
+      if (now.size > 0 || moving.size > 0) changedAt = awakeTime(this.clock)
       moving = now
       const stuck = missing.find(({haState, vmid}) => haState === 'error' || (tries.get(vmid) ?? 0) >= MAX_TRIES)
       if (stuck !== undefined) return err(notMoved(stuck, node, direction))
-      if (this.clock.now() - changedAt > GRACE_MS) {
+      if (awakeTime(this.clock) - changedAt > GRACE_MS) {
         if (isReady && direction === 'back') return ok(guests)
         const [guest] = missing
         if (guest !== undefined && isReady) return err(notMoved(guest, node, direction))

@@ -31,6 +31,7 @@ import {Service} from '../service.js'
 import {TaskService} from '../task/tasks.js'
 import {type Plan, makePlan, type ApplyOptions} from '../operation/plan.js'
 import {guestCommand} from '../../domain/guest/native-command.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 import {isGuestLockTimeout} from '../../repositories/failure.js'
 
@@ -201,7 +202,7 @@ export class MigrateService extends Service {
     upid: string,
     waitOptions: WaitOptions,
   ): Promise<Result<Guest, Failure>> {
-    const requested = this.clock.now()
+    const requested = awakeTime(this.clock)
     let begun = false
     return until(
       async () => {
@@ -213,7 +214,7 @@ export class MigrateService extends Service {
         begun ||= moving || node !== guest.node
         if (node === target && !moving) return ok(found.value)
         if (haState === 'error') return err(notMoved(found.value, target, 'HA reports the state "error"', upid))
-        const idle = !moving && (begun || this.clock.now() - requested > HA_GRACE_MS)
+        const idle = !moving && (begun || awakeTime(this.clock) - requested > HA_GRACE_MS)
         if (!idle || node === target) return undefined
         const why = begun ? 'HA moved it to another node, or back' : 'HA did not start the migration'
         return err(notMoved(found.value, target, why, upid))

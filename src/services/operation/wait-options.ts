@@ -1,6 +1,6 @@
 import {err, type Result} from 'neverthrow'
 import {shellWord} from '../../domain/text/shell-words.js'
-import type {Clock} from '../../domain/time/clock.js'
+import {awakeTime, type Clock} from '../../domain/time/clock.js'
 import type {Waiting} from '../../domain/time/until.js'
 import {failure, type Failure} from '../../domain/failure.js'
 
@@ -14,7 +14,7 @@ export interface Step {
 }
 
 export interface WaitOptions {
-  /** When to stop waiting, in ms since 1970. The task continues. */
+  /** When to stop waiting, as an `awakeTime`. The task continues. */
   readonly deadline: number
   /** Interval between two polls; default: increasing. */
   readonly pollIntervalMs?: number
@@ -44,7 +44,7 @@ const LAST_STEP_MS = 5 * 60_000
 
 /** Options for steps that must be finished even after an interruption or a timeout. */
 export function uninterruptible({signal: _, ...options}: WaitOptions, clock: Clock): WaitOptions {
-  return {...options, deadline: Math.max(options.deadline, clock.now() + LAST_STEP_MS)}
+  return {...options, deadline: Math.max(options.deadline, awakeTime(clock) + LAST_STEP_MS)}
 }
 
 export function reportAnswer(waitOptions: WaitOptions, wait: string, answer: Result<unknown, Failure>): void {
@@ -65,7 +65,7 @@ export function checkDeadline(
   upid?: string,
 ): Failure | undefined {
   if (waitOptions.signal?.aborted === true) return endOfWait('interrupted', what, upid)
-  return clock.now() >= waitOptions.deadline ? endOfWait('timeout', what, upid) : undefined
+  return awakeTime(clock) >= waitOptions.deadline ? endOfWait('timeout', what, upid) : undefined
 }
 
 function endOfWait(kind: 'interrupted' | 'timeout', what: string, upid?: string): Failure {

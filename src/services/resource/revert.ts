@@ -6,6 +6,7 @@ import {splitKey} from '../../domain/resource/firewall/items.js'
 import type {Desired, Resource, ResourceId} from '../../domain/resource/resource.js'
 import {restoring} from '../../domain/resource/restore.js'
 import type {Settings} from '../../domain/resource/settings.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {Service} from '../service.js'
 import {ApplyService, differs} from './apply.js'
 import type {ApplySettings} from './kind.js'
@@ -87,7 +88,7 @@ export class RevertService extends Service {
     return safeTry(async function* () {
       const plan = yield* engine.plan(desired, settings)
       if (plan.changes) onWrite()
-      yield* plan.apply({deadline: clock.now() + TIMEOUT_MS})
+      yield* plan.apply({deadline: awakeTime(clock) + TIMEOUT_MS})
       // An undo plan omits refused changes, so an empty plan alone does not prove that everything was restored.
       const isDone = !plan.changes && plan.preview.resources.every(({irreversible}) => irreversible === undefined)
       const {resources} = isDone ? plan.preview : yield* engine.diff(desired, {})

@@ -9,6 +9,7 @@ import {INIT_STATE_SCRIPT, parseInitState} from '../../domain/restore-test/init-
 import {parseFailedUnits, SKIP_NETWORK_WAIT} from '../../domain/restore-test/units.js'
 import {watchVm, type VmWatchOptions, type WatchedVm} from '../../domain/restore-test/vm-watch.js'
 import {FAILED_UNITS_IF_SYSTEMD} from '../../domain/shell/node-commands.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {formatDuration} from '../../domain/time/duration.js'
 import {until} from '../../domain/time/until.js'
 import {PowerService} from '../guest/power.js'
@@ -71,21 +72,21 @@ export class BootService extends Service {
       const answer = await askInit(execute)
       return answer.isOk() && parseInitState(answer.value).detail === SYSTEMD_STARTING ? undefined : true
     }
-    const deadline = clock.now() + Math.min(limitMs, SETTLE_MS)
+    const deadline = awakeTime(clock) + Math.min(limitMs, SETTLE_MS)
     if (type === 'qemu') await until(hasSettled, {clock, deadline, late: () => true, pauseMs: PAUSE_MS, signal})
     const listed = await execute(FAILED_UNITS_IF_SYSTEMD)
     return listed.map((output) => parseFailedUnits(output)).unwrapOr(undefined)
   }
 
   private async watchContainer(guest: Guest, {execute, isApplication, limitMs, signal}: BootOptions): Promise<Boot> {
-    const startedAt = this.clock.now()
+    const startedAt = awakeTime(this.clock)
     let initState = ''
     let isInitBusy = false
     let wasAsked = false
     let obstacle: Obstacle | undefined
 
     const probeApplication: WatchedGuest['probe'] = async () => {
-      if (this.clock.now() - startedAt < Math.min(ENTRY_POINT_MS, limitMs)) return undefined
+      if (awakeTime(this.clock) - startedAt < Math.min(ENTRY_POINT_MS, limitMs)) return undefined
       const status = await this.guests.status(guest).unwrapOr(undefined)
       return status === 'running' ? ok('the entry point keeps running') : undefined
     }
@@ -101,7 +102,7 @@ export class BootService extends Service {
       if (state === 'failed') return fail('check-failed', detail)
       isInitBusy = state === 'starting'
       obstacle = {message: detail}
-      const isHopeless = state === 'unknown' && this.clock.now() - startedAt >= UNKNOWN_INIT_MS
+      const isHopeless = state === 'unknown' && awakeTime(this.clock) - startedAt >= UNKNOWN_INIT_MS
       return isHopeless ? noEvidence(guest, UNKNOWN_INIT_MS, obstacle) : undefined
     }
     const watched: WatchedGuest = {
@@ -180,7 +181,7 @@ export class BootService extends Service {
     await powerButton?.beforePress()
     const {least, most} = SHUTDOWN_SECONDS
     const timeoutSeconds = Math.min(most, Math.max(least, Math.round(limitMs / 3000)))
-    const waitOptions = {deadline: this.clock.now() + timeoutSeconds * 1000 + PROBE_MS, ...defined({signal})}
+    const waitOptions = {deadline: awakeTime(this.clock) + timeoutSeconds * 1000 + PROBE_MS, ...defined({signal})}
     const ended = await this.pve.service(PowerService).power('shutdown', vm, {timeoutSeconds}, waitOptions)
     if (ended.isOk()) return ended.value.changed ? this.confirmShutdown(vm) : err({message: 'the VM stopped by itself'})
     const wasIgnored = String(ended.error.details?.['exitStatus']).includes('powerdown failed')

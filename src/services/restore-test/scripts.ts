@@ -3,6 +3,7 @@ import {fail, failAsync, failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
 import {trimmedLines} from '../../domain/text/lines.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {NodeShell} from '../node/node-shell.js'
 import type {WaitOptions} from '../operation/wait-options.js'
@@ -48,12 +49,12 @@ export async function runScript(
   limitMs?: number,
 ): Promise<Result<string, Failure>> {
   const options = access.waitOptions()
-  const timeoutMs = limitMs ?? options.deadline - pve.clock.now()
+  const timeoutMs = limitMs ?? options.deadline - awakeTime(pve.clock)
   const command = ['/bin/sh', '-c', script]
   if (guest.type === 'qemu') {
     const ended = await pve
       .service(AgentService)
-      .exec(guest, {command}, {...options, deadline: pve.clock.now() + timeoutMs})
+      .exec(guest, {command}, {...options, deadline: awakeTime(pve.clock) + timeoutMs})
     return ended.andThen(({exitCode, stderr, stdout}) =>
       exitCode === 0 ? ok(textOf(stdout)) : scriptFailure(guest, textOf(stderr)),
     )

@@ -5,6 +5,7 @@ import {namedScript} from '../../domain/shell/script-name.js'
 import {byteText} from '../../domain/text/bytes.js'
 import {failure, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {isResponseAborted} from '../../repositories/failure.js'
 import {AgentRepository, type CommandState} from '../../repositories/guest/agent.js'
 import {checkDeadline, reportAnswer, type WaitOptions} from '../operation/wait-options.js'
@@ -120,7 +121,7 @@ export class AgentService extends Service {
   }
 
   private async end(vm: Guest, pid: number, waitOptions: WaitOptions): Promise<Result<CommandEnd, Failure>> {
-    let heard = this.clock.now()
+    let heard = awakeTime(this.clock)
     for (let attempt = 0; ; attempt++) {
       const delay = waitOptions.pollIntervalMs ?? Math.min(MAX_POLL_MS, FIRST_POLL_MS * 1.5 ** attempt)
       await this.clock.sleep(delay, waitOptions.signal)
@@ -129,12 +130,12 @@ export class AgentService extends Service {
       const state = await this.on(vm, (now) => this.agent.state(now, pid))
       reportAnswer(waitOptions, `${vm.vmid}:${pid}`, state)
       if (state.isOk()) {
-        heard = this.clock.now()
+        heard = awakeTime(this.clock)
         const {exited, ...rest} = state.value
         if (exited) return ok({pid, ...rest})
       } else if (state.error.kind === 'interrupted' || waitOptions.signal?.aborted === true) {
         return err(goesOn(failure('interrupted', `interrupted while waiting for process ${pid}`), vm, pid))
-      } else if (!SILENT.has(state.error.details?.reason) || this.clock.now() - heard > UNRESPONSIVE_MS) {
+      } else if (!SILENT.has(state.error.details?.reason) || awakeTime(this.clock) - heard > UNRESPONSIVE_MS) {
         return err(unknownResult(state.error, vm, pid))
       }
     }

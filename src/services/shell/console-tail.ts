@@ -5,6 +5,7 @@ import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {Guest} from '../../domain/guest.js'
 import {CONSOLE_LENGTH} from '../../domain/restore-test/boot-watch.js'
 import {trimmedLines} from '../../domain/text/lines.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {Pve} from '../../repositories/pve.js'
 import {ConsoleService, type ConsoleStreams} from './console.js'
 
@@ -27,7 +28,7 @@ export class ConsoleTail {
 
   /** @param lastLine the text ends with this, if it appears */
   constructor(pve: Pve, vm: Guest, lastLine?: string) {
-    this.lastOutputAt = pve.clock.now()
+    this.lastOutputAt = awakeTime(pve.clock)
     const consoles = pve.service(ConsoleService)
     const nothing = (): void => {}
     const streams: ConsoleStreams = {
@@ -42,7 +43,7 @@ export class ConsoleTail {
         let text = this.text + Buffer.from(bytes).toString('latin1')
         if (lastLine !== undefined && text.includes(lastLine)) text = text.slice(0, text.indexOf(lastLine)) + lastLine
         this.text = text.slice(-CONSOLE_LENGTH)
-        this.lastOutputAt = pve.clock.now()
+        this.lastOutputAt = awakeTime(pve.clock)
         return undefined
       },
     }

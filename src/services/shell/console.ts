@@ -7,6 +7,7 @@ import {beforeKey, type Terminal, type TerminalEnd, type TerminalSize} from '../
 import {outcomeOf} from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
 import {closest} from '../../domain/text/suggest.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {until} from '../../domain/time/until.js'
 
 import {ConsoleRepository, type WaitingConsole} from '../../repositories/guest/console.js'
@@ -200,7 +201,7 @@ export class ConsoleService extends Service {
       if (outcomeOf(exitStatus) !== 'failed') return ok('closed')
       return fail('task-failed', `${what} was ended: ${exitStatus}`, {...seeLog(upid), upid})
     }
-    const deadline = this.clock.now() + TASK_END_MS
+    const deadline = awakeTime(this.clock) + TASK_END_MS
     return until(poll, {clock: this.clock, deadline, late: () => err(lost), pauseMs: TASK_POLL_MS})
   }
 

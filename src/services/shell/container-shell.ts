@@ -2,6 +2,7 @@ import {err, ok, ResultAsync, type Result} from 'neverthrow'
 
 import {fail, failAsync, type Failure} from '../../domain/failure.js'
 import {guestLabel, type Guest} from '../../domain/guest.js'
+import {startTimeout} from '../../domain/time/time-limit.js'
 import type {WaitingConsole} from '../../repositories/guest/console.js'
 import {Service} from '../service.js'
 import {ConsoleService, type ConsoleStreams} from './console.js'
@@ -57,12 +58,12 @@ export class ContainerShellService extends Service {
   ): Promise<Result<ScriptResult, Failure>> {
     const dialogue = new TypedScript(script)
     const end = new AbortController()
-    const timer = setTimeout(() => end.abort(), timeoutMs)
+    const cancel = startTimeout(timeoutMs, () => end.abort())
     const connection = {isOpen: false}
     const streams = streamsFor(dialogue, connection, () => end.abort())
     const request = {escape: undefined, lingerMs: 0, signal: AbortSignal.any([signal, end.signal])}
     const session = await this.consoles.attach(waiting, streams, request)
-    clearTimeout(timer)
+    cancel()
 
     const {what} = waiting
     if (dialogue.result) return ok(dialogue.result)

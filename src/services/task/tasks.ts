@@ -12,6 +12,7 @@ import {
 } from '../../domain/task/task.js'
 import {readUpid} from '../../domain/task/upid.js'
 import {formatSize} from '../../domain/text/size.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import {makePlan, type Plan, type TaskResult} from '../operation/plan.js'
 import {checkDeadline, reportAnswer, type Step, type WaitOptions} from '../operation/wait-options.js'
 import {Service} from '../service.js'
@@ -69,7 +70,7 @@ export class TaskService extends Service {
       waitOptions.onTask?.(upidText)
       if (waitOptions.stepsOnly) waitOptions.onStep?.({text: what})
       for (let attempt = 0; ; attempt++) {
-        const left = Math.max(0, waitOptions.deadline - this.clock.now())
+        const left = Math.max(0, waitOptions.deadline - awakeTime(this.clock))
         await this.clock.sleep(Math.min(this.pauseMs(waitOptions, attempt, started), left), waitOptions.signal)
         const waitFailure = checkDeadline(waitOptions, this.clock, what, upidText)
         if (waitFailure?.kind === 'interrupted') return err(waitFailure)

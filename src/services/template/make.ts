@@ -27,6 +27,7 @@ import {VMS} from '../create/vm.js'
 import {readOrigin, withOrigin} from '../../domain/guest-config/origin.js'
 import {bootNetworkOptions, withNetworkOf} from '../../domain/template/boot-network.js'
 import {carriedOver} from '../../domain/template/carry-over.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {Pve} from '../../repositories/pve.js'
 import {NameClaim} from '../create/name-claim.js'
 import {previewOf} from '../create/report.js'
@@ -181,7 +182,8 @@ export class TemplateMaker extends Service {
       const ownsImage =
         (vm.source.kind === 'image' && vm.source.downloaded === true) || abandoned.some((lease) => lease.ownsImage)
       if (ownsImage) downloaded.push(vm)
-      const expiresMs = Math.round(pve.serverClock.now() + options.deadline - clock.now() + LEASE_MARGIN_MS)
+      const leftMs = options.deadline - awakeTime(clock)
+      const expiresMs = Math.round(pve.serverClock.now() + leftMs + LEASE_MARGIN_MS)
       const marker = {template: [], devices: [], build: {builder: builder.id, expiresMs, ownsImage}}
       const pending = yield* cloneOrCreate(pve, {...vm, marker}, options)
       const {downloads, fresh, task} = yield* waitForTask(pve, pending, options)

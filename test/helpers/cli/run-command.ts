@@ -87,6 +87,8 @@ async function execute(
     argv,
     cwd: options.cwd ?? configDir,
     pipesChildren: true,
+    // A test that moves the clock does not mean that the machine slept.
+    suspendedMs: undefined,
     stderr: write('stderr'),
     stdin: Object.assign(Readable.from(options.stdin === undefined ? [] : [options.stdin]), {isTTY: false}),
     stdout: write('stdout'),

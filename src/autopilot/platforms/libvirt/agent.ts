@@ -2,7 +2,7 @@ import {err, ok, Result, safeTry, type ResultAsync} from 'neverthrow'
 import * as z from 'zod/mini'
 import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {trimmedLines} from '../../../domain/text/lines.js'
-import type {Clock} from '../../../domain/time/clock.js'
+import {awakeTime, type Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import type {LibvirtHost} from './virsh.js'
 
@@ -61,7 +61,7 @@ export class GuestAgent {
     const started = this.#request('guest-exec', parameters, startedSchema)
     return safeTry(async function* () {
       const {pid} = yield* started
-      return until(() => poll(pid), {clock, deadline: clock.now() + SCRIPT_MS, late, pauseMs: PAUSE_MS, signal})
+      return until(() => poll(pid), {clock, deadline: awakeTime(clock) + SCRIPT_MS, late, pauseMs: PAUSE_MS, signal})
     })
   }
 

@@ -5,6 +5,7 @@ import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {reasonOf} from '../../../domain/restore-test/rules.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
+import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import type {RestoreTarget} from '../../core/drivers/restorer.js'
 import {isNewer, shortBackupId} from '../../backup/catalog/selection.js'
@@ -188,7 +189,7 @@ function awaitHost(work: ServiceWork, backup: Backup): ResultAsync<HostSurvey, F
     last = await surveyHost(autopilot, service, backup, own)
     return last.isErr() && last.error.kind === 'unreachable' ? undefined : last
   }
-  const deadline = timing.now() + (mayBoot ? BOOT_MS : 0)
+  const deadline = awakeTime(timing) + (mayBoot ? BOOT_MS : 0)
   return new ResultAsync(until(survey, {clock: timing, deadline, late: () => last, pauseMs: BOOT_PAUSE_MS, signal}))
 }
 

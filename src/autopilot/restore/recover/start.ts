@@ -2,6 +2,7 @@ import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../domain/defined.js'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {shellLine} from '../../../domain/text/shell-words.js'
+import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import {GuestRepository} from '../../../repositories/guest/guests.js'
 import {PowerService} from '../../../services/guest/power.js'
@@ -132,6 +133,6 @@ async function awaitHealth(work: ServiceWork): Promise<Result<StepResult, Failur
   const late = (): Result<never, Failure> => fail('check-failed', `its health check fails: ${problem}`, defined({hint}))
   // A restored guest needs time to boot, so retry its health checks for a while. A guest that was not restored is
   // checked only once.
-  const deadline = timing.now() + (isKept(work) ? 0 : STARTUP_MS)
+  const deadline = awakeTime(timing) + (isKept(work) ? 0 : STARTUP_MS)
   return until(check, {clock: timing, deadline, late, pauseMs: CHECK_PAUSE_MS, signal})
 }

@@ -4,6 +4,7 @@ import {fail, failure, type Failure} from '../../../domain/failure.js'
 import {BOOT_MS} from '../../../domain/restore-test/boot-watch.js'
 import {failedUnitsWarning, parseFailedUnits} from '../../../domain/restore-test/units.js'
 import {isShellRefused} from '../../../domain/shell/shell-refused.js'
+import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import type {OriginalGuestFacts, Sandbox, TestGuest} from '../../core/drivers/restorer.js'
 import {isNotTestable, notTestable} from '../../backup/catalog/test-outcome.js'
@@ -161,5 +162,5 @@ function retry<T>(
   }
   const late = (why: 'interrupted' | 'timeout'): Result<T, Failure> =>
     why === 'interrupted' ? fail(why, why) : err(problem)
-  return until(poll, {clock, deadline: clock.now() + limitMs, late, pauseMs: PAUSE_MS, signal})
+  return until(poll, {clock, deadline: awakeTime(clock) + limitMs, late, pauseMs: PAUSE_MS, signal})
 }

@@ -3,7 +3,7 @@ import path from 'node:path'
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../domain/failure.js'
 import {counted} from '../../../domain/text/lines.js'
-import type {Clock} from '../../../domain/time/clock.js'
+import {awakeTime, type Clock} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import {withCleanup} from '../../core/drivers/payload.js'
 import {isProjectCheck} from '../../monitoring/checks/probe.js'
@@ -223,7 +223,7 @@ function waitUntilHealthy(
 
   const late = (why: 'interrupted' | 'timeout'): Result<never, Failure> =>
     why === 'interrupted' ? fail(why, why) : fail('check-failed', problem)
-  return new ResultAsync(until(poll, {clock, deadline: clock.now() + CHECK_MS, late, pauseMs: PAUSE_MS, signal}))
+  return new ResultAsync(until(poll, {clock, deadline: awakeTime(clock) + CHECK_MS, late, pauseMs: PAUSE_MS, signal}))
 }
 
 /** Rewrites a health check to use the container's own port instead of the port published on the host. */

@@ -21,6 +21,7 @@ import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {tokenOf} from '../../platforms/proxmox/deployed.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {forgetDeployment, identityOf, recordDeployment, type DeploymentRecord} from '../../../config/deployments.js'
+import {awakeTime} from '../../../domain/time/clock.js'
 import {resumeJobs, waitForJobs} from './running-jobs.js'
 import {shareSigningKey} from './signing-key.js'
 import {DeployedAccess} from './access.js'
@@ -246,7 +247,7 @@ export class Deployment {
         clock: pve.clock,
         signal,
         pauseMs: 1000,
-        deadline: pve.clock.now() + ANSWER_MS,
+        deadline: awakeTime(pve.clock) + ANSWER_MS,
         late: (why) =>
           fail(why, `the autopilot in ${guestLabel(this.container)} does not respond`, {
             hint: `To read its log: homelab proxmox lxc exec ${this.container.vmid} -- journalctl -u homelab-autopilot -n 50`,

@@ -4,6 +4,7 @@ import type {BaseCommand} from '../../../cli/base-command.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
 import type {Choice} from '../../../cli/terminal/questions.js'
 import {EXIT_CODES} from '../../../domain/failure.js'
+import {awakeTime} from '../../../domain/time/clock.js'
 import {until} from '../../../domain/time/until.js'
 import type {Autopilot} from '../../core/autopilot.js'
 import {LOGIN_LINK_MINUTES} from '../../server/dashboard/access/login-codes.js'
@@ -212,7 +213,7 @@ async function install(setup: Setup): Promise<Proof> {
   const {runtime, signal} = command
   const address = await until(async () => autopilot.state.daemons.find()?.dashboard, {
     clock: runtime,
-    deadline: runtime.now() + STARTUP_MS,
+    deadline: awakeTime(runtime) + STARTUP_MS,
     pauseMs: 200,
     signal,
     late: () => undefined,

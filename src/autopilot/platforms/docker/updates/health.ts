@@ -1,6 +1,6 @@
 import {err, ok, type Result} from 'neverthrow'
 import {fail, type Failure} from '../../../../domain/failure.js'
-import type {Clock} from '../../../../domain/time/clock.js'
+import {awakeTime, type Clock} from '../../../../domain/time/clock.js'
 import {containerProblems, type ComposeService, type Container, type ContainerProblem} from '../compose/types.js'
 import type {Stack} from './stack.js'
 
@@ -34,13 +34,13 @@ export class StackHealth {
 
   /** Waits while containers are starting. Fails with `check-failed` if one is unhealthy, or has restarted by itself. */
   async check(services: readonly ComposeService[]): Promise<Result<void, Failure>> {
-    const deadline = this.clock.now() + START_MS
+    const deadline = awakeTime(this.clock) + START_MS
     for (;;) {
       const containers = await this.stack.containers()
       if (containers.isErr()) return err(containers.error)
       const problems = this.#problemsOf(services, containers.value)
       const isStarting = problems.length > 0 && problems.every(({state}) => state === 'starting')
-      if (!isStarting || this.clock.now() > deadline) return this.#verdict(containers.value, problems)
+      if (!isStarting || awakeTime(this.clock) > deadline) return this.#verdict(containers.value, problems)
       await this.clock.sleep(POLL_MS)
     }
   }

@@ -1,5 +1,6 @@
 import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
 import {fail, failure, type Failure} from '../../../../domain/failure.js'
+import {awakeTime} from '../../../../domain/time/clock.js'
 import {until} from '../../../../domain/time/until.js'
 import type {Session, SoapCall} from './session.js'
 import {isFault, localizedFailure, Ref, type XmlNode} from './soap.js'
@@ -117,7 +118,7 @@ export class Esxi {
     return new ResultAsync(
       until(poll, {
         clock,
-        deadline: clock.now() + limitMs,
+        deadline: awakeTime(clock) + limitMs,
         late: (why) => fail<T>(why, why === 'timeout' ? late : why),
         pauseMs: (polls) => Math.min(50 * 2 ** polls, 3000),
         signal: this.signal,

@@ -1,6 +1,7 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {defined} from '../../../../domain/defined.js'
 import {fail, failure, isOutcomeUnknown, type Failure} from '../../../../domain/failure.js'
+import {awakeTime} from '../../../../domain/time/clock.js'
 import {until} from '../../../../domain/time/until.js'
 import type {Payload} from '../../../core/drivers/payload.js'
 import type {Captured} from '../../../core/drivers/source.js'
@@ -175,7 +176,7 @@ async function checkThawed(context: Context): Promise<Failure | undefined> {
     problem = await findProblem(context)
     return problem === undefined ? true : undefined
   }
-  const deadline = timing.now() + THAW_MS
+  const deadline = awakeTime(timing) + THAW_MS
   await until<boolean>(check, {clock: timing, deadline, late: () => false, pauseMs: THAW_PAUSE_MS, signal})
   return problem === undefined
     ? undefined

@@ -117,7 +117,8 @@ export class TicketAuthenticator implements Authenticator {
         throw new RequestError({kind: 'second-factor', methods: kinds}, LOGIN)
       }
 
-      const code = answer.code.trim()
+      // Authenticator apps show a code as "123 456".
+      const code = answer.code.replaceAll(/\s/g, '')
       this.#codes.push(code)
       try {
         // A code can be used only once, so this request must not be repeated.

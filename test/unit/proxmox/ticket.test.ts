@@ -202,7 +202,7 @@ describe('login with a password', () => {
       const requested: SecondFactorChallenge[] = []
       const otp: ConnectionDeps['otp'] = (challenge) => {
         requested.push(challenge)
-        return Promise.resolve({kind: 'totp', code: ' 123456\n'})
+        return Promise.resolve({kind: 'totp', code: ' 123 456\n'})
       }
       const connection = connect({otp})
       const results = await Promise.all([connection.request('get', '/version'), connection.request('get', '/version')])

@@ -17,7 +17,7 @@ export interface Reply {
 export function readReply(http: HttpReply): {reply: Reply} | {problem: RequestProblem} {
   const {status, reason, body} = http
   const json = parseObject(body)
-  if (!json && isProxyStatus(status)) {
+  if (isFromProxy(status, json)) {
     const retryAfterSeconds = secondsUntil(http.retryAfter, http.date)
     return {
       problem: {
@@ -72,11 +72,12 @@ export function readReply(http: HttpReply): {reply: Reply} | {problem: RequestPr
 }
 
 /**
- * True if the response comes from a reverse proxy. Proxmox VE sends these statuses only with a JSON body, and 520 to 527 are used
- * by a content delivery network.
+ * True if the response comes from a reverse proxy or a tunnel. Cloudflare uses 520 to 530. Proxies may answer in JSON
+ * too, but only an error of Proxmox VE has the field `data`.
  */
-function isProxyStatus(status: number): boolean {
-  return [413, 429, 502, 503, 504].includes(status) || (status >= 520 && status <= 527)
+function isFromProxy(status: number, json: Record<string, unknown> | undefined): boolean {
+  if (status === 502 || (status >= 520 && status <= 530)) return true
+  return [413, 429, 503, 504].includes(status) && json?.data === undefined
 }
 
 /**

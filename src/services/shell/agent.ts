@@ -35,7 +35,13 @@ const FIRST_POLL_MS = 40
 const MAX_POLL_MS = 2000
 /** How long to retry while the agent is busy or cannot be reached. */
 const UNRESPONSIVE_MS = 30_000
-const SILENT: ReadonlySet<unknown> = new Set(['agent-fell-silent', 'agent-not-answering', 'lost', 'not-connected'])
+const SILENT: ReadonlySet<unknown> = new Set([
+  'agent-fell-silent',
+  'agent-not-answering',
+  'lost',
+  'not-connected',
+  'proxy',
+])
 
 /** Sends commands to the guest agents of VMs. */
 export class AgentService extends Service {

@@ -56,11 +56,12 @@ describe('readReply', () => {
       const read = readReply({status, reason: '', body})
       return 'problem' in read ? read.problem.kind : undefined
     }
-    for (const status of [413, 429, 502, 503, 504]) {
-      for (const page of ['<html></html>', 'no available server', '']) expect(kindOf(status, page)).to.equal('proxy')
-      expect(kindOf(status, '{"data":null,"message":"x"}')).to.equal('status')
+    for (const status of [413, 429, 502, 503, 504, 520, 530]) {
+      for (const page of ['<html></html>', 'no available server', '', '{"message":"bad upstream"}'])
+        expect(kindOf(status, page), `${status} ${page}`).to.equal('proxy')
     }
 
+    expect(kindOf(503, '{"data":null,"message":"x"}')).to.equal('status')
     for (const status of [401, 500, 501, 595, 596, 599]) expect(kindOf(status, '')).to.equal('status')
   })
 

@@ -177,8 +177,7 @@ export class TemplateMaker extends Service {
     const downloaded = this.#downloaded
     const convert = (guest: FreshGuest, waitOptions: WaitOptions) => this.convert(guest, storage, waitOptions)
     return safeTry(async function* () {
-      const removeAbandoned = () => removeAbandonedBuilds(pve, {builder, conflicts, name}, options)
-      const abandoned = yield* removeAbandoned()
+      const abandoned = yield* removeAbandonedBuilds(pve, {builder, conflicts, name}, options)
       const ownsImage =
         (vm.source.kind === 'image' && vm.source.downloaded === true) || abandoned.some((lease) => lease.ownsImage)
       if (ownsImage) downloaded.push(vm)
@@ -187,8 +186,10 @@ export class TemplateMaker extends Service {
       const marker = {template: [], devices: [], build: {builder: builder.id, expiresMs, ownsImage}}
       const pending = yield* cloneOrCreate(pve, {...vm, marker}, options)
       const {downloads, fresh, task} = yield* waitForTask(pve, pending, options)
-      // A VM gets its name when its creation task ends, so a killed build may have appeared only now.
-      const removed = await removeAbandoned()
+      // A VM gets its name when its creation task ends, so a killed build may have appeared only now. Our own lease
+      // has expired too if this machine has slept.
+      const isRival = (other: Guest): boolean => other.vmid !== fresh.vmid && conflicts(other)
+      const removed = await removeAbandonedBuilds(pve, {builder, conflicts: isRival, name}, options)
       if (removed.isErr()) options.onWarning?.(removed.error.message)
       const claimed = await pve.service(NameClaim).settle(fresh, options, {conflicts})
       if (claimed.isErr()) return err({...claimed.error, hint: 'See: homelab proxmox template list'})

@@ -72,6 +72,20 @@ describe('building a template with the guest agent', () => {
     expect((await server.run(`${CREATE} --start --wait-for agent`)).exitCode).to.equal(0)
   })
 
+  it('finishes a build although the laptop sleeps for an hour after each change', async () => {
+    let sleptMs = 0
+    server.cluster.intercept = ({method, path: requested}) => {
+      if (method !== 'POST' || !/\/(?:download-url|qemu|start)$/.test(requested)) return undefined
+      sleptMs += 3_600_000
+      void server.cluster.simulator.advance(3600)
+      return undefined
+    }
+    const runtime = {now: () => Date.now() + sleptMs, suspendedMs: () => sleptMs}
+    const {exitCode, stderr} = await server.cluster.run(`proxmox ${CREATE} --poll-interval 10ms`.split(' '), {runtime})
+    expect(exitCode, stderr).to.equal(0)
+    expect(names()).to.have.members(['debian-13', 'web'])
+  })
+
   it('builds every image of the catalogue', async () => {
     for (const {name} of officialImages()) {
       const {exitCode, stderr} = await server.run(`template build ${name}`)

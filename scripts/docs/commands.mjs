@@ -12,6 +12,11 @@ const {exitCodeTable} = createRequire(import.meta.url)('../../src/domain/failure
 const SEPARATE_SECTIONS = ['EXIT STATUS', 'ENVIRONMENT', 'FILES']
 
 const SYSTEM_VARIABLES = [
+  [
+    'HTTPS_PROXY',
+    'The proxy for the Proxmox VE API, uploads and consoles. Private addresses are tried directly first.',
+  ],
+  ['NO_PROXY', 'Hosts, domains and networks that never use the proxy, separated by commas.'],
   ['NO_COLOR', 'Set to any value to turn off colored output.'],
   ['FORCE_COLOR', 'Set to 1 to use colors even when the output is not a terminal.'],
   ['XDG_CONFIG_HOME', 'Replaces `~/.config` in the default paths of homelab.'],

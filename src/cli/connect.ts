@@ -18,9 +18,10 @@ import {endpointCacheFile} from '../proxmox/endpoint-memory-file.js'
 import type {EndpointCache} from '../proxmox/endpoint-memory.js'
 import type {AroundWrite} from '../proxmox/engine.js'
 import type {AskSecondFactor} from '../proxmox/second-factor.js'
-import type {Credentials, Trust} from '../proxmox/settings.js'
+import {proxyOf, type Credentials, type Trust} from '../proxmox/settings.js'
 import type {OnSlowResponse} from '../proxmox/slow-answer.js'
 import type {StorageWatch} from '../proxmox/storage-watch.js'
+import {systemCas} from '../proxmox/tls.js'
 import {printableLines} from './output/text-width.js'
 import type {Prompt} from './terminal/prompt.js'
 import type {Runtime} from './process/runtime.js'
@@ -94,7 +95,12 @@ export function connect(context: ContextSettings, caller: Caller): ResultAsync<C
     .map(({credentials, trust}) => {
       const {aroundWrite, debug, onAnswer, onSlowAnswer, runtime, signal, environment} = caller
       return openConnection(
-        {endpoints: context.endpoints, trust, ...(credentials !== undefined && {credentials})},
+        {
+          endpoints: context.endpoints,
+          proxy: proxyOf(runtime.env),
+          trust,
+          ...(credentials !== undefined && {credentials}),
+        },
         {
           aroundWrite,
           clock: timingOf(runtime),
@@ -157,6 +163,16 @@ function trustOf(trust: TrustSetting): Result<Trust, Failure> {
       hint: 'copy /etc/pve/pve-root-ca.pem from a node',
     })
   }
+}
+
+/**
+ * Returns the CAs, as PEM, with which another machine can verify the server as this one does. They include the system's
+ * store, where a CA of the home may be. Undefined if the other machine needs none.
+ */
+export function trustedCas(trust: TrustSetting): Buffer | undefined {
+  if (trust.kind === 'ca') return fs.readFileSync(trust.file)
+  const pem = trust.kind === 'system' ? systemCas() : undefined
+  return pem === undefined ? undefined : Buffer.from(pem)
 }
 
 function credentialsOf(context: ContextSettings, caller: Caller): ResultAsync<Credentials | undefined, Failure> {

@@ -121,13 +121,14 @@ export function openConnection(settings: ConnectionSettings, deps: ConnectionDep
  * @param maxConnections limits the number of sockets
  */
 export function resumeSession(
-  {endpoints, learned, login, trust}: Session,
+  {endpoints, learned, login, proxy, trust}: Session,
   deps: ConnectionDeps,
   maxConnections?: number,
 ): Connection {
   return openConnection(
     {
       endpoints,
+      proxy,
       trust,
       ...(maxConnections !== undefined && {maxConnections}),
       ...(login !== undefined && {credentials: credentialsOf(login)}),

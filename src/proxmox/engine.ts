@@ -6,13 +6,22 @@ import type {EndpointCache} from './endpoint-memory.js'
 import {EndpointList} from './endpoints.js'
 import {ExchangeError, HttpEndpoint, type ExchangeProblem, type HttpReply, type HttpRequest} from './http.js'
 import {readReply, type Reply} from './reply.js'
-import {RequestError, type Attempt, type Method, type NotConnectedReason, type RequestProblem} from './request-error.js'
+import {
+  RequestError,
+  type Attempt,
+  type Method,
+  type NotConnected,
+  type NotConnectedReason,
+  type RequestProblem,
+} from './request-error.js'
 import {locksFirst, mayHaveBlocked, retryPause} from './retry.js'
 import type {AskSecondFactor} from './second-factor.js'
 import type {ConnectionSettings, Session} from './settings.js'
 import {reportIfSlow, type OnSlowResponse} from './slow-answer.js'
 import type {UploadForm, UploadOutcome} from './upload.js'
 import type {Channel} from './console/web-socket.js'
+import {Dialer, type Dial} from './dialer.js'
+import {defined} from '../domain/defined.js'
 
 export interface EngineDeps {
   readonly clock: Clock
@@ -87,6 +96,7 @@ export class Engine {
   readonly endpoints: EndpointList
   readonly #deps: EngineDeps
   readonly #settings: ConnectionSettings
+  readonly #dialer: Dialer
   readonly #https = new Map<string, HttpEndpoint>()
   readonly #channels = new Set<Channel>()
   readonly #closing = new AbortController()
@@ -101,6 +111,7 @@ export class Engine {
   constructor(settings: ConnectionSettings, deps: EngineDeps) {
     this.#settings = settings
     this.#deps = deps
+    this.#dialer = new Dialer(settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS, settings.proxy)
     this.endpoints = new EndpointList(settings, deps.clock, deps.endpointMemory)
   }
 
@@ -154,11 +165,10 @@ export class Engine {
     const send = (endpoint: string) =>
       sendUpload({
         endpoint,
-        trust: () => this.endpoints.trustOf(endpoint),
+        dial: this.#dialTo(endpoint),
         path: `/api2/json${encoded}`,
         headers,
         form,
-        connectTimeoutMs: this.#settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
         timeoutMs: this.#settings.timeoutMs ?? TIMEOUT_MS,
         signals: [options.signal, this.#deps.signal, this.#closing.signal],
         onSent: options.onSent,
@@ -192,8 +202,8 @@ export class Engine {
     const outcome = await openChannel({
       ...this.#encode(call, headers),
       endpoint,
-      trust: () => this.endpoints.trustOf(endpoint),
-      connectTimeoutMs: this.#settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
+      dial: this.#dialTo(endpoint),
+      connectTimeoutMs: this.#dialer.timeoutMs,
       timeoutMs: this.#settings.timeoutMs ?? TIMEOUT_MS,
       signals: [options.signal, this.#deps.signal],
       onMessage: options.onMessage,
@@ -202,7 +212,7 @@ export class Engine {
     if ('problem' in outcome) {
       const problem = this.#exchangeProblem(outcome.problem)
       this.#debug(call, endpoint, problem, undefined, tookMs)
-      const attempts = problem.kind === 'not-connected' ? [attemptOf(endpoint, problem.reason, problem.code)] : []
+      const attempts = problem.kind === 'not-connected' ? [attemptOf(endpoint, problem)] : []
       throw this.#error({...problem, ...(attempts.length > 0 && {attempts})}, call, endpoint)
     }
 
@@ -232,8 +242,8 @@ export class Engine {
   }
 
   async session(): Promise<Session> {
-    const {credentials, endpoints, trust} = this.#settings
-    const session = {endpoints, trust, learned: this.endpoints.knowledge()}
+    const {credentials, endpoints, proxy, trust} = this.#settings
+    const session = {endpoints, proxy, trust, learned: this.endpoints.knowledge()}
     if (credentials === undefined) return session
     if (credentials.kind === 'token')
       return {...session, login: {kind: 'token', name: credentials.id, secret: credentials.secret.reveal()}}
@@ -328,13 +338,13 @@ export class Engine {
       )
       if (problem?.kind === 'not-connected') {
         this.endpoints.lost(endpoint)
-        attempts.push(attemptOf(endpoint, problem.reason, problem.code))
+        attempts.push(attemptOf(endpoint, problem))
         continue
       }
 
       if (problem?.kind === 'certificate-untrusted') {
         untrusted ??= {problem, endpoint}
-        attempts.push(attemptOf(endpoint, 'untrusted', problem.code))
+        attempts.push({endpoint, reason: 'untrusted', code: problem.code})
         continue
       }
 
@@ -389,11 +399,15 @@ export class Engine {
     return this.#closed ? {kind: 'aborted', sent: false} : {...problem, attempts: []}
   }
 
+  #dialTo(endpoint: string): Dial {
+    return (signal) => this.#dialer.dial(endpoint, this.endpoints.trustOf(endpoint), signal)
+  }
+
   #http(endpoint: string): HttpEndpoint {
     let http = this.#https.get(endpoint)
     if (!http) {
-      http = new HttpEndpoint(endpoint, () => this.endpoints.trustOf(endpoint), {
-        connectTimeoutMs: this.#settings.connectTimeoutMs ?? CONNECT_TIMEOUT_MS,
+      http = new HttpEndpoint(endpoint, this.#dialTo(endpoint), {
+        connectTimeoutMs: this.#dialer.timeoutMs,
         timeoutMs: this.#settings.timeoutMs ?? TIMEOUT_MS,
         maxConnections: this.#settings.maxConnections ?? MAX_CONNECTIONS,
         maxAnswerBytes: this.#settings.maxAnswerBytes ?? MAX_ANSWER_BYTES,
@@ -499,6 +513,6 @@ function asProblem(problem: ExchangeProblem | RequestProblem): RequestProblem {
   return problem.kind === 'not-connected' ? {attempts: [], ...problem} : problem
 }
 
-function attemptOf(endpoint: string, reason: Attempt['reason'], code: string | undefined): Attempt {
-  return {endpoint, reason, ...(code !== undefined && {code})}
+function attemptOf(endpoint: string, {code, proxyError, reason}: NotConnected): Attempt {
+  return {endpoint, reason, ...defined({code, proxyError})}
 }

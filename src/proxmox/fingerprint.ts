@@ -1,10 +1,13 @@
 import {ResultAsync} from 'neverthrow'
 import tls from 'node:tls'
 
-import {dictionary} from '../domain/dictionary.js'
 import {normalizeEndpoint} from '../domain/text/fingerprint.js'
-import {failure, type Failure} from '../domain/failure.js'
-import {addressOf, dial, DialError} from './tls.js'
+import {failAsync, failure, type Failure} from '../domain/failure.js'
+import {Dialer} from './dialer.js'
+import {describeReason} from './request-error.js'
+import type {ProxySettings} from './settings.js'
+import {addressOf, DialError} from './tls.js'
+import {unreachableHint} from './unreachable-hint.js'
 
 /** The certificate of a server that is not trusted yet. */
 export interface ServerCertificate {
@@ -23,24 +26,37 @@ export interface ServerCertificate {
   readonly trustedBySystem: boolean
 }
 
+interface ProbeOptions {
+  /** Time limit for TCP; default: 5000. */
+  readonly timeoutMs?: number
+  readonly signal?: AbortSignal
+  readonly proxy?: ProxySettings | undefined
+  /** True if another machine will verify the certificate, so that the CAs of this one do not count. */
+  readonly publicOnly?: boolean
+}
+
 /**
  * Reads the certificate of a server, so that a user can check it. The connection is closed after the handshake, so
  * neither a request nor credentials are sent.
  * Fails with `usage` for an invalid URL, `unreachable` if the handshake fails, or `interrupted`.
  * @param url `https://host[:port]`; the default port is 8006
- * @param timeoutMs time limit for each of up to two handshakes; default: 5000
  */
-export function probeCertificate(
-  url: string,
-  {timeoutMs = 5000, signal}: {timeoutMs?: number; signal?: AbortSignal} = {},
-): ResultAsync<ServerCertificate, Failure> {
-  return ResultAsync.fromPromise(probe(url, timeoutMs, signal), (error) => asFailure(error, url))
+export function probeCertificate(url: string, options: ProbeOptions = {}): ResultAsync<ServerCertificate, Failure> {
+  const endpoint = normalizeEndpoint(url)
+  if (endpoint === undefined)
+    return failAsync('usage', `invalid URL "${url}"`, {hint: 'Use e.g. https://pve1.example.com:8006'})
+  return ResultAsync.fromPromise(probe(endpoint, options), (error) => asFailure(error, endpoint, options.signal))
 }
 
-async function probe(given: string, timeoutMs: number, signal: AbortSignal | undefined): Promise<ServerCertificate> {
-  const url = normalizeEndpoint(given)
-  if (url === undefined) throw new InvalidAddress()
-  const {certificate, authorized} = await handshake(url, timeoutMs, signal)
+async function probe(
+  url: string,
+  {proxy, publicOnly = false, signal, timeoutMs = 5000}: ProbeOptions,
+): Promise<ServerCertificate> {
+  const socket = await new Dialer(timeoutMs, proxy).dial(url, {kind: 'any', publicOnly}, signal)
+  const certificate = socket.getPeerX509Certificate()
+  socket.destroy()
+  if (certificate === undefined) throw new DialError({kind: 'not-connected', reason: 'tls', code: 'NO_CERTIFICATE'})
+  const hasOurName = tls.checkServerIdentity(addressOf(url).host, certificate.toLegacyObject()) === undefined
   return {
     url,
     fingerprint256: certificate.fingerprint256,
@@ -49,72 +65,21 @@ async function probe(given: string, timeoutMs: number, signal: AbortSignal | und
     names: certificate.subjectAltName?.split(', ') ?? [],
     validFrom: new Date(certificate.validFrom).toISOString(),
     validTo: new Date(certificate.validTo).toISOString(),
-    trustedBySystem: authorized,
+    trustedBySystem: socket.authorized && hasOurName,
   }
 }
-
-type PeerCertificate = NonNullable<ReturnType<tls.TLSSocket['getPeerX509Certificate']>>
-
-/** Performs a TLS handshake that accepts any certificate, and reports whether the system trusts it. */
-function handshake(
-  url: string,
-  timeoutMs: number,
-  signal: AbortSignal | undefined,
-): Promise<{certificate: PeerCertificate; authorized: boolean}> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => {
-      socket.destroy()
-      reject(new Aborted())
-    }
-    const socket = dial(url, {kind: 'any'}, timeoutMs, (error, ready) => {
-      signal?.removeEventListener('abort', onAbort)
-      const certificate = ready?.getPeerX509Certificate()
-      ready?.destroy()
-      if (error) reject(error)
-      else if (!ready || !certificate)
-        reject(new DialError({kind: 'not-connected', reason: 'tls', code: 'NO_CERTIFICATE'}))
-      else
-        resolve({
-          certificate,
-          authorized:
-            ready.authorized &&
-            tls.checkServerIdentity(addressOf(url).host, certificate.toLegacyObject()) === undefined,
-        })
-    })
-    signal?.addEventListener('abort', onAbort)
-    if (signal?.aborted) onAbort()
-  })
-}
-
-class InvalidAddress extends Error {}
-class Aborted extends Error {}
 
 function oneLine(name: string): string {
   return name.split('\n').join(', ')
 }
 
-function asFailure(error: unknown, url: string): Failure {
-  if (error instanceof InvalidAddress) {
-    return failure('usage', `invalid URL "${url}"`, {
-      hint: 'Use e.g. https://pve1.example.com:8006',
-    })
-  }
-
-  if (error instanceof Aborted) return failure('interrupted', `Interrupted while fetching the certificate of ${url}`)
+function asFailure(error: unknown, endpoint: string, signal: AbortSignal | undefined): Failure {
+  if (signal?.aborted) return failure('interrupted', `Interrupted while fetching the certificate of ${endpoint}`)
   if (!(error instanceof DialError)) throw error
-  const {problem} = error
-  const reason = problem.kind === 'not-connected' ? problem.reason : problem.kind
-  const code = 'code' in problem && problem.code !== undefined ? ` (${problem.code})` : ''
-  return failure('unreachable', `Cannot fetch the certificate of ${url}: ${WORDS[reason] ?? 'no connection'}${code}`, {
-    hint: 'Check the name, the port (8006 for Proxmox VE) and the network',
-    details: {endpoint: url, reason},
+  const cause = error.problem.kind === 'not-connected' ? error.problem : ({reason: 'untrusted'} as const)
+  const attempt = {endpoint, reason: cause.reason}
+  return failure('unreachable', `Cannot fetch the certificate: ${endpoint} ${describeReason(cause)}`, {
+    hint: unreachableHint(attempt),
+    details: attempt,
   })
 }
-
-const WORDS = dictionary<string>({
-  dns: 'host name not found',
-  refused: 'the connection was refused',
-  timeout: 'timed out',
-  tls: 'the server does not use TLS',
-  unreachable: 'host unreachable',
-})

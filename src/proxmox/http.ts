@@ -3,8 +3,9 @@ import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 
 import {startTimeout} from '../domain/time/time-limit.js'
+import type {Dial} from './dialer.js'
 import type {RequestProblem} from './request-error.js'
-import {addressOf, DialError, dial, fingerprintOf, isSimulator, type EndpointTrust} from './tls.js'
+import {addressOf, DialError, fingerprintOf, isSimulator} from './tls.js'
 
 export interface HttpRequest {
   readonly method: 'DELETE' | 'GET' | 'POST' | 'PUT'
@@ -56,7 +57,7 @@ export class HttpEndpoint {
   readonly #agent: https.Agent
   readonly #endpoint: string
   readonly #limits: HttpLimits
-  readonly #dialing = new Set<TLSSocket>()
+  readonly #dialing = new Set<AbortController>()
   readonly #waiting: (() => void)[] = []
   #active = 0
   #closed = false
@@ -64,7 +65,7 @@ export class HttpEndpoint {
   /** True once the endpoint has presented the certificate of a simulator. */
   isSimulator = false
 
-  constructor(endpoint: string, trust: () => EndpointTrust, limits: HttpLimits) {
+  constructor(endpoint: string, dial: Dial, limits: HttpLimits) {
     this.#endpoint = endpoint
     this.#limits = limits
     this.#agent = new https.Agent({keepAlive: true, maxFreeSockets: limits.maxConnections, timeout: IDLE_MS})
@@ -73,23 +74,17 @@ export class HttpEndpoint {
       _options: unknown,
       callback: (error: Error | null, socket?: TLSSocket) => void,
     ): undefined => {
-      try {
-        const expected = trust()
-        const socket = dial(endpoint, expected, limits.connectTimeoutMs, (error, ready) => {
-          this.#dialing.delete(socket)
-          if (ready && expected.kind === 'any-of') this.#fingerprint = fingerprintOf(ready)
-          if (ready && isSimulator(ready)) this.isSimulator = true
-          if (error) callback(error)
-          else callback(null, ready)
-        })
-        this.#dialing.add(socket)
-      } catch (error) {
-        // OpenSSL cannot read the configured CA certificate.
-        callback(
-          new DialError({kind: 'certificate-untrusted', code: (error as NodeJS.ErrnoException).code ?? 'INVALID_CA'}),
-        )
+      const dialing = new AbortController()
+      this.#dialing.add(dialing)
+      const onReady = (socket: TLSSocket): void => {
+        this.#fingerprint = fingerprintOf(socket)
+        if (isSimulator(socket)) this.isSimulator = true
+        callback(null, socket)
       }
 
+      void dial(dialing.signal)
+        .then(onReady, callback)
+        .finally(() => this.#dialing.delete(dialing))
       return undefined
     }
 
@@ -115,7 +110,7 @@ export class HttpEndpoint {
     }
   }
 
-  /** Fingerprint of the certificate, if it was accepted as one of several. */
+  /** Fingerprint of the last certificate that was accepted. */
   get acceptedFingerprint(): string | undefined {
     return this.#fingerprint
   }
@@ -124,7 +119,7 @@ export class HttpEndpoint {
   close(): void {
     this.#closed = true
     this.#agent.destroy()
-    for (const socket of this.#dialing) socket.destroy()
+    for (const dialing of this.#dialing) dialing.abort()
   }
 
   /** Closes idle connections after one of them has failed. */

@@ -1,7 +1,16 @@
 export type Method = 'get' | 'post' | 'put' | 'delete'
 
 /** Why no connection could be established. */
-export type NotConnectedReason = 'closed' | 'dns' | 'other' | 'refused' | 'reset' | 'timeout' | 'tls' | 'unreachable'
+export type NotConnectedReason =
+  | 'closed'
+  | 'dns'
+  | 'other'
+  | 'proxy'
+  | 'refused'
+  | 'reset'
+  | 'timeout'
+  | 'tls'
+  | 'unreachable'
 
 /** A failed attempt at one endpoint. */
 export interface Attempt {
@@ -9,6 +18,13 @@ export interface Attempt {
   readonly reason: NotConnectedReason | 'untrusted'
   /** The error code from Node.js or OpenSSL. */
   readonly code?: string
+  /** Why `HTTPS_PROXY` gave no connection. Unless the reason is `proxy`, a direct attempt failed before. */
+  readonly proxyError?: string | undefined
+}
+
+export interface NotConnected extends Omit<Attempt, 'endpoint'> {
+  readonly kind: 'not-connected'
+  readonly reason: NotConnectedReason
 }
 
 /**
@@ -17,12 +33,7 @@ export interface Attempt {
  */
 export type RequestProblem =
   /** No endpoint accepted a connection; nothing was sent. */
-  | {
-      readonly kind: 'not-connected'
-      readonly reason: NotConnectedReason
-      readonly code?: string
-      readonly attempts: readonly Attempt[]
-    }
+  | (NotConnected & {readonly attempts: readonly Attempt[]})
   /** The certificate does not match the pinned fingerprint; nothing was sent. */
   | {readonly kind: 'certificate-changed'; readonly expected: string; readonly actual: string}
   /** The certificate is not trusted; nothing was sent. */
@@ -144,6 +155,7 @@ const REASONS: Record<Attempt['reason'], string> = {
   closed: 'closed the connection',
   dns: 'has no IP address',
   other: 'does not accept connections',
+  proxy: 'is not reachable',
   refused: 'refused the connection',
   reset: 'reset the connection',
   timeout: 'timed out',
@@ -152,6 +164,9 @@ const REASONS: Record<Attempt['reason'], string> = {
   untrusted: 'uses an untrusted certificate',
 }
 
-function describeReason(attempt: Attempt): string {
-  return attempt.reason === 'other' && attempt.code ? `${REASONS.other} (${attempt.code})` : REASONS[attempt.reason]
+/** Says why an attempt failed, in words that follow its address. */
+export function describeReason({code, proxyError, reason}: Omit<Attempt, 'endpoint'>): string {
+  const text = reason === 'other' && code ? `${REASONS.other} (${code})` : REASONS[reason]
+  if (proxyError === undefined) return text
+  return reason === 'proxy' ? `${text}: ${proxyError}` : `${text}, and ${proxyError}`
 }

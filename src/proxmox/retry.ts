@@ -92,7 +92,9 @@ function isPassing(
         problem.reason === 'refused' ||
         problem.reason === 'reset' ||
         problem.reason === 'closed' ||
-        problem.code === 'EAI_AGAIN'
+        problem.code === 'EAI_AGAIN' ||
+        // This is how HTTPS_PROXY reports a refused connection.
+        (/^HTTP_50[023]$/.test(problem.code ?? '') && tookMs < QUICK_MS)
       )
 
     case 'lost':

@@ -30,6 +30,18 @@ interface EndpointSettings {
   readonly fingerprint?: string
 }
 
+/** The values of `HTTPS_PROXY`, which may contain a password, and of `NO_PROXY`. */
+export interface ProxySettings {
+  readonly url: string
+  readonly noProxy: string
+}
+
+/** Undefined if no proxy is set. As in curl, the lowercase variables take precedence. */
+export function proxyOf(env: Readonly<Record<string, string | undefined>>): ProxySettings | undefined {
+  const url = env['https_proxy'] || env['HTTPS_PROXY']
+  return url ? {url, noProxy: env['no_proxy'] || env['NO_PROXY'] || ''} : undefined
+}
+
 export interface ConnectionSettings {
   /** Endpoints in the order they are tried. */
   readonly endpoints: readonly (string | EndpointSettings)[]
@@ -37,6 +49,7 @@ export interface ConnectionSettings {
   readonly trust: Trust
   /** Omit the credentials only for API paths that need no login. */
   readonly credentials?: Credentials
+  readonly proxy?: ProxySettings | undefined
   /** Time limit for DNS, TCP and TLS together. Default: 3000 ms. */
   readonly connectTimeoutMs?: number
   /** Time limit from the first byte sent to the last one received. Default: 40,000 ms, because Proxmox VE itself gives up after 30 s. */
@@ -48,7 +61,7 @@ export interface ConnectionSettings {
 }
 
 /** The state of a connection as JSON values, for another process. Contains a secret in plain text: send it only through a pipe. */
-export interface Session extends Pick<ConnectionSettings, 'endpoints' | 'trust'> {
+export interface Session extends Pick<ConnectionSettings, 'endpoints' | 'proxy' | 'trust'> {
   readonly learned: LearnedEndpoints
   /** `name` is the token ID or the user name; `secret` is the token secret or a ticket. */
   readonly login?: {readonly kind: Credentials['kind']; readonly name: string; readonly secret: string}

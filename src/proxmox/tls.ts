@@ -1,3 +1,4 @@
+import type {Socket} from 'node:net'
 import tls from 'node:tls'
 
 import {dictionary} from '../domain/dictionary.js'
@@ -5,37 +6,23 @@ import {memoize} from '../domain/memoize.js'
 import {SIMULATOR_ORGANIZATION} from '../domain/shell/simulator-identity.js'
 import {startTimeout} from '../domain/time/time-limit.js'
 import {lookupOptions} from './lookup.js'
-import type {NotConnectedReason} from './request-error.js'
+import type {NotConnected, NotConnectedReason} from './request-error.js'
 
 /**
  * How to verify the certificate of one endpoint. `any-of` accepts any fingerprint in a list, for the first contact with
  * a node of a known cluster. `any` accepts every certificate, and is only for reading a certificate without sending a
- * request.
+ * request. `publicOnly` then leaves the CAs of this machine out of the socket's `authorized`.
  */
 export type EndpointTrust =
   | {readonly kind: 'pin'; readonly fingerprint: string}
   | {readonly kind: 'any-of'; readonly fingerprints: readonly string[]}
   | {readonly kind: 'ca'; readonly pem: string}
   | {readonly kind: 'system'}
-  | {readonly kind: 'any'}
-
-/** A request over a separate connection. */
-export interface DialRequest {
-  /** `https://host:port`. */
-  readonly endpoint: string
-  readonly trust: () => EndpointTrust
-  /** Encoded path with the query. */
-  readonly path: string
-  readonly headers: Readonly<Record<string, string>>
-  readonly connectTimeoutMs: number
-  /** Time limit for the response, after everything was sent. */
-  readonly timeoutMs: number
-  readonly signals: readonly (AbortSignal | undefined)[]
-}
+  | {readonly kind: 'any'; readonly publicOnly?: boolean}
 
 /** Why a connection failed. Nothing was sent. */
 type DialProblem =
-  | {readonly kind: 'not-connected'; readonly reason: NotConnectedReason; readonly code?: string}
+  | NotConnected
   | {readonly kind: 'certificate-changed'; readonly expected: string; readonly actual: string}
   | {readonly kind: 'certificate-untrusted'; readonly code: string; readonly actual?: string}
 
@@ -51,7 +38,7 @@ export class DialError extends Error {
  * Factor by which the name lookup and the TLS handshake may take longer than the TCP connection. A resolver waits five
  * seconds for a missing answer, and the server may be busy.
  */
-const SLOW_FACTOR = 4
+export const SLOW_FACTOR = 4
 
 /** Host (IPv6 without its brackets) and port of an endpoint's address. */
 export function addressOf(endpoint: string): {host: string; port: number} {
@@ -59,62 +46,111 @@ export function addressOf(endpoint: string): {host: string; port: number} {
   return {host: url.hostname.replace(/^\[|\]$/g, ''), port: url.port === '' ? 443 : Number(url.port)}
 }
 
+export interface ConnectOptions {
+  /** Time limit for TCP. The name lookup and the TLS handshake each get more time. */
+  readonly timeoutMs: number
+  readonly signal?: AbortSignal | undefined
+}
+
 /**
- * Opens a TLS connection, and verifies the server before anything is written. The callback is called once, with the socket or
- * with a DialError. Only the given trust settings count; settings of the process are neither read nor changed.
- * @param timeoutMs time limit for TCP; the name lookup and the TLS handshake each get more time
- * @returns the raw socket, which the caller may only use to cancel the connection
+ * Opens a TLS connection, and verifies the server before anything is written.
+ * @param tunnel an open connection to the endpoint, through a proxy
+ * @throws DialError
  */
-export function dial(
+export async function connectTls(
   endpoint: string,
   trust: EndpointTrust,
-  timeoutMs: number,
-  callback: (error: DialError | undefined, socket?: tls.TLSSocket) => void,
-): tls.TLSSocket {
+  {signal, timeoutMs}: ConnectOptions,
+  tunnel?: Socket,
+): Promise<tls.TLSSocket> {
   const {host, port} = addressOf(endpoint)
   const socket = tls.connect({
     host,
-    port,
     ALPNProtocols: ['http/1.1'],
     ...(isAddress(host) ? {} : {servername: host}),
-    ...lookupOptions(host),
+    ...(tunnel === undefined ? {port, ...lookupOptions(host)} : {socket: tunnel}),
     ...verification(trust),
   })
-  let settled = false
-  const settle = (error: DialError | undefined): void => {
-    if (settled) return
-    settled = true
-    cancel()
-    socket.off('error', onError)
-    socket.off('close', onClose)
-    socket.off('secureConnect', onSecure)
-    if (error) {
-      // An unhandled error event would end the process.
-      socket.on('error', () => {})
-      socket.destroy()
-      callback(error)
-    } else {
-      callback(undefined, socket)
+  const startsWithTcp = isAddress(host) && tunnel === undefined
+  await untilReady(socket, 'secureConnect', {signal, timeoutMs}, startsWithTcp)
+  const mismatch = checkPin(socket, trust)
+  if (mismatch === undefined) return socket
+  discard(socket)
+  throw mismatch
+}
+
+/**
+ * Waits for an event of a new socket, and destroys the socket if that fails.
+ * @param startsWithTcp false if the first step is a slower one, such as the name lookup
+ * @throws DialError
+ */
+export function untilReady(
+  socket: Socket,
+  event: 'connect' | 'secureConnect',
+  {signal, timeoutMs}: ConnectOptions,
+  startsWithTcp: boolean,
+): Promise<void> {
+  return new Promise((resolve, reject) => {
+    let settled = false
+    const settle = (problem?: DialProblem): void => {
+      if (settled) return
+      settled = true
+      cancel()
+      signal?.removeEventListener('abort', onClose)
+      socket.off('error', onError)
+      socket.off('close', onClose)
+      if (problem === undefined) return resolve()
+      discard(socket)
+      reject(new DialError(problem))
     }
-  }
 
-  const onError = (error: NodeJS.ErrnoException): void => settle(new DialError(dialProblem(error)))
-  const onClose = (): void => settle(new DialError({kind: 'not-connected', reason: 'closed'}))
-  const onSecure = (): void => settle(checkPin(socket, trust))
-  const onTimeout = (): void => settle(new DialError({kind: 'not-connected', reason: 'timeout', code: 'ETIMEDOUT'}))
-  let cancel = startTimeout(isAddress(host) ? timeoutMs : timeoutMs * SLOW_FACTOR, onTimeout)
-  const restartTimeout = (limitMs: number): void => {
-    cancel()
-    if (!settled) cancel = startTimeout(limitMs, onTimeout)
-  }
+    const onError = (error: NodeJS.ErrnoException): void => settle(dialProblem(error))
+    const onClose = (): void => settle({kind: 'not-connected', reason: 'closed'})
+    const onTimeout = (): void => settle({kind: 'not-connected', reason: 'timeout', code: 'ETIMEDOUT'})
+    let cancel = startTimeout(startsWithTcp ? timeoutMs : timeoutMs * SLOW_FACTOR, onTimeout)
+    const restartTimeout = (limitMs: number): void => {
+      cancel()
+      if (!settled) cancel = startTimeout(limitMs, onTimeout)
+    }
 
-  socket.once('lookup', () => restartTimeout(timeoutMs))
-  socket.once('connect', () => restartTimeout(timeoutMs * SLOW_FACTOR))
-  socket.setNoDelay(true)
-  socket.on('error', onError)
-  socket.on('close', onClose)
-  socket.on('secureConnect', onSecure)
-  return socket
+    socket.once('lookup', () => restartTimeout(timeoutMs))
+    socket.once('connect', () => restartTimeout(timeoutMs * SLOW_FACTOR))
+    socket.setNoDelay(true)
+    socket.on('error', onError)
+    socket.on('close', onClose)
+    socket.once(event, () => settle())
+    signal?.addEventListener('abort', onClose)
+    if (signal?.aborted) onClose()
+  })
+}
+
+function discard(socket: Socket): void {
+  // An unhandled error event would end the process.
+  socket.on('error', () => {})
+  socket.destroy()
+}
+
+/**
+ * Returns the runtime's CAs together with those of the operating system, as PEM. Undefined if the runtime cannot read
+ * the latter, as before Node.js 22.15.
+ */
+export function systemCas(): string | undefined {
+  const runtime: typeof tls & {getCACertificates?(store: 'default' | 'system'): string[]} = tls
+  if (runtime.getCACertificates === undefined) return undefined
+  const all = new Set([...runtime.getCACertificates('default'), ...runtime.getCACertificates('system')])
+  return [...all].join('\n')
+}
+
+/** Parsing the system's CAs takes longer than several handshakes, so each list is parsed once. */
+const contextWithCas = memoize((pem: string) => tls.createSecureContext({ca: pem}))
+
+/** @throws DialError if OpenSSL cannot read the certificates */
+function trusting(pem: string | undefined): tls.ConnectionOptions {
+  try {
+    return pem === undefined ? {} : {secureContext: contextWithCas(pem)}
+  } catch (error) {
+    throw new DialError({kind: 'certificate-untrusted', code: (error as NodeJS.ErrnoException).code ?? 'INVALID_CA'})
+  }
 }
 
 /**
@@ -134,11 +170,11 @@ function verification(trust: EndpointTrust): tls.ConnectionOptions {
     case 'any-of':
       return {rejectUnauthorized: false, secureContext: contextWithoutCas()}
     case 'ca':
-      return {rejectUnauthorized: true, ca: trust.pem}
+      return {rejectUnauthorized: true, ...trusting(trust.pem)}
     case 'system':
-      return {rejectUnauthorized: true}
+      return {rejectUnauthorized: true, ...trusting(systemCas())}
     case 'any':
-      return {rejectUnauthorized: false}
+      return {rejectUnauthorized: false, ...(trust.publicOnly !== true && trusting(systemCas()))}
   }
 }
 
@@ -170,7 +206,7 @@ function checkPin(socket: tls.TLSSocket, trust: EndpointTrust): DialError | unde
   return undefined
 }
 
-function isAddress(host: string): boolean {
+export function isAddress(host: string): boolean {
   return host.includes(':') || /^\d+\.\d+\.\d+\.\d+$/.test(host)
 }
 

@@ -4,9 +4,10 @@ import type {ClientRequest, IncomingMessage} from 'node:http'
 import type {TLSSocket} from 'node:tls'
 
 import type {ByteSource} from '../domain/text/bytes.js'
+import type {DialRequest} from './dialer.js'
 import type {HttpReply} from './http.js'
 import type {RequestProblem} from './request-error.js'
-import {dial, type DialError, type DialRequest} from './tls.js'
+import {DialError} from './tls.js'
 
 /**
  * A multipart form whose last part is a file. The fields are sent in the caller's order, because the server requires a
@@ -46,33 +47,14 @@ export async function sendUpload(request: UploadRequest): Promise<UploadOutcome>
   return 'problem' in socket ? socket : new Upload(request, socket).run()
 }
 
-function connect(request: UploadRequest): Promise<TLSSocket | {problem: UploadProblem}> {
-  const {connectTimeoutMs, endpoint, signals, trust} = request
-  return new Promise((resolve) => {
-    const settle = (outcome: TLSSocket | {problem: UploadProblem}): void => {
-      for (const signal of signals) signal?.removeEventListener('abort', onAbort)
-      resolve(outcome)
-    }
-
-    const onAbort = (): void => {
-      raw.destroy()
-      settle({problem: {kind: 'aborted', sent: false}})
-    }
-
-    let raw: TLSSocket
-    try {
-      raw = dial(endpoint, trust(), connectTimeoutMs, (error, ready) =>
-        settle(ready ?? {problem: error?.problem ?? {kind: 'not-connected', reason: 'other'}}),
-      )
-    } catch (error) {
-      // OpenSSL cannot read the configured CA certificate.
-      const {code = 'INVALID_CA'} = error as NodeJS.ErrnoException
-      settle({problem: {kind: 'certificate-untrusted', code}})
-      return
-    }
-
-    for (const signal of signals) signal?.addEventListener('abort', onAbort)
-  })
+async function connect({dial, signals}: UploadRequest): Promise<TLSSocket | {problem: UploadProblem}> {
+  const signal = AbortSignal.any(signals.filter((given) => given !== undefined))
+  try {
+    return await dial(signal)
+  } catch (error) {
+    if (signal.aborted) return {problem: {kind: 'aborted', sent: false}}
+    return {problem: error instanceof DialError ? error.problem : {kind: 'not-connected', reason: 'other'}}
+  }
 }
 
 class Upload {

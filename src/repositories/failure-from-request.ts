@@ -3,6 +3,7 @@ import {FINGERPRINT_COMMAND} from '../domain/text/fingerprint.js'
 import {oneLine} from '../domain/text/lines.js'
 import {shellWord} from '../domain/text/shell-words.js'
 import {describe, isRejectedByProxy, RequestError, type RequestProblem} from '../proxmox/request-error.js'
+import {unreachableHint} from '../proxmox/unreachable-hint.js'
 import {isAboutState, classifyError, type ErrorClassification} from './failure-rules.js'
 
 /** The attempted action, as the end of a sentence that starts with "Cannot": `start VM 101`. */
@@ -27,7 +28,7 @@ export function failureFromRequest(error: unknown, {what}: RequestContext): Fail
   switch (problem.kind) {
     case 'not-connected':
       return failure('unreachable', `${cannot}: ${describe(problem)}`, {
-        hint: unreachableHint(problem),
+        hint: unreachableHint({endpoint: error.endpoint ?? '', reason: problem.reason}),
         details: {
           reason: 'not-connected',
           endpoints: problem.attempts.map(({endpoint, reason}) => ({endpoint, reason})),
@@ -363,19 +364,5 @@ function untrustedHint(
 ): string {
   return code === 'UNKNOWN_FINGERPRINT'
     ? `The fingerprint ${actual ?? ''} is not known yet. Connect to the first endpoint to learn it, or set it in the configuration`
-    : `To review and trust the certificate: homelab auth login ${endpoint}; or set caFile to the CA that signed it`
-}
-
-function unreachableHint(problem: Extract<RequestProblem, {kind: 'not-connected'}>): string {
-  switch (problem.reason) {
-    case 'dns':
-      return 'The host name does not resolve. Check its spelling, or use the IP address'
-    case 'tls':
-      return 'The service on this port does not use TLS. Check the port: Proxmox VE listens on 8006'
-    case 'refused':
-    case 'reset':
-      return 'The host is up, but nothing listens on this port. Check the port (8006) and that pveproxy is running'
-    default:
-      return 'Check that the host is on, that your network or VPN can reach it, and that no firewall blocks it. Add --debug to see the connection attempts'
-  }
+    : `To review and trust the certificate: homelab auth login ${endpoint}; if your own CA signed it, add --ca-file FILE or set caFile`
 }

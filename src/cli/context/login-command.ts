@@ -17,6 +17,7 @@ import {
 import {deploymentsUsing} from '../../config/deployments.js'
 import type {Failure, FailureKind} from '../../domain/failure.js'
 import type {Connection} from '../../proxmox/connection.js'
+import {proxyOf} from '../../proxmox/settings.js'
 import {AccessService} from '../../services/access/tokens.js'
 import {pinFallback, saveTicket} from '../connect.js'
 import {ConfigurationCommand} from './configuration-command.js'
@@ -306,6 +307,7 @@ export abstract class LoginCommand extends ConfigurationCommand<LoggedIn> {
         ...known,
         caFile: caFile === undefined ? undefined : path.resolve(this.runtime.cwd, caFile),
         fingerprint: flags.fingerprint,
+        proxy: proxyOf(this.runtime.env),
         prompt: this.prompt,
         signal: this.signal,
         show: (lines) => this.introduceQuestion(lines.map((line) => printable(line)).join('\n')),

@@ -5,6 +5,7 @@ import type {NewLogin} from '../../config/contexts.js'
 import {FINGERPRINT_COMMAND, normalizeEndpoint, normalizeFingerprint} from '../../domain/text/fingerprint.js'
 import {failAsync, failure, type Failure} from '../../domain/failure.js'
 import {probeCertificate, type ServerCertificate} from '../../proxmox/fingerprint.js'
+import type {ProxySettings} from '../../proxmox/settings.js'
 import type {Prompt} from '../terminal/prompt.js'
 
 export interface KnownContexts {
@@ -19,6 +20,7 @@ interface TrustRequest extends KnownContexts {
   readonly fingerprint?: string | undefined
   /** Absolute path of a file with trusted CAs. */
   readonly caFile?: string | undefined
+  readonly proxy?: ProxySettings | undefined
   readonly prompt: Prompt
   readonly signal: AbortSignal
   /** Shows the certificate to the user, who decides whether to trust it. */
@@ -55,7 +57,7 @@ export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Fa
     return failAsync('usage', '--fingerprint: invalid SHA-256 fingerprint', {hint: 'use 32 hex bytes: AA:BB:…'})
   }
 
-  return probeCertificate(request.url, {signal: request.signal}).andThen(
+  return probeCertificate(request.url, {proxy: request.proxy, signal: request.signal}).andThen(
     (certificate): ResultAsync<TrustSetting, Failure> => {
       const shown = certificate.fingerprint256
       if (given !== undefined)
@@ -86,6 +88,8 @@ export function decideTrust(request: TrustRequest): ResultAsync<TrustSetting, Fa
 }
 
 function certificateLines(certificate: ServerCertificate): string[] {
+  const mayHaveOwnCa =
+    certificate.issuer !== certificate.subject && !certificate.issuer.includes('PVE Cluster Manager CA')
   return [
     `${certificate.url} uses a certificate that is not trusted on this machine:`,
     `  SHA-256 fingerprint  ${certificate.fingerprint256}`,
@@ -93,6 +97,7 @@ function certificateLines(certificate: ServerCertificate): string[] {
     `  issuer               ${certificate.issuer}`,
     `  valid                ${certificate.validFrom} to ${certificate.validTo}`,
     `To compare the fingerprint, run on the node: ${FINGERPRINT_COMMAND}`,
+    ...(mayHaveOwnCa ? ['If your own CA signed it, use --ca-file FILE, which also trusts its renewals.'] : []),
   ]
 }
 

@@ -10,7 +10,7 @@ export async function recognizeSimulator({endpoints}: ContextSettings): Promise<
   // Simulators only listen on loopback addresses, so other clusters cost no time here.
   const local = endpoints.filter((url) => URL.canParse(url) && isLoopbackHost(new URL(url).hostname))
   for (const endpoint of local) {
-    const certificate = await probeCertificate(endpoint, {timeoutMs: HANDSHAKE_MS})
+    const certificate = await probeCertificate(endpoint, {publicOnly: true, timeoutMs: HANDSHAKE_MS})
     if (certificate.isOk()) return certificate.value.subject.split(', ').includes(`O=${SIMULATOR_ORGANIZATION}`)
   }
 

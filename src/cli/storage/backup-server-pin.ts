@@ -7,7 +7,7 @@ const COMPARE = 'Compare it on the server: proxmox-backup-manager cert info'
 
 /**
  * Shows the certificate of a Proxmox Backup Server, and returns its fingerprint after the user has confirmed it;
- * undefined if the system trusts the certificate. Fails with `refused` if the user declines. Failures of the connection
+ * undefined if a public CA signed it. Fails with `refused` if the user declines. Failures of the connection
  * and the prompt are passed on.
  */
 export function backupServerPin(
@@ -16,7 +16,7 @@ export function backupServerPin(
   {prompt, show, signal}: {readonly prompt: Prompt; readonly signal: AbortSignal; show(line: string): void},
 ): ResultAsync<string | undefined, Failure> {
   const host = server.includes(':') ? `[${server}]` : server
-  return probeCertificate(`https://${host}:${port}`, {signal})
+  return probeCertificate(`https://${host}:${port}`, {publicOnly: true, signal})
     .mapErr((failed) =>
       failure(failed.kind, `cannot read the certificate of the backup server: ${failed.message}`, {
         hint: 'If this machine cannot reach the server, use --fingerprint (see: proxmox-backup-manager cert info) or --trusted-certificate',
@@ -26,7 +26,7 @@ export function backupServerPin(
     .andThen((certificate): ResultAsync<string | undefined, Failure> => {
       if (certificate.trustedBySystem) return okAsync(undefined)
       const {fingerprint256, issuer, subject, url, validTo} = certificate
-      show(`${url} uses a certificate that is not trusted on this machine:`)
+      show(`${url} uses a certificate that no public CA has signed:`)
       show(`  SHA-256 fingerprint  ${fingerprint256}`)
       show(`  subject              ${subject}`)
       show(`  issuer               ${issuer}`)

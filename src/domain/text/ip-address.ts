@@ -71,6 +71,10 @@ export const isLinkLocal = ({value}: IpAddress): boolean => value.range() === 'l
 /** Private IPv6 addresses, fc00::/7. */
 export const isUniqueLocal = ({value}: IpAddress): boolean => value.range() === 'uniqueLocal'
 
+const PRIVATE_RANGES = new Set(['carrierGradeNat', 'linkLocal', 'loopback', 'private', 'uniqueLocal'])
+/** True for addresses that the internet does not route. Tailscale uses the range of carrier-grade NAT. */
+export const isPrivate = ({value}: IpAddress): boolean => PRIVATE_RANGES.has(value.range())
+
 const NOT_UNICAST = ['0.0.0.0/8', '224.0.0.0/3', '::/128', '::ffff:0:0/96', 'ff00::/8'].map((text) => parseCidr(text)!)
 /** True for addresses that a single machine can have: not 0.0.0.0, `::`, multicast, broadcast or IPv4-mapped (`::ffff:127.0.0.1`). */
 export const isUnicast = (ip: IpAddress): boolean => !NOT_UNICAST.some((network) => contains(network, ip))

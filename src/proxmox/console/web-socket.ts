@@ -2,8 +2,9 @@ import {WebSocket, type RawData} from 'ws'
 import type {TLSSocket} from 'node:tls'
 
 import type {TerminalEnd} from '../../domain/shell/terminal.js'
+import type {DialRequest} from '../dialer.js'
 import type {ExchangeProblem, HttpReply} from '../http.js'
-import {DialError, dial, type DialRequest} from '../tls.js'
+import {DialError} from '../tls.js'
 
 /** A two-way byte stream over a websocket. */
 export interface Channel {
@@ -19,6 +20,7 @@ export interface Channel {
 }
 
 interface ChannelRequest extends DialRequest {
+  readonly connectTimeoutMs: number
   /** Called for each incoming message. If it returns a promise, the next message waits until the promise settles. */
   readonly onMessage: (bytes: Uint8Array) => Promise<void> | void
 }
@@ -65,6 +67,7 @@ export function openChannel(request: ChannelRequest): Promise<ChannelOutcome> {
 class Opening {
   settle: (outcome: ChannelOutcome) => void = () => {}
   readonly #request: ChannelRequest
+  readonly #dialing = new AbortController()
   #socket: TLSSocket | undefined
   #webSocket: WebSocket | undefined
   #given: ExchangeProblem | undefined
@@ -80,6 +83,7 @@ class Opening {
   giveUp(problem: ExchangeProblem): void {
     this.#given ??= problem
     this.#webSocket?.terminate()
+    this.#dialing.abort()
     this.#socket?.destroy()
   }
 
@@ -123,18 +127,10 @@ class Opening {
 
   /** Opens the connection. Calls back only after the certificate is verified, so that no request is written earlier. */
   #dial(callback: DialCallback): undefined {
-    const {connectTimeoutMs, endpoint, trust} = this.#request
-    try {
-      this.#socket = dial(endpoint, trust(), connectTimeoutMs, (error, ready) => {
-        if (error) callback(error)
-        else callback(null, ready)
-      })
-    } catch (error) {
-      // OpenSSL cannot read the configured CA certificate.
-      const code = (error as NodeJS.ErrnoException).code ?? 'INVALID_CA'
-      callback(new DialError({kind: 'certificate-untrusted', code}))
-    }
-
+    void this.#request.dial(this.#dialing.signal).then((socket) => {
+      this.#socket = socket
+      callback(null, socket)
+    }, callback)
     return undefined
   }
 

@@ -5,7 +5,7 @@ import tls from 'node:tls'
 import sinon from 'sinon'
 
 import {lookupOptions} from '../../../src/proxmox/lookup.js'
-import {dial} from '../../../src/proxmox/tls.js'
+import {connectTls} from '../../../src/proxmox/tls.js'
 
 describe('name lookups', () => {
   afterEach(() => sinon.restore())
@@ -28,17 +28,17 @@ describe('name lookups', () => {
     expect(await addressOnMac('pve.local.')).to.equal('::1')
   })
 
-  it('the time limit of a connection starts after a slow lookup', () => {
+  it('the time limit of a connection starts after a slow lookup', async () => {
     const clock = sinon.useFakeTimers()
     const socket = new net.Socket()
     sinon.stub(tls, 'connect').returns(socket as tls.TLSSocket)
     const ended = sinon.spy()
-    dial('https://pve.lan:8006', {kind: 'any'}, 3000, ended)
-    clock.tick(5000)
+    connectTls('https://pve.lan:8006', {kind: 'any'}, {timeoutMs: 3000}).catch(ended)
+    await clock.tickAsync(5000)
     socket.emit('lookup')
-    clock.tick(2900)
+    await clock.tickAsync(2900)
     expect(ended.called).to.equal(false)
-    clock.tick(200)
+    await clock.tickAsync(200)
     expect(ended.firstCall.args[0].problem.reason).to.equal('timeout')
   })
 })

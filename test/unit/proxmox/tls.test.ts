@@ -1,7 +1,10 @@
 import {expect} from 'chai'
+import tls from 'node:tls'
+import sinon from 'sinon'
 
 import {Secret} from '../../../src/domain/text/secret.js'
 import {openConnection, type Connection, type ConnectionDeps} from '../../../src/proxmox/connection.js'
+import {probeCertificate} from '../../../src/proxmox/fingerprint.js'
 import type {ConnectionSettings, Trust} from '../../../src/proxmox/settings.js'
 import {authority, selfSigned, type TestCertificate} from '../../helpers/network/certificate.js'
 import {answer, httpsServer, type TestServer} from '../../helpers/network/https-server.js'
@@ -33,6 +36,7 @@ describe('trust in a server', () => {
   })
 
   afterEach(async () => {
+    sinon.restore()
     for (const each of open.splice(0)) await each.close()
   })
 
@@ -41,6 +45,20 @@ describe('trust in a server', () => {
     const connection = connect(server, {kind: 'pin', fingerprint: own.fingerprint.replaceAll(':', '').toLowerCase()})
     expect((await connection.request('get', '/version'))._unsafeUnwrap().data).to.equal('hello')
     expect(server.received[0]!.headers.authorization).to.equal('PVEAPIToken=automation@pve!homelab=8a5e7a3c-secret')
+  })
+
+  it("trusts a CA in the system's store, but not on behalf of another machine", async () => {
+    const home = await authority('Home')
+    const server = await serve(await home.issue(['127.0.0.1']))
+    const stores = (store: string) => (store === 'system' ? [home.cert] : [])
+    // Node.js 20 lacks this function.
+    const runtime: Record<string, unknown> = tls
+    if ('getCACertificates' in runtime) sinon.stub(runtime, 'getCACertificates').value(stores)
+    else sinon.define(runtime, 'getCACertificates', stores)
+
+    expect((await connect(server, {kind: 'system'}).request('get', '/version')).isOk()).to.equal(true)
+    expect((await probeCertificate(server.url))._unsafeUnwrap().trustedBySystem).to.equal(true)
+    expect((await probeCertificate(server.url, {publicOnly: true}))._unsafeUnwrap().trustedBySystem).to.equal(false)
   })
 
   it('checks the pin of every connection, and resumes no session', async () => {

@@ -1,4 +1,4 @@
-import {parseIp} from '../../../domain/text/ip-address.js'
+import {isPrivate, parseIp} from '../../../domain/text/ip-address.js'
 
 /**
  * A health check with its type-specific settings, which its `CheckKind` defines. The built-in "guest is running" check
@@ -15,13 +15,10 @@ export const CANNOT_CHECK = 'cannot check: '
 /** Matches host names that exist only in a local network. */
 const LOCAL_NAME = /^[^.]+$|\.(?:lan|local|localdomain|localhost|home|internal|intranet|private|home\.arpa|test)$/i
 
-/** The ranges of ipaddr.js that are reachable without an internet connection. Tailscale uses `carrierGradeNat`. */
-const LOCAL_RANGES = new Set(['carrierGradeNat', 'linkLocal', 'loopback', 'private', 'uniqueLocal'])
-
 /** True if a host is reached through an internet connection, judging by its name or address. */
 export function isPublic(host: string): boolean {
   const ip = parseIp(host)
-  return ip === undefined ? !LOCAL_NAME.test(host) : !LOCAL_RANGES.has(ip.value.range())
+  return ip === undefined ? !LOCAL_NAME.test(host) : !isPrivate(ip)
 }
 
 /** True if a service has at least one health check. Without one, its health is unknown. */

@@ -15,6 +15,7 @@ import {isWithin} from '../../core/programs/paths.js'
 import {realPath} from '../../platforms/files/backup-folders.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
 import {replaceMachineSettings} from '../../config/hypervisor.js'
+import {trustedCas} from '../../../cli/connect.js'
 
 /** The config folder inside the container. */
 export const FOLDER = '/root/.config/homelab'
@@ -115,10 +116,11 @@ export function loginFiles(
 ): readonly DeployedFile[] {
   const {identityFile: _, ...hosts} = ssh ?? {}
   const ignore = auditIgnore.map((rule) => ignoreRuleText(rule))
+  const cas = trustedCas(trust)
   const context = {
     endpoints: [...endpoints],
     ...(trust.kind === 'pin' && {fingerprint: trust.fingerprint}),
-    ...(trust.kind === 'ca' && {caFile: 'ca.pem'}),
+    ...(cas !== undefined && {caFile: 'ca.pem'}),
     token: {id: token, secretFile: `secrets/${CONTEXT}`},
     ...(Object.keys(hosts).length > 0 && {ssh: hosts}),
     ...(ignore.length > 0 && {audit: {ignore}}),
@@ -126,7 +128,7 @@ export function loginFiles(
   const key = path.join(secretsFolder(environment), 'backup-key')
   return [
     {path: 'config.yaml', content: Buffer.from(stringify({currentContext: CONTEXT, contexts: {[CONTEXT]: context}}))},
-    ...(trust.kind === 'ca' ? [{path: 'ca.pem', content: fs.readFileSync(trust.file)}] : []),
+    ...(cas === undefined ? [] : [{path: 'ca.pem', content: cas}]),
     ...(secret === undefined ? [] : [{path: `secrets/${CONTEXT}`, content: Buffer.from(`${secret}\n`)}]),
     ...(fs.existsSync(key) ? [{path: 'secrets/backup-key', content: fs.readFileSync(key)}] : []),
   ]

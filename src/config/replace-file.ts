@@ -41,8 +41,8 @@ export function mayBeInUse(error: unknown): boolean {
   return os.platform() === 'win32' && syscall === 'rename' && ['EACCES', 'EBUSY', 'EPERM'].includes(code)
 }
 
-/** Waits for readers such as a virus scanner, a sync client or another homelab command. */
-function renameWhenClosed(from: string, to: string): void {
+/** Renames a file. On Windows, waits for readers such as a virus scanner, a sync client or another homelab command. */
+export function renameWhenClosed(from: string, to: string): void {
   for (let retry = 0; ; retry++) {
     try {
       return fs.renameSync(from, to)

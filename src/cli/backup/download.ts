@@ -82,13 +82,15 @@ async function save(target: string, download: Download): Promise<Result<number, 
   }
 }
 
-function checkUnused(target: string): Result<void, Failure> {
+/** Fails with `already-exists` if the path is taken. */
+export function checkUnused(target: string): Result<void, Failure> {
   // Unlike `existsSync`, this also finds a dangling link.
   if (Result.fromThrowable(() => fs.lstatSync(target))().isErr()) return ok()
   return fail('already-exists', `${target} already exists`, {hint: 'Choose another folder: --to DIR'})
 }
 
-function unwritable(target: string, error: unknown): Failure {
+/** Converts an error of the file system to `no-capacity` or `usage`. */
+export function unwritable(target: string, error: unknown): Failure {
   const {code, message} = error as NodeJS.ErrnoException
   return failure(code === 'ENOSPC' ? 'no-capacity' : 'usage', `cannot write ${target}: ${code ?? message}`, {
     hint: 'Choose another folder: --to DIR',

@@ -11,6 +11,8 @@ const hasAny = ({options}: CommandLine, ...flags: string[]): boolean => flags.so
 const CREATE_BACKUPS = ['/storage Datastore.AllocateSpace', '/vms VM.Backup']
 /** Proxmox VE requires the same privileges to list, read, change and delete backups. */
 const ACCESS_BACKUPS = [...CREATE_BACKUPS, '/storage Datastore.Audit']
+/** The cluster status has the addresses for SSH. */
+const TRANSFER_BACKUPS = [...ACCESS_BACKUPS, '/ Sys.Audit']
 const RESTORE_BACKUPS = [
   ...ACCESS_BACKUPS,
   // To choose a node, and to follow a restore over SSH.
@@ -24,6 +26,7 @@ const RULES = dictionary<Rule>({
   'proxmox backup audit': () => [...ACCESS_BACKUPS, '/ Sys.Audit', '/mapping Mapping.Audit'],
   'proxmox backup config': () => ACCESS_BACKUPS,
   'proxmox backup delete': () => ACCESS_BACKUPS,
+  'proxmox backup download': () => TRANSFER_BACKUPS,
   'proxmox backup files': () => ACCESS_BACKUPS,
   'proxmox backup list': () => ACCESS_BACKUPS,
   'proxmox backup notes': () => ACCESS_BACKUPS,
@@ -33,6 +36,7 @@ const RULES = dictionary<Rule>({
   'proxmox backup run': runGrants,
   'proxmox backup show': () => ACCESS_BACKUPS,
   'proxmox backup test': testGrants,
+  'proxmox backup upload': () => TRANSFER_BACKUPS,
   'proxmox snapshot create': () => onGuests('Snapshot'),
   'proxmox snapshot delete': () => onGuests('Snapshot'),
   'proxmox snapshot diff': () => [],

@@ -71,6 +71,28 @@ part=$(mktemp "\${file%/*}/.upload.XXXXXX") || exit
 trap 'rm -f "$part"' EXIT
 cat >"$part" && test "$(sha256sum <"$part")" = "$3  -" && chmod "$2" "$part" && mv -fT "$part" "$file"`
 
+/** Prints the sizes of the volume `$1` and of its unfinished upload, with 0 for a missing file. */
+const MEASURE_ARCHIVE = `file=$(pvesm path "$1") || exit
+for path in "$file" "$file.tmp"; do if [ -e "$path" ]; then stat -c %s "$path" || exit; else echo 0; fi; done`
+export const UPLOAD_STORED = 'stored'
+export const UPLOAD_EXISTS = 'exists'
+/**
+ * Gives the upload of the volume `$1` its name, after protecting it and storing stdin as its notes. Prints nothing unless
+ * the SHA-256 of the archive is `$2`, and that of the notes `$3`. The private folder keeps a second upload from replacing
+ * the verified file.
+ */
+const PUBLISH_UPLOAD = `file=$(pvesm path "$1") && work=$(mktemp -d "\${file%/*}/.upload.XXXXXX") || exit
+trap 'rm -rf "$work"' EXIT
+set -eC
+mv -T "$file.tmp" "$work/archive"; cat >"$work/notes"; : >"$work/protected"
+sync "$work"/* &
+sums="$(sha256sum <"$work/archive") $(sha256sum <"$work/notes")"
+wait $!
+[ "$sums" = "$2  - $3  -" ] || exit 0
+if [ -e "$file" ] || [ -L "$file" ]; then echo ${UPLOAD_EXISTS}; exit; fi
+mv -fT "$work/protected" "$file.protected"; mv -fT "$work/notes" "$file.notes"; mv -nT "$work/archive" "$file"
+if [ -e "$work/archive" ]; then echo ${UPLOAD_EXISTS}; else echo ${UPLOAD_STORED}; fi`
+
 /** Lists the failed units of systemd, one per line. A unit in a crash loop is `activating (auto-restart)` instead. */
 export const FAILED_UNITS =
   "systemctl list-units --state=failed,auto-restart --plain --no-legend | sed 's/ .*/ failed/'"
@@ -119,6 +141,9 @@ export const NODE_OPERATIONS = {
   },
   finishUpload: {words: [...bash('file=$(pvesm path "$1") && test ! -e "$file" && mv "$file.tmp" "$file"'), archive]},
   dropUpload: {words: [...bash('file=$(pvesm path "$1") && rm -f "$file.tmp"'), archive]},
+  // For `backup download` and `backup upload`. No policy allows these two.
+  measureArchive: {words: [...bash(MEASURE_ARCHIVE), archive]},
+  publishUpload: {words: [...bash(PUBLISH_UPLOAD), archive], rest: 'any'},
 
   runInContainer: {words: ['pct', 'exec', vmid, '--'], rest: 'any'},
   // Neither the API nor pct can change raw LXC lines.

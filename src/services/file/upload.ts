@@ -15,11 +15,12 @@ import {FileTransfers, volumeId, type TransferredFile, type FileTransfer} from '
 import {fileFrom} from './files.js'
 import {digestOf, hashedSource, unreadable} from './hashed-source.js'
 import {namedStorage, rankFileStorages, requireContent, type PlacementRequest} from './place.js'
+import {transferProgress} from './progress.js'
 
 import type {Checksum} from '../../domain/file/image.js'
 import type {TaskSummary} from '../../domain/task/task.js'
 import type {ByteSource} from '../../domain/text/bytes.js'
-import {awakeTime, type Clock} from '../../domain/time/clock.js'
+import {awakeTime} from '../../domain/time/clock.js'
 import type {Volume} from '../../repositories/storage/node-storages.js'
 
 export interface UploadRequest extends PlacementRequest {
@@ -68,8 +69,6 @@ interface Upload extends FileTransfer {
 }
 
 const PRIVILEGE = 'Datastore.AllocateTemplate'
-/** Minimum time between two progress reports, in ms. */
-const REPORT_MS = 100
 const TARGET_LINE = /^target file: /
 
 /** Uploads local files to storages. */
@@ -155,7 +154,7 @@ export class FileUploadService extends Service {
     const leftMs = options.deadline - awakeTime(this.clock)
     const sent = await this.files.upload(
       {node, storage, content, name, source: hashed.source, through: receiver, ...defined({checksum})},
-      {signal: options.signal, onSent: progressOf(upload, options, this.clock)},
+      {signal: options.signal, onSent: transferProgress(`upload ${name}`, upload.sizeBytes, options, this.clock)},
     )
     // Restart the timeout, so that the upload time does not count against the task.
     const later = {...options, deadline: awakeTime(this.clock) + leftMs}
@@ -265,22 +264,6 @@ function alreadyExists({content, name, place}: FileTransfer, {createdAt, sizeByt
     hint: 'Choose another name with --name, or replace the file with --force',
     details: {volume, ...defined({sizeBytes, createdAt})},
   })
-}
-
-function progressOf({name, sizeBytes}: Upload, {onStep}: ApplyOptions, clock: Clock): (bytes: number) => void {
-  const started = clock.now()
-  let reported = 0
-  return (bytes) => {
-    const now = clock.now()
-    if (onStep === undefined || (now - reported < REPORT_MS && bytes < sizeBytes)) return
-    reported = now
-    const rate = now > started ? `, ${formatSize(Math.round((bytes / (now - started)) * 1000))}/s` : ''
-    onStep({
-      text: `upload ${name}`,
-      detail: `${formatSize(bytes)} of ${formatSize(sizeBytes)}${rate}`,
-      fraction: bytes / sizeBytes,
-    })
-  }
 }
 
 /** The failure for an empty file, which usually means that the program feeding the pipe failed. */

@@ -1,7 +1,8 @@
-import type {Result} from 'neverthrow'
+import type {Result, ResultAsync} from 'neverthrow'
 import {failure, type Failure} from '../../domain/failure.js'
 import type {GuestType} from '../../domain/guest.js'
 import {nodeCommand, type NodeCommand} from '../../domain/shell/node-commands.js'
+import {bytesSource} from '../../domain/text/bytes.js'
 import {shellLine} from '../../domain/text/shell-words.js'
 import type {Pve} from '../../repositories/pve.js'
 import type {BeforeWrite} from '../operation/before-write.js'
@@ -11,6 +12,26 @@ export interface NodeShell {
   (node: string, command: NodeCommand, input?: Uint8Array): PromiseLike<Result<string, Failure>>
   /** The history watches only the API, so a change of settings must be announced as the equivalent API request. */
   readonly beforeWrite?: BeforeWrite
+}
+
+export interface NodeStreams {
+  readonly input?: AsyncIterable<Uint8Array> | undefined
+  /** Receives the output in pieces, instead of `stdout`. Its failure ends the program, and is returned. */
+  readonly onOutput?: (bytes: Uint8Array) => Result<void, Failure>
+  readonly signal?: AbortSignal | undefined
+}
+
+/** Like `NodeShell`, for data that does not fit into memory. */
+export type NodePipe = (
+  node: string,
+  command: NodeCommand,
+  streams: NodeStreams,
+) => ResultAsync<{readonly stdout: string; readonly stderr: string}, Failure>
+
+/** Returns a shell that runs its commands through the pipe. */
+export function shellOver(pipe: NodePipe): NodeShell {
+  return (node, command, input) =>
+    pipe(node, command, {input: input && bytesSource(input).pieces()}).map(({stdout}) => stdout)
 }
 
 type Parameters = Readonly<Record<string, boolean | number | string>>

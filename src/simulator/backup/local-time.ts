@@ -18,6 +18,15 @@ export function archiveTime(epoch: number, timezone: string): string {
   return logTime(epoch, timezone).replaceAll(/[-:]/g, '_').replace(' ', '-')
 }
 
+/** The reverse of `archiveTime`. It can be an hour off near a change of daylight saving time. */
+export function parseArchiveTime(text: string, timezone: string): number {
+  const asUtc = (time: string): number =>
+    Date.parse(time.replace(/(.+)_(.+)_(.+)-(.+)_(.+)_(.+)/, '$1-$2-$3T$4:$5:$6Z')) / 1000
+  const guess = asUtc(text)
+  const offset = asUtc(archiveTime(guess, timezone)) - guess
+  return guess - offset
+}
+
 /** `00:00:09` */
 export function duration(seconds: number): string {
   return `${pad(Math.floor(seconds / 3600))}:${pad(Math.floor(seconds / 60) % 60)}:${pad(Math.floor(seconds) % 60)}`

@@ -49,6 +49,8 @@ export interface State {
   tasks: TaskRecord
   tfa: TfaRecord
   tokens: TokenRecord
+  /** The data of unfinished backup uploads, by volume key. */
+  uploads: string
   users: UserRecord
   volumes: VolumeRecord
 }
@@ -325,6 +327,8 @@ export interface VolumeRecord {
   /** Time of that verification in epoch seconds; default: `ctime`. */
   readonly verifiedAt?: number
   readonly damage?: BackupDamage
+  /** The data of an uploaded backup, with one character per byte. */
+  readonly file?: string
   /** Backup servers only: fingerprint of the encryption key, or `1` if it has none. */
   readonly encrypted?: string
   /** Contents that only the simulator knows, e.g. of a template archive or a backup. */

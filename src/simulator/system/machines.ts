@@ -1,6 +1,7 @@
 import {parseScriptHeader} from '../../domain/shell/script-name.js'
 import {queueCommand} from '../ha/resources.js'
 import {hasPath} from '../storage/node-paths.js'
+import {runArchiveScript} from './archives.js'
 import {bootState, hasEntryPoint} from './boot.js'
 import {changeSystem, systemOf} from './disk.js'
 import {runNamedScript} from './named-scripts.js'
@@ -116,7 +117,10 @@ export function nodeMachine(world: World, node: string, tools?: GuestTools): Mac
 
   const machine: Machine = {
     name: node,
-    run: (words, input) => runSnippetScript(world, node, words, input) ?? runProgram(machine, programs, words, input),
+    run: (words, input) =>
+      runSnippetScript(world, node, words, input) ??
+      runArchiveScript(world, node, words, input) ??
+      runProgram(machine, programs, words, input),
     readFile: noFiles,
     writeFile: noFiles,
   }

@@ -1,10 +1,12 @@
 import {err, ok, okAsync, safeTry, type ResultAsync} from 'neverthrow'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
+import {nameOf} from '../../../domain/backup/archive.js'
 import {parseBackupVolume, type Backup} from '../../../domain/backup/backup.js'
 import {defined} from '../../../domain/defined.js'
 import {dictionary} from '../../../domain/dictionary.js'
 import {fail, failAsync, failure, type Failure} from '../../../domain/failure.js'
 import {formatSizeMismatch} from '../../../domain/text/size.js'
+import {parseChecksum, type Filter} from '../../../services/backup/archives.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import type {FileQuery} from '../../core/drivers/destination.js'
 import {
@@ -18,14 +20,7 @@ import {
 } from '../../core/drivers/payload.js'
 import type {Damage, FileEntry, ReadResult, Receipt} from '../../core/state/catalog-records.js'
 import {reachableGuest} from '../../platforms/proxmox/capture.js'
-import {
-  checksumOfVolume,
-  nameOf,
-  parseChecksum,
-  runOnNode,
-  streamVolume,
-  type Filter,
-} from '../../platforms/proxmox/volume-files.js'
+import {checksumOfVolume, runOnNode, streamVolume} from '../../platforms/proxmox/volume-files.js'
 import type {Chunks} from '../../core/programs/streams.js'
 import type {Compression} from '../../core/settings/settings.js'
 import {filesInTar} from '../../platforms/files/unpack.js'

@@ -1,11 +1,12 @@
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {ARCHIVE_NAME, FILE_STORAGES} from '../../../domain/backup/archive.js'
 import {nodeCommand} from '../../../domain/shell/node-commands.js'
 import {fail, type Failure} from '../../../domain/failure.js'
-import {warnOnFailure} from '../../../domain/minor-failure.js'
 import {enableContentHint} from '../../../domain/storage/enable-content.js'
 import type {StorageDefinition} from '../../../domain/storage/definition.js'
 import {NodeStorageRepository} from '../../../repositories/storage/node-storages.js'
 import {StorageRepository} from '../../../repositories/storage/storages.js'
+import {writeArchive} from '../../../services/backup/archives.js'
 import {BackupChangeService} from '../../../services/backup/change.js'
 import {BackupInventoryService} from '../../../services/backup/find.js'
 import {Inventory} from '../../../services/lookup/inventory.js'
@@ -17,15 +18,11 @@ import type {ServiceSettings} from '../../core/settings/settings.js'
 import {pipeInto} from '../files/unpack.js'
 import {checkEnabled, isDeployed} from './deployed.js'
 import {ClusterReads} from './reads.js'
-import {onNode, runOnNode} from './volume-files.js'
+import {nodeShell, onNode, runOnNode} from './volume-files.js'
 
 // Proxmox VE restores only from its own storages, so a copy from any other destination is first sent to a node.
 
 const REMOVAL_MS = 600_000
-/** Storage types that keep backups as files. */
-const FILE_STORAGES = new Set(['btrfs', 'cephfs', 'cifs', 'dir', 'glusterfs', 'nfs'])
-const ARCHIVE_NAME =
-  /^(vzdump-(qemu|lxc)-(\d+)-\d{4}_\d\d_\d\d-\d\d_\d\d_)(\d\d)\.(?:tar|tgz|vma)(?:\.(?:gz|lzo|zst))?$/
 
 /** The file name of the original vzdump archive, before it was copied to another destination. */
 interface ArchiveName {
@@ -98,15 +95,13 @@ export function stage(
       return fail('already-exists', `storage ${storage} has no unused file name for the upload of ${copy.id}`)
 
     options.onChosen?.(volume)
-    const receiver = yield* onNode(autopilot, node, nodeCommand('startUpload', volume))
-    const sent = await pipeInto(stream, receiver, autopilot.programs)
-    if (sent.isErr()) {
-      const dropped = await runOnNode(autopilot, node, nodeCommand('dropUpload', volume))
-      warnOnFailure(dropped, `delete the incomplete upload of ${volume}`, autopilot.installation)
-      return err(sent.error)
-    }
-
-    yield* runOnNode(autopilot, node, nodeCommand('finishUpload', volume))
+    const archive = {node, volume}
+    yield* writeArchive(nodeShell(autopilot), archive, {
+      send: (receiver) =>
+        onNode(autopilot, node, receiver).andThen((program) => pipeInto(stream, program, autopilot.programs)),
+      finish: () => runOnNode(autopilot, node, nodeCommand('finishUpload', volume)),
+      onWarning: (text) => autopilot.installation.onWarning?.(text),
+    })
     return ok(volume)
   })
 }

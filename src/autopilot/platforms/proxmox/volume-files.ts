@@ -1,6 +1,13 @@
-import {err, ok, ResultAsync, safeTry, type Result} from 'neverthrow'
+import {err, ok, ResultAsync, safeTry} from 'neverthrow'
 import {nodeCommand, type NodeCommand} from '../../../domain/shell/node-commands.js'
-import {fail, type Failure} from '../../../domain/failure.js'
+import type {Failure} from '../../../domain/failure.js'
+import {
+  CHECKSUM_LINE,
+  parseChecksum,
+  readCommand,
+  type Filter,
+  type NodeArchive,
+} from '../../../services/backup/archives.js'
 import type {NodeShell} from '../../../services/node/node-shell.js'
 import {NodeSshService} from '../../../services/node/ssh.js'
 import type {Autopilot} from '../../core/autopilot.js'
@@ -9,24 +16,8 @@ import {asRoot} from '../../core/programs/guest-programs.js'
 import {failureOfProgram, type Program} from '../../core/programs/program.js'
 import {metered} from '../../core/programs/progress.js'
 
-// These functions use SSH, because the Proxmox VE API cannot read or write backup files.
+// Runs the client's archive commands with the autopilot's program runner, which adds time limits and progress.
 
-/** A backup file on a Proxmox storage, given by its volume ID and a node that can read it. */
-interface VolumeFile {
-  readonly node: string
-  readonly volume: string
-}
-
-/**
- * How a Proxmox node processes a backup file before sending the result: skip to an offset, hash the first bytes, or
- * decompress.
- */
-export type Filter =
-  | {readonly kind: 'from'; readonly start: number}
-  | {readonly kind: 'prefix-checksum'; readonly bytes: number}
-  | {readonly kind: 'decompress'; readonly program: 'gzip' | 'lzop' | 'zstd'}
-
-const CHECKSUM_LINE = /^([\da-f]{64}) {2}-$/m
 const MAX_OUTPUT_BYTES = 2 ** 16
 
 /**
@@ -61,16 +52,8 @@ export function nodeShell(autopilot: Autopilot): NodeShell {
 }
 
 /** Computes the SHA-256 (hex) of a volume on its node. Fails like `runOnNode` and `parseChecksum`. */
-export function checksumOfVolume(autopilot: Autopilot, {node, volume}: VolumeFile): ResultAsync<string, Failure> {
+export function checksumOfVolume(autopilot: Autopilot, {node, volume}: NodeArchive): ResultAsync<string, Failure> {
   return runOnNode(autopilot, node, nodeCommand('checksumArchive', volume)).andThen(parseChecksum)
-}
-
-/**
- * Returns the checksum in the output of `sha256sum` for its standard input. Fails with `task-failed` if there is none.
- */
-export function parseChecksum(output: string): Result<string, Failure> {
-  const checksum = CHECKSUM_LINE.exec(output)?.[1]
-  return checksum === undefined ? fail('task-failed', 'sha256sum printed no checksum') : ok(checksum)
 }
 
 /**
@@ -80,11 +63,11 @@ export function parseChecksum(output: string): Result<string, Failure> {
  */
 export function streamVolume(
   autopilot: Autopilot,
-  {node, volume}: VolumeFile,
+  {node, volume}: NodeArchive,
   {filter, withChecksum}: {readonly filter: Filter; readonly withChecksum: boolean},
   sink: Sink,
 ): ResultAsync<string | undefined, ReadFailure> {
-  const command = nodeCommand(withChecksum ? 'readAndChecksumArchive' : 'readArchive', volume, ...wordsOf(filter))
+  const command = readCommand(volume, filter, withChecksum)
   return safeTry(async function* () {
     const program = yield* onNode(autopilot, node, command).mapErr(unreadable)
     const reader = autopilot.programs.start(program)
@@ -106,14 +89,4 @@ export function streamVolume(
     yield* consumed
     return withChecksum ? parseChecksum(ended.stderr).mapErr(unreadable) : ok(undefined)
   })
-}
-
-function wordsOf(filter: Filter): [name: string, count: number] {
-  if (filter.kind === 'decompress') return [filter.program, 0]
-  return [filter.kind, filter.kind === 'from' ? filter.start + 1 : filter.bytes]
-}
-
-/** Returns the file name in a volume ID. */
-export function nameOf(volume: string): string {
-  return volume.slice(volume.indexOf('/') + 1)
 }

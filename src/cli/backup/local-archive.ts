@@ -3,6 +3,7 @@ import path from 'node:path'
 import {Result, ResultAsync} from 'neverthrow'
 import {renameWhenClosed, replaceFile} from '../../config/replace-file.js'
 import type {Failure} from '../../domain/failure.js'
+import {ignoreFailure} from '../../domain/minor-failure.js'
 import type {LocalArchive} from '../../services/backup/download.js'
 import {unreadable} from '../../services/file/hashed-source.js'
 import {checkUnused, unwritable} from './download.js'
@@ -84,9 +85,13 @@ function openPartial(partial: string): number {
   const {nlink, uid} = fs.fstatSync(descriptor)
   // On Windows, shares and FAT, all files have the same owner as their folder.
   const isOwn = uid === process.getuid?.() || uid === fs.statSync(folder).uid
-  if (isNew || (isOwn && nlink <= 1)) return descriptor
-  fs.closeSync(descriptor)
-  throw new Error(`${partial} is a link, or belongs to another user`)
+  if (!isNew && (!isOwn || nlink > 1)) {
+    fs.closeSync(descriptor)
+    throw new Error(`${partial} is a link, or belongs to another user`)
+  }
+
+  ignoreFailure(Result.fromThrowable(fs.fchmodSync)(descriptor, PRIVATE), 'some file systems have no permissions')
+  return descriptor
 }
 
 /** The folder may not exist yet. Some network file systems report no size at all. */

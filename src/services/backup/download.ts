@@ -7,7 +7,7 @@ import {fail, type Failure} from '../../domain/failure.js'
 import {formatSize} from '../../domain/text/size.js'
 import type {Pve} from '../../repositories/pve.js'
 import {transferProgress} from '../file/progress.js'
-import {shellOver, type NodePipe} from '../node/node-shell.js'
+import {shellOver, withSshHint, type NodePipe} from '../node/node-shell.js'
 import {makePlan, type ApplyOptions, type Plan, type TaskResult} from '../operation/plan.js'
 import {measureArchive, readFrom} from './archives.js'
 import {BackupChangeService} from './change.js'
@@ -126,14 +126,16 @@ function receive(
         report(position - resumedBytes)
       })
     }
-    const sha256 = yield* readFrom(pipe, download, resumedBytes, {onOutput, signal: options.signal}).mapErr(
-      (failed) => ({
-        ...failed,
-        message: `cannot download ${volume}: ${failed.message}`,
-        hint: ['To continue the download, run the command again', failed.hint ?? []].flat().join('\n'),
-      }),
-    )
-    if (position === sizeBytes && hash.digest('hex') === sha256) return ok(sha256)
+    const read = await readFrom(pipe, download, resumedBytes, {onOutput, signal: options.signal})
+    if (read.isErr() && read.error.kind !== 'check-failed') {
+      return err({
+        ...read.error,
+        message: `cannot download ${volume}: ${read.error.message}`,
+        hint: withSshHint(read.error.hint, 'To continue the download, run the command again'),
+      })
+    }
+
+    if (read.isOk() && position === sizeBytes && hash.digest('hex') === read.value) return read
     if (local.exists) return otherContent(path)
     yield* local.discard()
     return fail('check-failed', `the download of ${volume} has the wrong checksum, and was deleted`, {

@@ -176,11 +176,13 @@ function send(
   const written = writeArchive(shellOver(pipe), target, {
     onWarning: options.onWarning,
     send: (receiver) =>
-      pipe(node, receiver, {input: input(), signal: options.signal}).andThen(() => {
-        const digest = hashed.digest()
-        if (digest !== undefined) return ok(digest.value)
-        return err(hashed.failure() ?? failure('task-failed', `${node} did not read all of ${name}`))
-      }),
+      pipe(node, receiver, {input: input(), signal: options.signal})
+        .mapErr((failed) => ({...failed, message: `cannot upload ${name}: ${failed.message}`}))
+        .andThen(() => {
+          const digest = hashed.digest()
+          if (digest !== undefined) return ok(digest.value)
+          return err(hashed.failure() ?? failure('task-failed', `${node} did not read all of ${name}`))
+        }),
     finish(sha256) {
       options.onStep?.({text: `verify ${name}`})
       const marked = Buffer.from(withUploadMark(notes))

@@ -1,8 +1,6 @@
 import {expect} from 'chai'
-import {execFileSync, spawn, spawnSync, type ChildProcess} from 'node:child_process'
-import {once} from 'node:events'
+import {spawnSync} from 'node:child_process'
 import fs from 'node:fs'
-import os from 'node:os'
 import path from 'node:path'
 import {setTimeout} from 'node:timers/promises'
 import {SCRIPT_EXIT_FILE, setupCommand} from '../../src/domain/create/setup-script.js'
@@ -11,17 +9,17 @@ import {containerLine} from '../../src/domain/shell/ssh-command.js'
 import {shellLine} from '../../src/domain/text/shell-words.js'
 import {startCluster, type TestCluster} from '../helpers/proxmox/cluster.js'
 import {ALLOW_SSH} from '../helpers/network/fake-ssh.js'
-import {freePort} from '../helpers/network/free-port.js'
+import {startNodeSshd, type NodeSshd} from '../helpers/network/node-sshd.js'
 import {PtySession} from '../helpers/terminal/pty.js'
 import {HOMELAB} from '../helpers/cli/program.js'
 
 describe('root-only options, snippets and setup scripts through a real SSH server', () => {
   let home: string
   let cluster: TestCluster
-  let server: ChildProcess
+  let server: NodeSshd
   const at = (name: string) => path.join(home, name)
   const read = (name: string) => fs.readFileSync(at(name), 'utf8')
-  const program = (name: string, text: string) => fs.writeFileSync(at(name), `#!/bin/sh\n${text}\n`, {mode: 0o755})
+  const program = (name: string, text: string) => server.program(name, text)
   async function run(exitCode: number, ...words: string[]) {
     const env = {...ALLOW_SSH, PATH: `${at('client')}:/usr/bin:/bin`}
     const outcome = await cluster.run(['proxmox', ...words], {cwd: home, env})
@@ -32,32 +30,15 @@ describe('root-only options, snippets and setup scripts through a real SSH serve
 
   beforeEach(async () => {
     cluster = await startCluster({pveVersion: '9.3', fixture: 'home'})
-    home = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-root-'))
-    for (const name of ['bin', 'client', 'snippets']) fs.mkdirSync(at(name))
-    for (const name of ['host', 'user']) execFileSync('ssh-keygen', ['-q', '-t', 'ed25519', '-N', '', '-f', at(name)])
-    const port = await freePort()
-    program('bin/whoami', 'echo root')
-    program('bin/hostname', 'echo pve')
+    server = await startNodeSshd('pve')
+    home = server.home
+    fs.mkdirSync(at('snippets'))
     program('bin/attack', `touch ${at('attacked')}`)
-    program('bin/pvesm', `echo "${home}/\${2#*:}"`)
     for (const tool of ['qm', 'pct']) program(`bin/${tool}`, `printf '%s\\0' "$@" >${at('words')}`)
-    program(
-      'client/ssh',
-      `exec /usr/bin/ssh -F /dev/null -i ${at('user')} -l ${os.userInfo().username} -oHostName=127.0.0.1 -oPort=${port} -oStrictHostKeyChecking=no -oUserKnownHostsFile=${at('known')} "$@"`,
-    )
-    fs.writeFileSync(
-      at('config'),
-      `Port ${port}\nListenAddress 127.0.0.1\nKexAlgorithms curve25519-sha256\nHostKey ${at('host')}\nAuthorizedKeysFile ${at('user.pub')}
-StrictModes no\nUsePAM no\nPidFile none\nSetEnv HOME=${home} PATH=${at('bin')}:/usr/bin:/bin\n`,
-    )
-    if (process.getuid?.() === 0) fs.mkdirSync('/run/sshd', {recursive: true})
-    server = spawn('/usr/sbin/sshd', ['-D', '-e', '-f', at('config')], {stdio: ['ignore', 'ignore', 'pipe']})
-    await once(server.stderr!, 'data')
   })
   afterEach(async () => {
-    server.kill()
+    server.stop()
     await cluster.stop()
-    fs.rmSync(home, {recursive: true, force: true})
   })
 
   it('passes a hostile value as one argument', async () => {

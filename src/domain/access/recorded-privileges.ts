@@ -11,6 +11,7 @@ proxmox acl remove --role --user: /vms Permissions.Modify
 proxmox backup audit --columns: / Sys.Audit, /access Sys.Audit, /mapping Mapping.Audit, /nodes Sys.Audit, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup config --jq: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup delete --yes: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
+proxmox backup download: ?
 proxmox backup files: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Backup
 proxmox backup list --columns: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup notes: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Backup
@@ -32,6 +33,7 @@ proxmox backup run --storage: /storage Datastore.AllocateSpace, /vms VM.Audit, /
 proxmox backup show: /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Audit, /vms VM.Backup
 proxmox backup test --boot-timeout --yes: /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.HWType, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.Monitor, /vms VM.PowerMgmt
 proxmox backup test --exec --yes: / Sys.Audit, /sdn SDN.Use, /storage Datastore.AllocateSpace, /storage Datastore.Audit, /vms VM.Allocate, /vms VM.Audit, /vms VM.Backup, /vms VM.Config.Disk, /vms VM.Config.Network, /vms VM.Config.Options, /vms VM.PowerMgmt
+proxmox backup upload: ?
 proxmox cluster log: ?
 proxmox cluster options: / Sys.Audit, /vms VM.Audit
 proxmox cluster resources --type: /storage Datastore.Audit

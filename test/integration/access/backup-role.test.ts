@@ -1,4 +1,7 @@
 import {expect} from 'chai'
+import fs from 'node:fs'
+import os from 'node:os'
+import path from 'node:path'
 
 import {splitCommand} from '../../../src/domain/text/split-command.js'
 import {startCluster, type TestCluster} from '../../helpers/proxmox/cluster.js'
@@ -64,6 +67,18 @@ for (const pveVersion of ['8.4', '9.3'] as const) {
         }
       })
     }
+
+    it('the printed roles are enough to download and upload a backup', async () => {
+      const folder = fs.mkdtempSync(path.join(os.tmpdir(), 'homelab-transfer-'))
+      try {
+        await grantOnly('backup download', 'download')
+        const file = (await succeed(`backup download dns --to '${folder}'`, env)).json().path
+        await grantOnly('backup upload', 'upload')
+        await succeed(`backup upload '${file}' --storage local`, env)
+      } finally {
+        fs.rmSync(folder, {recursive: true})
+      }
+    })
 
     it('a backup role can change the datacenter only with --bandwidth, which prints a warning', async () => {
       await grantOnly('backup run --mode snapshot --compress zstd', 'backup')

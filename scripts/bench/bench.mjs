@@ -8,13 +8,14 @@
  *     npm run bench -- audit             the requests and memory of `backup audit` for 200 guests
  *     npm run bench -- tasks             the mean wait after a task has ended, for tasks of 5 to 40 seconds
  *     npm run bench -- changes           the time and memory to compare two backups of a million files
+ *     npm run bench -- transfer          `backup download` and `backup upload` of 1 GiB, compared with scp and sha256sum
  *     npm run bench -- pause             the pause of a container with a 200 MB and a 2 GB mount (only if named; needs root)
  *     npm run bench -- backups           the cost of backups and of the daemon, as a Markdown table (Linux, 10 minutes)
  *     npm run bench -- cloud memory      single scenarios of `backups`, see bench/backups.mjs
  *     npm run bench -- --check           exit 1 if a measurement is over its target
  *     npm run bench -- --runs 31         client: more runs for steadier medians (default: 15)
  *     npm run bench -- --against COMMIT  client: only `vm list`, alternating with the version at that commit
- *     npm run bench -- --scale 0.05      backups: smaller data for a quick trial; the targets assume scale 1
+ *     npm run bench -- --scale 0.05      backups and transfer: smaller data for a quick trial; the targets assume scale 1
  *
  * RESTIC=PATH chooses another restic, and APP=PATH another bin/run.js for `backups`.
  * NODE_EXTRA_CA_CERTS and NODE_OPTIONS are removed from the environment, because they slow down the start of every Node process.
@@ -34,6 +35,7 @@ import {benchPause} from './pause.mjs'
 import {benchPlacement} from './placement.mjs'
 import {benchSimulator} from './simulator.mjs'
 import {benchTasks, TASK_TARGETS} from './tasks.mjs'
+import {benchTransfer} from './transfer.mjs'
 import {benchUpload} from './upload.mjs'
 import {benchBackups, SCENARIO_NAMES} from './backups.mjs'
 import {benchDiff, MAX_REQUESTS_PER_GUEST} from './diff.mjs'
@@ -407,14 +409,14 @@ async function benchClient() {
 }
 
 async function main() {
-  const known = ['client', 'contexts', 'diff', 'audit', 'tasks', 'changes', 'pause', 'backups', ...SCENARIO_NAMES]
+  const regular = ['client', 'contexts', 'diff', 'audit', 'tasks', 'changes', 'transfer', 'backups']
+  const known = [...regular, 'pause', ...SCENARIO_NAMES]
   const unknown = positionals.find((name) => !known.includes(name))
   if (unknown !== undefined) throw new Error(`unknown benchmark "${unknown}"; choose from: ${known.join(', ')}`)
   const scale = Number(options.scale)
   if (!(scale > 0)) throw new Error(`invalid --scale "${options.scale}"; use a positive number, such as 0.05`)
 
-  const defaults =
-    options.against === undefined ? ['client', 'contexts', 'diff', 'audit', 'tasks', 'changes', 'backups'] : ['client']
+  const defaults = options.against === undefined ? regular : ['client']
   const chosen = positionals.length > 0 ? positionals : defaults
   if (chosen.includes('client')) await benchClient()
   if (chosen.includes('contexts')) await allContexts()
@@ -423,6 +425,7 @@ async function main() {
   if (chosen.includes('tasks')) await taskWaits()
   if (chosen.includes('changes'))
     console.log(`\nComparing two backups of a million files\n\n${table(benchChanges(scale))}`)
+  if (chosen.includes('transfer')) missed += await benchTransfer(scale)
   if (chosen.includes('pause')) {
     const pauses = benchPause()
     const rows = pauses.map(([megabytes, ms]) => [String(megabytes), ms.toFixed(0)])

@@ -68,7 +68,7 @@ export async function benchUpload(rounds = 3) {
     const runs = cases.map(() => [])
     for (let round = 0; round < rounds; round++)
       for (const [i, benchCase] of cases.entries()) runs[i].push(await measured(benchCase, env))
-    return report(cases, runs, rounds)
+    return report(`Upload of ${BYTES / 2 ** 30} GiB`, cases, runs, TARGETS)
   } finally {
     json(['simulator', 'stop', '--name', 'bench-upload', '--purge'])
     fs.rmSync(scratch, {force: true, recursive: true})
@@ -76,7 +76,7 @@ export async function benchUpload(rounds = 3) {
 }
 
 /** Runs a process, and returns its duration in seconds and, if the system reports it, its peak RSS in megabytes. */
-function measured({argv: [program, ...args], stdin}, env) {
+export function measured({argv: [program, ...args], stdin}, env) {
   return new Promise((resolve, reject) => {
     const begun = process.hrtime.bigint()
     const child = spawn(program, args, {env, stdio: [stdin === undefined ? 'ignore' : 'pipe', 'ignore', 'pipe']})
@@ -110,18 +110,19 @@ function peakOf(pid) {
   }
 }
 
-function report(cases, runs, rounds) {
+/** Prints the cases in comparison with the first, and returns how many of them miss the targets. */
+export function report(title, cases, runs, targets) {
   const median = (list) => list.sort((a, b) => a - b)[Math.floor(list.length / 2)]
   const base = median(runs[0].map(({seconds}) => seconds))
   let missed = 0
-  console.log(`\nUpload of ${BYTES / 2 ** 30} GiB, medians of ${rounds} interleaved runs\n`)
+  console.log(`\n${title}, medians of ${runs[0].length} interleaved runs\n`)
   for (const [i, {name}] of cases.entries()) {
     const seconds = median(runs[i].map((run) => run.seconds))
     const megabytes = Math.max(...runs[i].map((run) => run.megabytes ?? 0))
     const ratio = seconds / base
-    const isOver = i > 0 && (ratio > TARGETS.ratio || megabytes > TARGETS.megabytes)
+    const isOver = i > 0 && (ratio > targets.ratio || megabytes > targets.megabytes)
     if (isOver) missed++
-    const verdict = i === 0 ? '' : `${isOver ? 'over' : 'within'} ${TARGETS.ratio} and ${TARGETS.megabytes} MB`
+    const verdict = i === 0 ? '' : `${isOver ? 'over' : 'within'} ${targets.ratio} and ${targets.megabytes} MB`
     const memory = megabytes > 0 ? `${megabytes.toFixed(0)} MB` : 'memory unknown'
     console.log(`${name.padEnd(22)} ${seconds.toFixed(1)} s  x ${ratio.toFixed(2)}  ${memory}  ${verdict}`.trimEnd())
   }

@@ -236,12 +236,13 @@ export abstract class BaseCommand<R extends object = object> extends Command {
   }
 
   async pve(): Promise<Pve> {
-    this.#pve ??= this.connection().then((connection) => this.pveOf(connection))
+    const jumpProbe = async () => (await import('./shell/jump.js')).contextProbe(this)
+    this.#pve ??= this.connection().then((connection) => this.pveOf(connection, {...outside, jumpProbe}))
     return this.#pve
   }
 
-  protected pveOf(connection: Connection): Pve {
-    return new Pve(connection, timingOf(this.runtime), {...outside, allowsRealHosts: allowsRealHosts(this.runtime.env)})
+  protected pveOf(connection: Connection, network = outside): Pve {
+    return new Pve(connection, timingOf(this.runtime), {...network, allowsRealHosts: allowsRealHosts(this.runtime.env)})
   }
 
   async use<S>(service: new (pve: Pve) => S): Promise<S> {

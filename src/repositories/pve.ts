@@ -1,6 +1,6 @@
 import type {Result} from 'neverthrow'
 import type {Failure} from '../domain/failure.js'
-import type {NetworkProbe} from '../domain/guest/network-probe.js'
+import type {NetworkProbe, PortProbe} from '../domain/guest/network-probe.js'
 import type {Clock} from '../domain/time/clock.js'
 import type {Connection} from '../proxmox/connection.js'
 import type {ImageReader} from '../domain/file/published-image.js'
@@ -16,6 +16,8 @@ export interface ExternalNetwork {
   readonly images: ImageReader
   /** Use only through `ProbeService`, which keeps probes of simulated guests off the real network. */
   readonly probe: NetworkProbe
+  /** Returns the probe that goes through the context's jump host, if it has one. */
+  readonly jumpProbe?: () => Promise<Result<PortProbe | undefined, Failure>>
   /** True if SSH and probes are real even for a simulator. */
   readonly allowsRealHosts?: boolean
   /** Reads a small text from the web. */

@@ -7,10 +7,10 @@ import {failure, type Failure} from '../../domain/failure.js'
 import type {UserData} from '../../domain/guest-config/user-data.js'
 import type {Guest} from '../../domain/guest.js'
 import type {SetupScript} from '../../services/create/setup-script.js'
-import {NodeSshService} from '../../services/node/ssh.js'
 import type {BaseCommand} from '../base-command.js'
 import {nodeShellOf} from '../node/node-shell.js'
 import {runInContainer} from '../shell/container-shell.js'
+import {NodeRoutes} from '../node/node-routes.js'
 import {Ssh} from '../shell/ssh.js'
 
 /** Connects the script of a new container to the route of `lxc exec`. SSH never prompts. */
@@ -20,7 +20,7 @@ export async function setupScriptOf(
   environment: AppEnvironment,
 ): Promise<SetupScript> {
   const pve = await caller.pve()
-  const nodes = new NodeSshService(pve, (await caller.settings()).ssh)
+  const nodes = new NodeRoutes(caller.runtime, pve, (await caller.settings()).ssh)
   const exec: SetupScript['exec'] = (container, command, {input, onOutput, signal}) => {
     const started: Guest = {...container, status: 'running', template: false, tags: []}
     return nodes.target(container.node).andThen((target) =>

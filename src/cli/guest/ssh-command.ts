@@ -5,10 +5,11 @@ import type {GuestAddress} from '../../domain/guest/address.js'
 import {hostKeyOptions, type KnownHost} from '../../domain/guest-config/host-keys.js'
 import {isUserName} from '../../domain/guest/hosts.js'
 import {shellLine} from '../../domain/text/shell-words.js'
-import {hasRemoteCommand, setsOption, sshArguments} from '../../domain/shell/ssh-command.js'
+import {hasRemoteCommand, setsOption, SSH_FAILED, sshArguments} from '../../domain/shell/ssh-command.js'
 import {addressFilterFlags, requestFrom} from './addresses.js'
 import {KnownHosts} from './known-hosts.js'
 import {BaseCommand} from '../base-command.js'
+import {jumpFlag, jumpHostOf, probeThrough} from '../shell/jump.js'
 import {Ssh} from '../shell/ssh.js'
 import {dryRunFlag, durationFlag} from '../flags.js'
 import {execDocument} from '../shell/exec-command.js'
@@ -17,11 +18,8 @@ import {AddressService} from '../../services/guest/addresses.js'
 import {FirstBootWaitService} from '../../services/guest/first-boot-wait.js'
 import {HostKeyService} from '../../services/guest/host-keys.js'
 import {HostService} from '../../services/guest/hosts.js'
-import {noSshServerHint, SshWaitService, type SshWaitRequest} from '../../services/guest/ssh-wait.js'
+import {SshWaitService, type SshWaitRequest} from '../../services/guest/ssh-wait.js'
 import type {WaitOptions} from '../../services/operation/wait-options.js'
-
-/** The exit code of ssh for its own errors. */
-const SSH_FAILED = 255
 
 /** Connects to a guest with the user's own OpenSSH. */
 export abstract class GuestSshCommand extends BaseCommand {
@@ -37,6 +35,7 @@ export abstract class GuestSshCommand extends BaseCommand {
         "User to log in as, or '' for the user in your SSH configuration. Default: the cloud-init user of a VM or the default user of its image, and root for a container.",
       helpValue: 'NAME',
     }),
+    ...jumpFlag,
     ...addressFilterFlags,
     ...dryRunFlag,
     wait: Flags.boolean({
@@ -63,7 +62,9 @@ export abstract class GuestSshCommand extends BaseCommand {
     const guest = await this.unwrap(guests.find(this.guestType, name))
     // ssh takes the first user that it is given, so a default would override one after `--`.
     const user = flags.user ?? (setsOption(words, 'User') ? '' : await this.defaultUser(guest))
-    const targetAt = (host: string) => ({host, ...(user !== '' && {user})})
+    const hasOwnProxy = setsOption(words, 'ProxyJump') || setsOption(words, 'ProxyCommand')
+    const jump = this.unwrap(await jumpHostOf(this, hasOwnProxy ? false : flags.jump))
+    const targetAt = (host: string) => ({host, ...(user !== '' && {user}), ...(jump && {jump})})
     const userOptions = {batch: this.globals['no-input'], more: words}
     const ssh = new Ssh(this.runtime, await this.pve())
     const boot = await this.use(SshWaitService)
@@ -73,6 +74,7 @@ export abstract class GuestSshCommand extends BaseCommand {
       prefersAgent: hasCommand,
       untilDeadline: flags.timeout !== undefined,
       endpointOf: (host) => ssh.endpointOf(targetAt(host), userOptions),
+      jumpProbe: jump && probeThrough(this, jump),
     }
     if (flags.wait && !flags['dry-run']) {
       const waitOptions = this.waitOptions(flags)
@@ -105,8 +107,9 @@ export abstract class GuestSshCommand extends BaseCommand {
         signal: this.signal,
       }),
     )
-    if (guest.type === 'lxc' && end.exitCode === SSH_FAILED && (await boot.isPortClosed(target.host, request)))
-      await this.warning(`${guestLabel(guest)} does not accept SSH connections. ${noSshServerHint(guest)}`)
+    const cause =
+      end.exitCode === SSH_FAILED ? await boot.diagnose(guest, target.host, request, this.signal) : undefined
+    if (cause !== undefined) await this.warning(cause)
     this.endWith(end.exitCode)
     return this.present({...execDocument(guest, end), address}, {text: ''})
   }
@@ -130,14 +133,15 @@ export abstract class GuestSshCommand extends BaseCommand {
   ): Promise<KnownHost | undefined> {
     // Our alias and our file only work together.
     if (setsOption(words, 'HostKeyAlias') || setsOption(words, 'UserKnownHostsFile')) return undefined
-    const keys = await this.unwrap((await this.use(HostKeyService)).read(guest, address))
+    const {endpoints, ssh} = await this.settings()
+    const keys = await this.unwrap(new HostKeyService(await this.pve(), ssh).read(guest, address))
     if (this.signal.aborted) this.fail('interrupted', 'interrupted')
     if ('doubt' in keys) {
       await this.warning(`${guestLabel(guest)}: ${keys.doubt}`)
       return undefined
     }
 
-    const known = new KnownHosts(this.environment, (await this.settings()).endpoints).update(keys)
+    const known = new KnownHosts(this.environment, endpoints).update(keys)
     if (known.isErr()) await this.warning(known.error.message)
     return known.unwrapOr(undefined)
   }

@@ -8,6 +8,7 @@ import {type ChangeFlags, runChange} from '../change.js'
 import {dryRunFlag} from '../flags.js'
 import {nodeArgument, nodeOf} from './argument.js'
 import {Ssh} from '../shell/ssh.js'
+import {NodeRoutes} from './node-routes.js'
 import {runAsRoot} from './root-shell.js'
 
 /** Changes the HA maintenance mode of a node over SSH, because the API does not offer it. */
@@ -22,8 +23,8 @@ export abstract class NodeMaintenanceCommand extends BaseCommand {
     const node = this.unwrap(await nodeOf(args, await this.pve()))
     const {ssh} = await this.settings()
     const shell = new Ssh(this.runtime, await this.pve())
-    const nodes = new NodeSshService(await this.pve(), ssh)
-    const target = await this.unwrap(nodes.maintenanceTarget(node))
+    await this.unwrap((await this.use(NodeSshService)).checkMaintenance(node))
+    const target = await this.unwrap(new NodeRoutes(this.runtime, await this.pve(), ssh).target(node))
     const words = maintenanceCommand(node, this.on)
     const command = rootLine(target, words)
     const where = `over SSH to ${sshLabel(target)}: ${command}`

@@ -6,7 +6,7 @@ import {countFlag, alwaysWaitFlags} from '../flags.js'
 import {memoryCeilingFlag, policyOf, type PlacementFlags} from '../placement-flags.js'
 import type {DrainSettings} from '../../services/migration/drain.js'
 import {journalsOf} from '../../config/state/drain-journals.js'
-import {NodeSshService} from '../../services/node/ssh.js'
+import {NodeRoutes} from './node-routes.js'
 import {Ssh} from '../shell/ssh.js'
 import {runAsRoot} from './root-shell.js'
 
@@ -21,7 +21,7 @@ export abstract class NodeMoveCommand extends BaseCommand {
   protected async drainSettings(flags: PlacementFlags): Promise<DrainSettings> {
     const settings = await this.settings()
     const shell = new Ssh(this.runtime, await this.pve())
-    const nodes = new NodeSshService(await this.pve(), settings.ssh)
+    const nodes = new NodeRoutes(this.runtime, await this.pve(), settings.ssh)
     return {
       journals: journalsOf(this.environment, settings.name),
       policy: policyOf(flags, settings),

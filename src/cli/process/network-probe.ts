@@ -9,10 +9,11 @@ import {lookupOptions} from '../../proxmox/lookup.js'
 const WORDS = dictionary<string>({
   ECONNREFUSED: 'refuses connections',
   ECONNRESET: 'hung up',
-  EHOSTUNREACH: 'cannot be reached',
-  ENETUNREACH: 'cannot be reached',
   ENOTFOUND: 'has an unknown name',
 })
+
+/** Linux reports a `prohibit` route as EACCES, and a `blackhole` route as EINVAL. */
+const NO_ROUTE = new Set(['EACCES', 'EHOSTDOWN', 'EHOSTUNREACH', 'EINVAL', 'ENETUNREACH'])
 
 /** Sends network probes from this machine. Node's modules are loaded when the first probe needs them. */
 export const networkProbe: NetworkProbe = {
@@ -66,12 +67,13 @@ function settle(
     new Promise((resolve) => {
       const end = attempt(ended, (result) => {
         end()
-        resolve(isTimeLimitAbort(ended) ? {ok: false, seen: `${label} does not answer`} : result)
+        resolve(isTimeLimitAbort(ended) ? {ok: false, seen: `${label} does not answer`, isUnreachable: true} : result)
       })
     })
   return withTimeLimit(timeoutMs, begin, signal)
 }
 
 function refusal(label: string, error: NodeJS.ErrnoException): ProbeResult {
+  if (NO_ROUTE.has(error.code ?? '')) return {ok: false, seen: `${label} cannot be reached`, isUnreachable: true}
   return {ok: false, seen: `${label} ${WORDS[error.code ?? ''] ?? `fails (${error.code ?? error.message})`}`}
 }

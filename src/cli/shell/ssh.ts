@@ -1,5 +1,5 @@
 import {errAsync, ResultAsync} from 'neverthrow'
-import type {Failure} from '../../domain/failure.js'
+import {failAsync, type Failure} from '../../domain/failure.js'
 import {notSimulated} from '../../domain/shell/simulation.js'
 import {
   directEndpoint,
@@ -31,6 +31,8 @@ export class Ssh {
   /** Runs ssh. Fails with `not-supported` if ssh is not installed, or if the simulator cannot run the command. */
   run(target: SshTarget, run: SshRun): ResultAsync<ProcessEnd, Failure> {
     if (this.pve.simulatesHosts) return this.simulate(target, run)
+    // Ctrl-C may have come while the route was chosen.
+    if (run.signal?.aborted === true) return failAsync('interrupted', 'interrupted')
     const args = [...sshArguments(target, run), ...(run.line === undefined ? [] : [run.line])]
     return this.start(args, run)
   }
@@ -41,10 +43,12 @@ export class Ssh {
     return this.start(['-G', host], {stdin: 'none', stdout: 'keep', stderr: 'keep'})
   }
 
-  /** Where `run` would connect, given the user's SSH configuration; undefined with a proxy, or if ssh fails. */
+  /** Where `run` would connect, given the user's SSH configuration; undefined with the user's own proxy, or if ssh fails. */
   async endpointOf(target: SshTarget, options: SshOptions): Promise<SshEndpoint | undefined> {
     if (this.pve.simulatesHosts) return {host: target.host, port: 22}
-    return directEndpoint(await this.effectiveSettings(target, options))
+    // A jump host replaces the user's proxy, and connects to the endpoint itself.
+    const config = {...options.config, ...(target.jump && {ProxyCommand: 'none'})}
+    return directEndpoint(await this.effectiveSettings(target, {...options, config}))
   }
 
   /** The settings that `run` would use, as `ssh -G` prints them; empty for a simulator, or if ssh fails. */

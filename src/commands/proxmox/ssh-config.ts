@@ -2,9 +2,11 @@ import {Flags} from '@oclif/core'
 import {hostFlags, HostsCommand} from '../../cli/guest/hosts-command.js'
 import {KnownHosts} from '../../cli/guest/known-hosts.js'
 import {SshConfigFile} from '../../cli/guest/ssh-config-file.js'
+import {jumpFlag, jumpHostOf} from '../../cli/shell/jump.js'
 import {Ssh} from '../../cli/shell/ssh.js'
 import {sshConfig} from '../../domain/guest/host-files.js'
 import {hostKeyOptions} from '../../domain/guest-config/host-keys.js'
+import {jumpOptions} from '../../domain/shell/ssh-command.js'
 import {counted} from '../../domain/text/lines.js'
 import type {Host} from '../../domain/guest/hosts.js'
 import {HostKeyService} from '../../services/guest/host-keys.js'
@@ -23,6 +25,7 @@ export default class SshConfig extends HostsCommand {
   ]
   static override flags = {
     ...hostFlags('.pve'),
+    ...jumpFlag,
     to: Flags.string({
       description:
         'Write the configuration to this file. Replaces only a file that this flag wrote, and only if every node and guest can be read.',
@@ -34,8 +37,15 @@ export default class SshConfig extends HostsCommand {
     const {flags} = await this.parse(SshConfig)
     const file = flags.to === undefined ? undefined : this.unwrap(SshConfigFile.at(flags.to, this.environment))
     const list = await this.findHosts(flags)
+    const jump = this.unwrap(await jumpHostOf(this, flags.jump))
+    // The block of such a guest would apply to its own ProxyCommand, which would start ssh without end.
+    const namesake = list.hosts.find(({name}) => name.toLowerCase() === jump?.host.toLowerCase())
+    if (namesake !== undefined)
+      this.fail('conflict', `guest ${namesake.vmid} would get the name of the jump host, ${namesake.name}`, {
+        hint: 'Choose another --suffix',
+      })
     const keyOptions = await this.keyOptions(list.hosts, flags.timeout)
-    const text = sshConfig(list.hosts, keyOptions)
+    const text = sshConfig(list.hosts, keyOptions, jump && jumpOptions(jump))
     if (file === undefined) return this.present(list, {text, rows: list.hosts, verbatim: true})
     this.unwrap(file.write(text, list.complete))
     return this.present(list, {text: `wrote ${counted(list.hosts.length, 'host')} to ${file.path}`, rows: list.hosts})
@@ -43,7 +53,7 @@ export default class SshConfig extends HostsCommand {
 
   /** Refreshes the stored host keys, and returns the options that use them, by VMID. */
   private async keyOptions(hosts: readonly Host[], timeoutMs?: number): Promise<Map<number, Record<string, string>>> {
-    const service = await this.use(HostKeyService)
+    const service = new HostKeyService(await this.pve(), (await this.settings()).ssh)
     const knownHosts = new KnownHosts(this.environment, (await this.settings()).endpoints)
     const ssh = new Ssh(this.runtime, await this.pve())
     const options = new Map<number, Record<string, string>>()

@@ -32,6 +32,11 @@ const ssh = {
     'Private key file for SSH connections to the nodes. Default: the keys in your OpenSSH configuration.',
   ),
   hosts: optional(z.record(z.string(), sshName), 'SSH host name or IP address of individual nodes, by node name.'),
+  jump: optional(
+    z.boolean(),
+    "Connect to guests and other nodes through the node at the login's address, for example over a VPN.",
+    false,
+  ),
 }
 
 const creation = {

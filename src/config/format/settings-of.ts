@@ -67,9 +67,9 @@ function contextOf(name: string, raw: RawContext, folders: Folders): ContextSett
   }
 }
 
-function sshOf({user, port, identityFile, hosts}: NonNullable<RawContext['ssh']>, folders: Folders): SshSettings {
+function sshOf({user, port, identityFile, hosts, jump}: NonNullable<RawContext['ssh']>, folders: Folders): SshSettings {
   const key = identityFile === undefined ? undefined : absolute(identityFile, folders)
-  return defined({user, port, identityFile: key, hosts})
+  return defined({user, port, identityFile: key, hosts, jump})
 }
 
 function trustOf(raw: RawContext, folders: Folders): TrustSetting {

@@ -28,4 +28,6 @@ export interface ClusterStatus {
     readonly quorate: boolean
   }
   readonly members: readonly ClusterMember[]
+  /** The node that answered the request. */
+  readonly answering?: string
 }

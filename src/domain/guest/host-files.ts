@@ -42,15 +42,20 @@ function groups(hosts: readonly Host[], members: (names: readonly string[]) => o
 /**
  * An OpenSSH client configuration with one `Host` block per guest.
  * @param keyOptions by VMID, the `hostKeyOptions` of the guests whose key is known
+ * @param common options for every guest
  */
-export function sshConfig(hosts: readonly Host[], keyOptions: ReadonlyMap<number, Record<string, string>>): string {
+export function sshConfig(
+  hosts: readonly Host[],
+  keyOptions: ReadonlyMap<number, Record<string, string>>,
+  common: Readonly<Record<string, string>> = {},
+): string {
   // The guest reports its own address. With the key stored by name, ssh notices if that address leads to another machine.
   const optionsOf = (host: Host) => keyOptions.get(host.vmid) ?? {HostKeyAlias: host.name}
   const blocks = hosts.map((host) => [
     `# ${guestNoun(host.type)} ${host.vmid}: ${groupsOf(host).join(' ')}`,
     `Host ${host.name}`,
     `  HostName ${host.address}`,
-    ...Object.entries(optionsOf(host)).map(([name, value]) => `  ${name} ${value}`),
+    ...Object.entries({...optionsOf(host), ...common}).map(([name, value]) => `  ${name} ${value}`),
     ...(host.user === undefined ? [] : [`  User ${host.user}`]),
   ])
   return blocks.map((lines) => `${lines.join('\n')}\n`).join('\n')

@@ -1,3 +1,6 @@
+import type {Result} from 'neverthrow'
+import type {Failure} from '../failure.js'
+
 export interface ProbeLimits {
   readonly timeoutMs: number
   readonly signal?: AbortSignal
@@ -7,7 +10,12 @@ export interface ProbeLimits {
 export interface ProbeResult {
   readonly ok: boolean
   readonly seen: string
+  /** True if the address is silent or has no route. A refused connection proves that it can be reached. */
+  readonly isUnreachable?: boolean
 }
+
+/** Checks whether a port accepts connections. Fails if that cannot be checked. */
+export type PortProbe = (host: string, port: number, limits: ProbeLimits) => Promise<Result<ProbeResult, Failure>>
 
 /** Connections from this machine to a guest. */
 export interface NetworkProbe {

@@ -1,5 +1,7 @@
+import {defined} from '../defined.js'
 import {shellLine} from '../text/shell-words.js'
 import {CONTAINER_ENVIRONMENT} from './container-environment.js'
+import {proxyCommand} from './proxy-command.js'
 
 /** SSH settings. Absent values come from OpenSSH's configuration; the default user is root. */
 export interface SshSettings {
@@ -8,6 +10,8 @@ export interface SshSettings {
   readonly identityFile?: string
   /** Host name or address of each node, if it differs from the name in the cluster. */
   readonly hosts?: Readonly<Record<string, string>>
+  /** True to reach guests and other nodes through the node at the login's address. */
+  readonly jump?: boolean
 }
 
 /** Target of an SSH connection. Absent values come from OpenSSH's configuration. */
@@ -16,6 +20,27 @@ export interface SshTarget {
   readonly user?: string
   readonly port?: number
   readonly identityFile?: string
+  /** With a jump host, `host` must satisfy `isPlainHost`. */
+  readonly jump?: JumpHost
+}
+
+export interface NodeTarget extends SshTarget {
+  readonly user: string
+}
+
+export interface JumpHost extends NodeTarget {
+  /** True if the local ssh runs on Windows, which needs other quotes. */
+  readonly isWindows: boolean
+}
+
+/** The entry of `ssh.hosts` for a node. */
+export function configuredHost({hosts = {}}: SshSettings, node: string): string | undefined {
+  return Object.hasOwn(hosts, node) ? hosts[node] : undefined
+}
+
+/** The context's SSH login at an address of a node. */
+export function nodeTarget({identityFile, port, user = 'root'}: SshSettings, host: string): NodeTarget {
+  return {host, user, ...defined({port, identityFile})}
 }
 
 export interface SshOptions {
@@ -33,16 +58,24 @@ export interface SshOptions {
 
 /** Connection timeout in seconds. By default, ssh waits for minutes. */
 const CONNECT_TIMEOUT = 10
+/** With a jump host, the timeout includes the login there, during which the user may have to answer a prompt. */
+const JUMP_TIMEOUT = {batch: 20, interactive: 60}
+
+/** The options of ssh_config(5) that connect through a jump host. Its key is checked against the user's own files. */
+export function jumpOptions(jump: JumpHost, options?: Pick<SshOptions, 'batch' | 'isQuiet'>) {
+  return {ProxyCommand: proxyCommand(sshArguments(jump, options), jump.isWindows), ForwardAgent: 'no'}
+}
 
 /** Arguments of `ssh`, without the command to run. Checking host keys is never switched off. */
 export function sshArguments(
-  {host, user, port, identityFile}: SshTarget,
+  {host, user, port, identityFile, jump}: SshTarget,
   {tty, batch = false, isQuiet = false, config, more}: SshOptions = {},
 ): string[] {
   const defaults = {
     ...(batch && {BatchMode: 'yes'}),
     ...(isQuiet && {LogLevel: 'ERROR'}),
-    ConnectTimeout: CONNECT_TIMEOUT,
+    ConnectTimeout: jump === undefined ? CONNECT_TIMEOUT : JUMP_TIMEOUT[batch ? 'batch' : 'interactive'],
+    ...(jump && jumpOptions(jump, {batch, isQuiet})),
     ...config,
   }
   // ssh uses the first value of an option, so ours would override the user's.
@@ -63,7 +96,7 @@ export function sshArguments(
 /** An option of ssh that takes a value, possibly after options without one, as in `-vp22`. From ssh(1). */
 const OPTION_WITH_VALUE = /^-[46AaCfGgKkMNnqsTtVvXxYy]*([BbcDEeFIiJLlmOoPpQRSWw])(.*)$/s
 
-/** Splits arguments for ssh into the lower-case names of the options that `-o` and `-l` set, and the remote command. */
+/** Splits arguments for ssh into the lower-case names of the options that `-o`, `-l` and `-J` set, and the remote command. */
 function parseWords(words: readonly string[]): {names: string[]; command: string[]} {
   const names: string[] = []
   const remaining = [...words]
@@ -71,6 +104,7 @@ function parseWords(words: readonly string[]): {names: string[]; command: string
     const [, option, attached] = OPTION_WITH_VALUE.exec(remaining.shift() ?? '') ?? []
     const value = attached === '' ? remaining.shift() : attached
     if (option === 'l') names.push('user')
+    if (option === 'J') names.push('proxyjump')
     if (option === 'o') names.push(/\w+/.exec(value ?? '')?.[0].toLowerCase() ?? '')
   }
 
@@ -113,7 +147,8 @@ export const SSH_FAILED = 255
 export function nodeSshHint(node: string, target: SshTarget): string {
   const port = target.port === undefined ? [] : ['-p', String(target.port)]
   const key = target.identityFile === undefined ? [] : ['-i', target.identityFile]
-  const test = shellLine(['ssh', ...port, ...key, sshLabel(target), 'true'])
+  const jump = target.jump === undefined ? [] : ['-o', `ProxyCommand=${jumpOptions(target.jump).ProxyCommand}`]
+  const test = shellLine(['ssh', ...jump, ...port, ...key, sshLabel(target), 'true'])
   return `Try it: ${test}. To use another address, user, port or key, add it to the context: ssh: {user: root, identityFile: …, hosts: {${node}: ADDRESS}}`
 }
 

@@ -52,6 +52,7 @@ export class ClusterRepository extends Repository {
   status(): ResultAsync<ClusterStatus, Failure> {
     return requestRows('read the cluster status', () => this.api.cluster.status.$get()).map((rows) => {
       const cluster = rows.find((row) => row.type === 'cluster')
+      const answering = asText(rows.find((row) => row.type === 'node' && asFlag(row.local))?.name)
       return {
         ...(cluster !== undefined && {
           cluster: {
@@ -60,6 +61,7 @@ export class ClusterRepository extends Repository {
           },
         }),
         members: rows.filter((row) => row.type === 'node').map((row) => memberFrom(row)),
+        ...(answering !== undefined && {answering}),
       }
     })
   }

@@ -8,8 +8,10 @@ import {
   parseHostKey,
   type GuestInstance,
 } from '../../domain/guest-config/host-keys.js'
+import type {SshSettings} from '../../domain/shell/ssh-command.js'
 import {AgentRepository} from '../../repositories/guest/agent.js'
 import type {GuestRef} from '../../repositories/guest/guest-api.js'
+import type {Pve} from '../../repositories/pve.js'
 import {within} from '../operation/within.js'
 import {Service} from '../service.js'
 import {isAgentSilent} from './wait-checks.js'
@@ -30,6 +32,13 @@ const TIMEOUT_MS = 15_000
 /** Reads the SSH host keys of guests through the API, which an impostor on the guests' network cannot answer. */
 export class HostKeyService extends Service {
   #nodeAddresses: PromiseLike<string[]> | undefined
+
+  constructor(
+    pve: Pve,
+    private readonly settings: SshSettings = {},
+  ) {
+    super(pve)
+  }
 
   /**
    * Fails only if the guest's configuration cannot be read.
@@ -60,7 +69,11 @@ export class HostKeyService extends Service {
       .unwrapOr([])
       .then((reported) => {
         const endpoints = this.pve.connection.endpoints.list()
-        return [...reported, ...endpoints.map(({url}) => new URL(url).hostname.replaceAll(/[[\]]/g, ''))]
+        return [
+          ...reported,
+          ...Object.values(this.settings.hosts ?? {}),
+          ...endpoints.map(({url}) => new URL(url).hostname.replaceAll(/[[\]]/g, '')),
+        ]
       })
     return this.#nodeAddresses
   }

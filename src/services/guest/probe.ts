@@ -1,6 +1,6 @@
 import {ok, type Result} from 'neverthrow'
 import type {Failure} from '../../domain/failure.js'
-import type {ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
+import type {PortProbe, ProbeLimits, ProbeResult} from '../../domain/guest/network-probe.js'
 import {isLoopbackHost} from '../../domain/shell/simulation.js'
 import {Service} from '../service.js'
 import {SimulatedHostsService} from '../shell/simulated-hosts.js'
@@ -12,7 +12,9 @@ type Probed = Promise<Result<ProbeResult, Failure>>
  * others fail with `not-supported` unless they are for a simulated guest.
  */
 export class ProbeService extends Service {
-  async tcp(host: string, port: number, limits: ProbeLimits): Probed {
+  /** @param jumpProbe replaces the connection from this machine */
+  async tcp(host: string, port: number, limits: ProbeLimits, jumpProbe?: PortProbe): Probed {
+    if (jumpProbe !== undefined && !this.pve.simulatesHosts) return jumpProbe(host, port, limits)
     if (!this.isSimulated(host)) return ok(await this.pve.outside.probe.tcp(host, port, limits))
     return this.simulate(host, `${host.includes(':') ? `[${host}]` : host}:${port}`, 'accepts connections')
   }

@@ -1,7 +1,8 @@
-import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {err, ok, type Result, type ResultAsync} from 'neverthrow'
 import {defined} from '../../domain/defined.js'
 import {fail, type Failure} from '../../domain/failure.js'
 import {guestLabel} from '../../domain/guest.js'
+import type {PortProbe, ProbeResult} from '../../domain/guest/network-probe.js'
 import type {SshEndpoint} from '../../domain/shell/ssh-command.js'
 import {pollDelay} from '../../domain/task/task.js'
 import {until} from '../../domain/time/until.js'
@@ -19,14 +20,18 @@ export interface SshWaitRequest {
   readonly prefersAgent: boolean
   /** True to wait for a booting guest until the deadline, even if its boot takes longer than five minutes. */
   readonly untilDeadline: boolean
-  /** Where ssh would connect for an address; undefined if it uses a proxy, or if that is unknown. */
+  /** Where ssh would connect for an address; undefined if the user has set a proxy, or if that is unknown. */
   endpointOf(address: string): Promise<SshEndpoint | undefined>
+  /** Set if ssh connects through a jump host. */
+  readonly jumpProbe?: PortProbe | undefined
 }
 
 /** What a booting guest still lacks. */
 interface Missing {
   readonly text: string
   readonly isAgentSilent: boolean
+  /** The probe of the SSH port, if that is what is missing. */
+  readonly port?: ProbeResult
 }
 
 /** A guest with this uptime is no longer treated as booting. */
@@ -35,9 +40,21 @@ const BOOT_SECONDS = 5 * 60
 const AGENT_START_SECONDS = 60
 /** A container starts within seconds. If its port is still closed at this uptime, it probably has no SSH server. */
 const CONTAINER_SSHD_SECONDS = 40
+/** How long an address may be unreachable before the network is blamed, and no longer the boot. */
+const UNREACHABLE_MS = 8000
+
+function unreachableHint({type, vmid}: GuestRef, {jumpProbe}: SshWaitRequest): string {
+  if (jumpProbe !== undefined) return "Check the guest's firewall, and that the node has a route to the guest's subnet"
+  const command = `homelab proxmox ${type === 'lxc' ? 'lxc' : 'vm'} ssh ${vmid} --jump`
+  return `If this machine has no route to the guest, as over a VPN, connect through the node with "${command}", or set ssh.jump in the context`
+}
+
+function unreachableText(guest: GuestRef, request: SshWaitRequest, seen: string | undefined): string {
+  return `${guestLabel(guest)} is running, but ${seen}. ${unreachableHint(guest, request)}`
+}
 
 /** Names the ways into a container that need no SSH server in it. */
-export function noSshServerHint({vmid}: GuestRef): string {
+function noSshServerHint({vmid}: GuestRef): string {
   return `Many container templates have no SSH server. Use "homelab proxmox lxc console ${vmid}" or "homelab proxmox lxc exec ${vmid} -- sh"`
 }
 
@@ -56,6 +73,8 @@ export class SshWaitService extends Service {
     const {deadline, signal} = options
     const agentNote = new SilentAgentNote(guest, clock, options)
     let missing: Missing | undefined
+    let unreachableSince: number | undefined
+    let isNoted = false
 
     const poll = async (): Promise<Result<void, Failure> | undefined> => {
       const current = await this.guests.current(guest)
@@ -64,33 +83,64 @@ export class SshWaitService extends Service {
       const isBooting = uptimeSeconds < BOOT_SECONDS || (missing !== undefined && request.untilDeadline)
       if (status !== 'running' || !isBooting) return ok()
 
+      const checkedAt = clock.now()
       const checked = await this.check(guest, uptimeSeconds, request, options)
       if (signal?.aborted === true) return undefined
       if (checked.isErr()) return err(checked.error)
       missing = checked.value
       if (missing === undefined) return ok()
       agentNote.record(missing.isAgentSilent)
-      options.onStep?.({text: `${guest.name ?? guest.vmid} is booting: wait for ${missing.text}`})
+
+      // Until its agent starts, a VM may not have configured its static address.
+      const isUp = !missing.isAgentSilent || uptimeSeconds >= AGENT_START_SECONDS
+      unreachableSince = isUp && missing.port?.isUnreachable === true ? (unreachableSince ?? checkedAt) : undefined
+      const isCutOff = unreachableSince !== undefined && clock.now() - unreachableSince >= UNREACHABLE_MS
+      if (isCutOff && !isNoted) options.onNote?.(unreachableText(guest, request, missing.port?.seen))
+      isNoted ||= isCutOff
+      const state = unreachableSince === undefined ? 'booting' : 'running'
+      options.onStep?.({text: `${guest.name ?? guest.vmid} is ${state}: wait for ${missing.text}`})
       return undefined
     }
 
     const late = (why: 'interrupted' | 'timeout'): Result<void, Failure> => {
       if (why === 'interrupted') return fail(why, `interrupted while waiting for ${guestLabel(guest)}`)
       const hint = 'Use a longer --timeout, or connect immediately with --no-wait'
-      return fail(why, `timed out waiting for ${guestLabel(guest)}; still missing: ${missing?.text}`, {
-        hint: guest.type === 'lxc' ? `${hint}. ${noSshServerHint(guest)}` : hint,
-      })
+      const message = `timed out waiting for ${guestLabel(guest)}; still missing: ${missing?.text}`
+      if (missing?.port?.isUnreachable === true)
+        return fail(why, message, {
+          hint: `${unreachableHint(guest, request)}. If it is still booting, use a longer --timeout`,
+        })
+      return fail(why, message, {hint: guest.type === 'lxc' ? `${hint}. ${noSshServerHint(guest)}` : hint})
     }
 
     return until(poll, {clock, deadline, signal, late, pauseMs: pollDelay})
   }
 
-  /** True if nothing accepts connections where ssh would connect for an address. False if that cannot be checked. */
-  async isPortClosed(address: string, request: SshWaitRequest): Promise<boolean> {
+  /** After ssh has failed, returns the cause and its remedy, if a probe of the port shows them. */
+  async diagnose(
+    guest: GuestRef,
+    address: string,
+    request: SshWaitRequest,
+    signal: AbortSignal,
+  ): Promise<string | undefined> {
+    const port = await this.#probe(address, request, signal)
+    if (signal.aborted) return undefined
+    if (port.isErr()) return [port.error.message, port.error.hint].join('\n').trim()
+    if (port.value === undefined || port.value.ok) return undefined
+    if (port.value.isUnreachable === true) return unreachableText(guest, request, port.value.seen)
+    return guest.type === 'lxc'
+      ? `${guestLabel(guest)} does not accept SSH connections. ${noSshServerHint(guest)}`
+      : undefined
+  }
+
+  async #probe(
+    address: string,
+    request: SshWaitRequest,
+    signal: AbortSignal | undefined,
+  ): Promise<Result<ProbeResult | undefined, Failure>> {
     const endpoint = await request.endpointOf(address)
-    if (endpoint === undefined) return false
-    const port = await this.network.tcp(endpoint.host, endpoint.port, {timeoutMs: PROBE_MS})
-    return port.isOk() && !port.value.ok
+    if (endpoint === undefined) return ok(undefined)
+    return this.network.tcp(endpoint.host, endpoint.port, defined({timeoutMs: PROBE_MS, signal}), request.jumpProbe)
   }
 
   private check(
@@ -99,8 +149,8 @@ export class SshWaitService extends Service {
     request: SshWaitRequest,
     options: WaitOptions,
   ): ResultAsync<Missing | undefined, Failure> {
-    const {addresses, agent, network} = this
-    return safeTry<Missing | undefined, Failure>(async function* () {
+    const {addresses, agent} = this
+    return this.steps<Missing | undefined>(async function* () {
       const found = await addresses.find(guest, request.filter)
       if (found.isErr() && isAgentSilent(found.error)) return ok({text: 'the guest agent', isAgentSilent: true})
       const {addresses: candidates, insteadOf, source} = yield* found
@@ -108,15 +158,13 @@ export class SshWaitService extends Service {
       if (first === undefined) return ok({text: 'an IP address', isAgentSilent: false})
 
       const isSilent = insteadOf !== undefined && isAgentSilent(insteadOf)
-      const endpoint = await request.endpointOf(first.address)
-      if (endpoint !== undefined) {
-        const limits = defined({timeoutMs: PROBE_MS, signal: options.signal})
-        const port = yield* await network.tcp(endpoint.host, endpoint.port, limits)
-        const isOverdue = guest.type === 'lxc' && uptimeSeconds >= CONTAINER_SSHD_SECONDS && !request.untilDeadline
-        if (!port.ok && !isOverdue) return ok({text: `SSH (${port.seen})`, isAgentSilent: isSilent})
-      }
+      const probed = await this.#probe(first.address, request, options.signal)
+      // The jump host may only need a password or the confirmation of its key, which the real connection can ask for.
+      const port = request.jumpProbe === undefined ? yield* probed : probed.unwrapOr(undefined)
+      const isOverdue = guest.type === 'lxc' && uptimeSeconds >= CONTAINER_SSHD_SECONDS && !request.untilDeadline
+      if (port?.ok === false && !isOverdue) return ok({text: `SSH (${port.seen})`, isAgentSilent: isSilent, port})
 
-      const waitsForAgent = endpoint === undefined || request.prefersAgent
+      const waitsForAgent = port === undefined || request.prefersAgent
       if (waitsForAgent && isSilent && uptimeSeconds < AGENT_START_SECONDS)
         return ok({text: 'the guest agent', isAgentSilent: true})
 

@@ -119,7 +119,11 @@ export class GuestChecks extends Service {
           case 'tcp': {
             const host = hostIn(await found())
             if (host.isErr()) return host.error
-            return verdict(await this.probe.tcp(host.value, condition.port, this.limits(waitOptions)))
+            const jump = (await this.pve.outside.jumpProbe?.()) ?? ok(undefined)
+            if (jump.isErr()) return jump.error
+            const probed = await this.probe.tcp(host.value, condition.port, this.limits(waitOptions), jump.value)
+            // Repeating a failed login to the jump host could get this machine banned.
+            return probed.isErr() && jump.value !== undefined ? probed.error : verdict(probed)
           }
 
           case 'http': {

@@ -1,11 +1,11 @@
 import {err, ok, type ResultAsync} from 'neverthrow'
-import {fail, failAsync, type Failure} from '../../domain/failure.js'
+import {fail, type Failure} from '../../domain/failure.js'
 import {nodeNotFound} from '../../domain/node/node.js'
 import {Service} from '../service.js'
 import type {Pve} from '../../repositories/pve.js'
-import type {SshTarget, SshSettings} from '../../domain/shell/ssh-command.js'
+import {configuredHost, nodeTarget, type NodeTarget, type SshSettings} from '../../domain/shell/ssh-command.js'
 
-/** Resolves SSH connections to nodes, for operations that the API does not offer. */
+/** Finds the SSH addresses that nodes have in their own network. The client connects with `NodeRoutes` instead. */
 export class NodeSshService extends Service {
   constructor(
     pve: Pve,
@@ -14,18 +14,15 @@ export class NodeSshService extends Service {
     super(pve)
   }
 
-  /**
-   * The SSH connection for running `ha-manager` on a node.
-   * @returns like `target`; `refused` for a single server
-   */
-  maintenanceTarget(node: string): ResultAsync<SshTarget & {readonly user: string}, Failure> {
+  /** Fails with `refused` for a single server, where the maintenance mode is useless. */
+  checkMaintenance(node: string): ResultAsync<void, Failure> {
     return this.cluster.status().andThen(({members}) =>
       members.length === 1 && members[0]?.node === node
-        ? failAsync('refused', `${node} is the only node: HA cannot move its guests`, {
+        ? fail('refused', `${node} is the only node: HA cannot move its guests`, {
             hint: 'Shut them down instead: homelab proxmox vm shutdown --all, homelab proxmox lxc shutdown --all',
             details: {node},
           })
-        : this.target(node),
+        : ok(),
     )
   }
 
@@ -33,13 +30,11 @@ export class NodeSshService extends Service {
    * The SSH connection to a node, with the configured address, or the one that the cluster uses.
    * @returns `not-found` without an address, `node-offline` if the cluster cannot reach the node
    */
-  target(node: string): ResultAsync<SshTarget & {readonly user: string}, Failure> {
-    const {hosts = {}, identityFile, port, user = 'root'} = this.settings
-    const configured = Object.hasOwn(hosts, node) ? hosts[node] : undefined
+  target(node: string): ResultAsync<NodeTarget, Failure> {
     return this.cluster.status().andThen(({members}) => {
       const member = members.find((nodeEntry) => nodeEntry.node === node)
       if (member === undefined) return err(nodeNotFound(node, members))
-      const host = configured ?? member.ip
+      const host = configuredHost(this.settings, node) ?? member.ip
       if (!member.online) return fail('node-offline', `node ${node} is offline`, {details: {node}})
       if (host === undefined) {
         return fail('not-found', `no address known for node ${node}`, {
@@ -48,12 +43,7 @@ export class NodeSshService extends Service {
         })
       }
 
-      return ok({
-        host,
-        user,
-        ...(port !== undefined && {port}),
-        ...(identityFile !== undefined && {identityFile}),
-      })
+      return ok(nodeTarget(this.settings, host))
     })
   }
 }

@@ -117,6 +117,13 @@ describe('the login of vm ssh', () => {
         .and.not.include('ops')
   })
 
+  it('a proxy on the command line replaces the jump host', async () => {
+    expect((await preview('--jump')).stdout).to.include('ProxyCommand')
+    expect((await preview('--jump', '--', '-J', 'gate')).stdout).to.equal(
+      'ssh -o ConnectTimeout=10 10.0.0.101 -J gate\n',
+    )
+  })
+
   it('only options before the remote command set the user', () => {
     for (const line of ['-lann', '-vl ann', '-p 22 -o User=ann', '-t -ouser=ann id'])
       expect(setsOption(line.split(' '), 'User'), line).to.equal(true)

@@ -5,6 +5,7 @@ import {err, ok, okAsync, Result, type ResultAsync} from 'neverthrow'
 
 import {localSink, localSource} from '../../../cli/process/local-file.js'
 import type {Runtime} from '../../../cli/process/runtime.js'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {pullFromContainer, pushToContainer} from '../../../cli/shell/container-files.js'
 import {digestOf} from '../../../config/autopilot-files.js'
@@ -16,7 +17,6 @@ import {until} from '../../../domain/time/until.js'
 import type {Pve} from '../../../repositories/pve.js'
 import {AddressService} from '../../../services/guest/addresses.js'
 import {DeleteService} from '../../../services/guest/delete.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import type {WaitOptions} from '../../../services/operation/wait-options.js'
 import {tokenOf} from '../../platforms/proxmox/deployed.js'
 import type {AutopilotSettings} from '../../core/settings/settings.js'
@@ -217,7 +217,7 @@ export class Deployment {
 
   private async open(): Promise<Result<DeployedContainer, Failure>> {
     const {batch, context, pve, signal} = this.parts
-    const target = await new NodeSshService(pve, context.ssh).target(this.container.node)
+    const target = await new NodeRoutes(this.parts.runtime, pve, context.ssh).target(this.container.node)
     return target.map(
       (found) => new DeployedContainer({ssh: this.#ssh, container: this.container, target: found, batch, signal}),
     )

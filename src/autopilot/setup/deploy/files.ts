@@ -114,7 +114,7 @@ export function loginFiles(
   secret: string | undefined,
   environment: AppEnvironment,
 ): readonly DeployedFile[] {
-  const {identityFile: _, ...hosts} = ssh ?? {}
+  const {identityFile: _, jump: _jump, ...hosts} = ssh ?? {}
   const ignore = auditIgnore.map((rule) => ignoreRuleText(rule))
   const cas = trustedCas(trust)
   const context = {

@@ -5,6 +5,7 @@ import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 import type {BaseCommand} from '../../../cli/base-command.js'
 import type {ContainerConnection} from '../../../cli/shell/container-files.js'
 import {runInContainer, type ContainerRun} from '../../../cli/shell/container-shell.js'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {digestOf} from '../../../config/autopilot-files.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -12,7 +13,6 @@ import {ignoreFailure} from '../../../domain/minor-failure.js'
 import type {SshSettings} from '../../../domain/shell/ssh-command.js'
 import {shellLine, shellWord} from '../../../domain/text/shell-words.js'
 import type {Pve} from '../../../repositories/pve.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 import {ENVIRONMENT, PROGRAM} from './container.js'
 import {deployedContainer} from './identity.js'
 import {localPathFlag, remoteVariables, remoteArguments, type TypedCommand} from '../../cli/remote/command-line.js'
@@ -123,7 +123,7 @@ function findContainer({
       })
     }
 
-    const target = yield* new NodeSshService(pve, ssh).target(container.node)
+    const target = yield* new NodeRoutes(command.runtime, pve, ssh).target(container.node)
     const batch = typed.flags['no-input'] === true
     return ok({ssh: new Ssh(command.runtime, pve), container, target, batch, signal: command.signal})
   })

@@ -2,7 +2,9 @@ import {createHash} from 'node:crypto'
 import {err, ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
 
 import type {Runtime} from '../../../cli/process/runtime.js'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
+import type {SshTarget} from '../../../domain/shell/ssh-command.js'
 import type {ContextSettings} from '../../../config/configuration.js'
 import type {AppEnvironment} from '../../../config/locations.js'
 import {fail, type Failure} from '../../../domain/failure.js'
@@ -174,7 +176,8 @@ export class DeployedKey {
     // Set up one host at a time, because ssh may prompt, and because the nodes of a cluster share one authorized_keys
     // file.
     for (const {access, ...host} of hosts) {
-      const accepted = await authorizeKeyOn(host, this.#names, acceptances[access], this.#ssh, batch)
+      const route = await this.routeTo(host)
+      const accepted = await authorizeKeyOn(host, route, this.#names, acceptances[access], this.#ssh, batch)
       if (accepted.isOk() || !NO_LOGIN.test(accepted.error.message)) touched.push(host)
       if (accepted.isErr()) {
         const hostAndReason = accepted.error.message
@@ -200,7 +203,7 @@ export class DeployedKey {
     const left: {host: ReachedHost; warning: string}[] = []
     let isClusterDone = false
     for (const host of distinctHosts(hosts)) {
-      const removed = await revokeKeyOn(host, this.#names, this.#ssh, this.parts.batch)
+      const removed = await revokeKeyOn(await this.routeTo(host), this.#names, this.#ssh, this.parts.batch)
       if (removed.isOk()) {
         isClusterDone ||= isShared(host)
         continue
@@ -214,6 +217,15 @@ export class DeployedKey {
     }
 
     return left.filter(({host}) => !isClusterDone || !isShared(host))
+  }
+
+  /** How this machine reaches a host. A node's former address or user is tried as it was recorded. */
+  private async routeTo(host: ReachedHost): Promise<SshTarget> {
+    const {context, pve, runtime} = this.parts
+    if (host.node === undefined) return host.target
+    const [current] = await this.nodeHosts([host.node])
+    if (current === undefined || !isSameHost(current, host)) return host.target
+    return new NodeRoutes(runtime, pve, context.ssh).target(host.node).unwrapOr(host.target)
   }
 
   private members(): Promise<string[]> {

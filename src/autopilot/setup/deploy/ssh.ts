@@ -203,10 +203,12 @@ export interface KnownHost {
 /**
  * Authorizes the autopilot's SSH key on a host, and returns its host keys. This machine's ssh makes the connection, so
  * the host keys come from a trusted source. Fails with `unreachable` if ssh or the script fails.
+ * @param route how this machine reaches the host, which may differ from the container's way
  * @param batch never prompt for a password or an unknown host key
  */
 export function authorizeKeyOn(
   {label, target}: ReachedHost,
+  route: SshTarget,
   {comment, folder}: KeyNames,
   {gate, line, lineOnNode = line}: Acceptance,
   ssh: Ssh,
@@ -217,7 +219,7 @@ export function authorizeKeyOn(
     .settingsOf(target.host)
     .andThen(outputOf)
     .andThen((settings) =>
-      runRemoteScript(ssh, target, AUTHORIZE_KEY, words, batch).map((printed) => {
+      runRemoteScript(ssh, route, AUTHORIZE_KEY, words, batch).map((printed) => {
         const setting = (name: string): string => new RegExp(`^${name} (\\S+)$`, 'm').exec(settings)?.[1] ?? ''
         const [host, port] = [setting('hostname'), String(target.port ?? setting('port'))]
         const address = port === '22' ? host : `[${host}]:${port}`
@@ -241,7 +243,7 @@ export function authorizeKeyOn(
  * fails.
  */
 export function revokeKeyOn(
-  {target}: ReachedHost,
+  target: SshTarget,
   {comment, folder}: KeyNames,
   ssh: Ssh,
   batch: boolean,

@@ -7,16 +7,16 @@ import {
   type ExecFlags,
   containerExecFlags,
 } from '../../../cli/shell/exec-command.js'
+import {NodeRoutes} from '../../../cli/node/node-routes.js'
 import {Ssh} from '../../../cli/shell/ssh.js'
 import {fail} from '../../../domain/failure.js'
 import {guestLabel, type Guest} from '../../../domain/guest.js'
-import {NodeSshService} from '../../../services/node/ssh.js'
 
 export default class LxcExec extends GuestExecCommand {
   static override summary = 'Run a command in a container (requires SSH to the node).'
   static override description = `Proxmox VE has no API for running commands in containers, so homelab connects to the node over SSH and uses "pct exec". Your command runs as root in the container, with /usr/local in PATH, TERM=xterm-256color and the locale C.UTF-8. An OCI container without /usr/bin/env keeps the environment of pct. Add --shell to use pipes, variables or globs in the command that you run in the guest.
 
-By default, homelab connects over SSH as root to the node's IP address in the cluster. SSH users other than root need sudo access to pct on the node. To change the SSH settings, add an ssh section to the context in your config file:
+By default, homelab connects over SSH as root to the node's IP address in the cluster, or to the login's host if that address cannot be reached. SSH users other than root need sudo access to pct on the node. To change the SSH settings, add an ssh section to the context in your config file:
 
 ssh: {user: root, port: 22, identityFile: ~/.ssh/lab, hosts: {pve1: pve1.lan}}
 
@@ -39,7 +39,7 @@ ${SEVERAL_GUESTS_HELP}`
 
   protected async execute(container: Guest, command: readonly string[], flags: ExecFlags) {
     const {ssh} = await this.settings()
-    const target = await new NodeSshService(await this.pve(), ssh).target(container.node)
+    const target = await new NodeRoutes(this.runtime, await this.pve(), ssh).target(container.node)
     if (target.isErr()) return err(target.error)
     const {runtime, printsBytes} = this
     const terminal = runtime.stdin.isTTY && runtime.stdout.isTTY && printsBytes

@@ -11,6 +11,7 @@ The exit code is the remote command's exit code, or 255 if ssh fails.`
     '<%= config.bin %> <%= command.id %> web',
     '<%= config.bin %> <%= command.id %> web --user debian -- -L 8080:localhost:80',
     '<%= config.bin %> <%= command.id %> web --net 1 -- uptime',
+    '<%= config.bin %> <%= command.id %> web --jump',
     '<%= config.bin %> <%= command.id %> web --dry-run',
   ]
 }

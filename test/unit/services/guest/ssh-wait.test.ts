@@ -19,6 +19,7 @@ const READY = {
   agentAt: 0,
   addressAt: 0,
   portAt: 0,
+  routeAt: 0,
   loginsAt: 0,
   stopsAt: NEVER,
   interruptAt: NEVER,
@@ -53,7 +54,9 @@ async function waitFor(changes: Partial<typeof READY>) {
         return boot.isStatic ? okAsync({addresses, source: 'config', insteadOf: SILENT}) : errAsync(SILENT)
       },
     })
-    .with(ProbeService, {tcp: async () => ok({ok: seconds() >= boot.portAt, seen: 'refused'})})
+    .with(ProbeService, {
+      tcp: async () => ok({ok: seconds() >= boot.portAt, seen: 'refused', isUnreachable: seconds() < boot.routeAt}),
+    })
     .with(GuestProbe, {
       run: () =>
         boot.allowsCommands
@@ -73,6 +76,8 @@ describe('waiting for SSH', () => {
     ['waits for the agent', {agentAt: 20}, 20],
     ['waits for an address', {addressAt: 20}, 20],
     ['waits for the port', {portAt: 20}, 20],
+    ['does not blame the network for a short silence', {routeAt: 5, portAt: 20}, 20],
+    ['does not blame the network before the agent starts', {isStatic: true, agentAt: 30, routeAt: 30, portAt: 30}, 30],
     ['waits while pam_nologin refuses logins', {loginsAt: 20}, 20],
     ['needs no privilege to run commands', {allowsCommands: false}, 0],
     ['needs no agent with a static address', {isStatic: true, agentAt: NEVER, portAt: 20}, 20],
@@ -96,6 +101,15 @@ describe('waiting for SSH', () => {
       expect(waited.seconds).to.be.within(seconds, seconds + 2)
     })
   }
+
+  it('vm ssh names --jump once within 20 seconds if the address is unreachable, and goes on waiting', async () => {
+    for (const seconds of [19, 200]) {
+      const waited = await waitFor({routeAt: seconds, portAt: seconds})
+      expect(waited.seconds).to.be.at.least(seconds)
+      expect(waited.notes).to.have.length(1)
+      expect(waited.notes[0]).to.include('vm ssh 101 --jump')
+    }
+  })
 
   it('vm ssh says once that a silent agent may not be installed', async () => {
     const {notes} = await waitFor({agentAt: NEVER})

@@ -1,8 +1,8 @@
 import {pullFromContainer} from '../../../../cli/shell/container-files.js'
 import {GuestFilePullCommand, type CopiedFile} from '../../../../cli/shell/file-commands.js'
 import type {LocalSink} from '../../../../cli/process/local-file.js'
+import {NodeRoutes} from '../../../../cli/node/node-routes.js'
 import {Ssh} from '../../../../cli/shell/ssh.js'
-import {NodeSshService} from '../../../../services/node/ssh.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class LxcFilePull extends GuestFilePullCommand {
@@ -17,7 +17,7 @@ export default class LxcFilePull extends GuestFilePullCommand {
   protected async pull(container: Guest, path: string, sink: LocalSink): Promise<CopiedFile> {
     const {runtime, signal} = this
     const {ssh} = await this.settings()
-    const target = await this.unwrap(new NodeSshService(await this.pve(), ssh).target(container.node))
+    const target = await this.unwrap(new NodeRoutes(runtime, await this.pve(), ssh).target(container.node))
     const place = {ssh: new Ssh(runtime, await this.pve()), container, target, signal, batch: this.globals['no-input']}
     return {bytes: await this.unwrap(pullFromContainer(place, path, sink)), via: 'ssh'}
   }

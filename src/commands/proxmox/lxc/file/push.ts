@@ -1,8 +1,8 @@
 import {pushToContainer, runOnContainerPath, type ContainerConnection} from '../../../../cli/shell/container-files.js'
 import {GuestFilePushCommand, type CopiedFile} from '../../../../cli/shell/file-commands.js'
 import type {LocalSource} from '../../../../cli/process/local-file.js'
+import {NodeRoutes} from '../../../../cli/node/node-routes.js'
 import {Ssh} from '../../../../cli/shell/ssh.js'
-import {NodeSshService} from '../../../../services/node/ssh.js'
 import type {Guest} from '../../../../domain/guest.js'
 
 export default class LxcFilePush extends GuestFilePushCommand {
@@ -25,7 +25,7 @@ export default class LxcFilePush extends GuestFilePushCommand {
   private async reach(container: Guest): Promise<ContainerConnection> {
     const {runtime, signal} = this
     const {ssh} = await this.settings()
-    const target = await this.unwrap(new NodeSshService(await this.pve(), ssh).target(container.node))
+    const target = await this.unwrap(new NodeRoutes(runtime, await this.pve(), ssh).target(container.node))
     return {ssh: new Ssh(runtime, await this.pve()), container, target, signal, batch: this.globals['no-input']}
   }
 }

@@ -1,0 +1,135 @@
+import {ok, safeTry, type Result, type ResultAsync} from 'neverthrow'
+import {fail, type Failure} from '../../domain/failure.js'
+import {isPlainHost} from '../../domain/shell/proxy-command.js'
+import {isLoopbackHost} from '../../domain/shell/simulation.js'
+import {
+  configuredHost,
+  nodeSshHint,
+  rootLine,
+  SSH_FAILED,
+  sshLabel,
+  type NodeTarget,
+  type SshOptions,
+  type SshSettings,
+} from '../../domain/shell/ssh-command.js'
+import {trimmedLines} from '../../domain/text/lines.js'
+import type {Pve} from '../../repositories/pve.js'
+import {ProbeService} from '../../services/guest/probe.js'
+import {Inventory} from '../../services/lookup/inventory.js'
+import {shellObstacle, shellOver, type NodePipe} from '../../services/node/node-shell.js'
+import {NodeSshService} from '../../services/node/ssh.js'
+import {JumpHostService} from '../../services/shell/jump-host.js'
+import type {Runtime} from '../process/runtime.js'
+import {Ssh} from '../shell/ssh.js'
+
+/** A login at another port probably leads to a proxy, and not to a node. */
+const API_PORT = 8006
+const CONNECT_MS = 5000
+
+type Route = ResultAsync<NodeTarget, Failure>
+
+/** The routes that a command has found, by node. It may open many connections, and each search can take seconds. */
+class FoundRoutes {
+  readonly byNode = new Map<string, Route>()
+}
+
+/** Decides how the client reaches a node over SSH: at its own address, at the login's, or through the login's node. */
+export class NodeRoutes {
+  readonly #ssh: Ssh
+
+  constructor(
+    private readonly runtime: Runtime,
+    private readonly pve: Pve,
+    private readonly settings: SshSettings = {},
+  ) {
+    this.#ssh = new Ssh(runtime, pve)
+  }
+
+  /**
+   * The target for `Ssh.run`. It is chosen before any command is sent, so that no command has to be repeated.
+   * @returns the failures of `NodeSshService.target`; `unreachable` if the login's host is needed, but gives no root
+   * shell on that node; `refused` for an address or setting that is unsafe with a jump host
+   */
+  target(node: string): Route {
+    const {byNode} = this.pve.service(FoundRoutes)
+    return new NodeSshService(this.pve, this.settings).target(node).andThen((direct) => {
+      if (this.pve.simulatesHosts) return ok(direct)
+      const route =
+        byNode.get(node) ??
+        safeTry(() => (this.settings.jump === true ? this.withJump(node, direct) : this.withFallback(node, direct)))
+      byNode.set(node, route)
+      return route.orTee(() => byNode.delete(node))
+    })
+  }
+
+  private async *withJump(node: string, direct: NodeTarget) {
+    const {answering} = yield* this.pve.repository(Inventory).status()
+    const jump = yield* await this.pve.service(JumpHostService).find(this.settings, this.runtime.platform)
+    if (jump.host === direct.host) return ok(direct)
+    if (node === answering) return this.identified(node, {...direct, host: jump.host}, 'ssh.jump is set')
+    if (isPlainHost(direct.host)) return ok({...direct, jump})
+    return fail('refused', `the address of node ${node} is invalid: ${JSON.stringify(direct.host)}`, {
+      hint: `Set one in the context: ssh: {hosts: {${node}: ADDRESS}}`,
+    })
+  }
+
+  private async *withFallback(node: string, direct: NodeTarget) {
+    const {host, port} = this.pve.service(JumpHostService).loginAddress()
+    const mayBeNode = port === API_PORT && isPlainHost(host) && !isLoopbackHost(host)
+    if (!mayBeNode || host === direct.host || configuredHost(this.settings, node) !== undefined) return ok(direct)
+
+    // Only the TCP connection is tested, so a wrong host key or a refused login never leads to another address.
+    const endpoint = await this.#ssh.endpointOf(direct, {})
+    if (endpoint === undefined) return ok(direct)
+    const network = this.pve.service(ProbeService)
+    const probed = yield* await network.tcp(endpoint.host, endpoint.port, {timeoutMs: CONNECT_MS})
+    if (probed.ok || (await resolvesToLoopback(host))) return ok(direct)
+    return this.identified(node, {...direct, host}, probed.seen)
+  }
+
+  /** Accepts the login's host only if it has the node's name. */
+  private async identified(node: string, target: NodeTarget, cause: string): Promise<Result<NodeTarget, Failure>> {
+    const obstacle = await shellObstacle(node, shellOver(pipeTo(this.#ssh, target)))
+    if (obstacle === undefined) return ok(target)
+    const orJump = this.settings.jump === true ? '' : `, or connect through ${target.host}: ssh: {jump: true}`
+    return fail('unreachable', `${cause}, so the login's host ${target.host} was tried: ${obstacle.reason}`, {
+      hint: obstacle.hint ?? `Set the node's address in the context: ssh: {hosts: {${node}: ADDRESS}}${orJump}`,
+      details: {reason: 'ssh', node, host: target.host, user: target.user},
+    })
+  }
+}
+
+/** The local end of a tunnel often gets the server's name in the hosts file, so that the certificate matches. */
+async function resolvesToLoopback(host: string): Promise<boolean> {
+  const {lookup} = await import('node:dns/promises')
+  const found = await lookup(host, {all: true}).catch(() => [])
+  return found.some(({address}) => isLoopbackHost(address))
+}
+
+/** Runs programs as root at one address, without prompts. A call fails with `task-failed` unless it exits with 0. */
+export function pipeTo(ssh: Ssh, target: NodeTarget, config: SshOptions['config'] = {}): NodePipe {
+  return (node, words, {input, onOutput, signal}) =>
+    safeTry(async function* () {
+      if (signal?.aborted === true) return fail('interrupted', 'interrupted')
+      const stop = new AbortController()
+      let received: Result<void, Failure> = ok()
+      const receive = async (bytes: Uint8Array): Promise<void> => {
+        received = received.andThen(() => onOutput?.(bytes) ?? ok()).orTee(() => stop.abort())
+      }
+      const {exitCode, ...output} = yield* ssh.run(target, {
+        line: rootLine(target, words),
+        batch: true,
+        config,
+        stdin: input ?? 'none',
+        stdout: onOutput === undefined ? 'keep' : receive,
+        stderr: 'keep',
+        signal: signal === undefined ? stop.signal : AbortSignal.any([signal, stop.signal]),
+      })
+      yield* received
+      const stderr = Buffer.from(output.stderr).toString()
+      if (exitCode === 0) return ok({stdout: Buffer.from(output.stdout).toString(), stderr})
+      const said = trimmedLines(stderr).slice(-3).join('; ')
+      const help = exitCode === SSH_FAILED ? {hint: nodeSshHint(node, target)} : {}
+      return fail('task-failed', `${sshLabel(target)}: ${said || `exit code ${exitCode}`}`, help)
+    })
+}
